@@ -17,7 +17,7 @@ if get_option('fuzz')
 endif
 
 root = include_directories('.')
-embed = [find_program('python3'), files('common/embed.py')]
+embed = [find_program('python3'), files('common/base/embed.py')]
 
 uv = dependency('libuv', version: '>=1.44')
 cares = dependency('libcares', version: '>=1.18')

@@ -3,10 +3,10 @@
 // Each child leads a process group of its own, so that Ctrl-C reaches this process alone, which tells each child once.
 // The first signal drains them, a second ends them at once. When one ends by itself the others are stopped: half an
 // installation would only puzzle. A killed parent takes its children along.
-#include "cli/arguments.h"
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "common/memory.h"
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "common/base/memory.h"
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>

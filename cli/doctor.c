@@ -1,9 +1,9 @@
 // doctor: what is wrong with this installation, and what to do about it. Exit 5 when there is something.
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "cli/output.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
 #include "cli/sql.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,12 +1,12 @@
 // generate client: TypeScript for an application's pages. `queryKeys` to read with, and `keysByTable`, which says for
 // each published table what of that a change touches. client/rowbell.js takes the latter; docs/stream.md shows both at
 // work.
-#include "cli/arguments.h"
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "cli/output.h"
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
 #include "cli/sql.h"
-#include "common/buffer.h"
+#include "common/base/buffer.h"
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,8 +1,8 @@
-// rowbell: the program for people. Its commands: cli/commands.c.
-#include "cli/arguments.h"
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "common/process.h"
+// rowbell: the program for people. Its commands: cli/line/commands.c.
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "common/daemon/process.h"
 #include <stdio.h>
 #include <stdlib.h>
 

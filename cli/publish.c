@@ -1,11 +1,11 @@
 // publish and unpublish: start and stop capturing a table. The work is rowbell.publish's, in SQL.
-#include "cli/arguments.h"
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "cli/output.h"
-#include "cli/parameters.h"
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
+#include "cli/line/parameters.h"
 #include "cli/sql.h"
-#include "common/memory.h"
+#include "common/base/memory.h"
 #include <stdio.h>
 #include <string.h>
 

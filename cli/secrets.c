@@ -1,9 +1,9 @@
 #include "cli/secrets.h"
-#include "cli/arguments.h"
-#include "cli/connect.h"
-#include "cli/output.h"
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
 #include "cli/sql.h"
-#include "common/memory.h"
+#include "common/base/memory.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>

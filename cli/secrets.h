@@ -1,8 +1,8 @@
 // secrets: new ones, and how they are stored: sealed when ROWBELL_SECRET_KEY is set here.
 #pragma once
-#include "cli/command.h"
-#include "common/buffer.h"
-#include "common/seal.h"
+#include "cli/line/command.h"
+#include "common/base/buffer.h"
+#include "common/webhook/seal.h"
 #include <json-c/json.h>
 
 struct new_secret {

@@ -1,8 +1,8 @@
 // status: the installation at a glance, once or again every two seconds.
-#include "cli/arguments.h"
-#include "cli/command.h"
-#include "cli/connect.h"
-#include "cli/output.h"
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
 #include "cli/sql.h"
 #include <poll.h>
 #include <stdio.h>

@@ -1,6 +1,6 @@
-// The dispatcher's configuration: common/config.def and config.def as a struct.
+// The dispatcher's configuration: common/base/config.def and config.def as a struct.
 #pragma once
-#include "common/config.h"
+#include "common/base/config.h"
 
 struct dispatcher_config {
     struct config_common common;

@@ -3,11 +3,11 @@
 // chore rests. The failure mode: a step that fails is logged, told to the database (where doctor finds it) and the
 // metrics, and tried again when its chore is due; a session that is lost took the lock along.
 #include "dispatcher/housekeeper.h"
-#include "common/clock.h"
-#include "common/db_conn.h"
-#include "common/log.h"
-#include "common/memory.h"
-#include "common/metrics.h"
+#include "common/base/clock.h"
+#include "common/db/db_conn.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/metrics.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>

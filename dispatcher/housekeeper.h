@@ -6,7 +6,7 @@
 // own, with a pause between them, so that deliveries never wait for it. It decides nothing by itself: each step is a
 // function in the schema (migrations/functions/housekeeping.sql, search.sql), safe to be run by anybody at any time.
 #pragma once
-#include "common/error.h"
+#include "common/base/error.h"
 #include <uv.h>
 
 struct housekeeper;

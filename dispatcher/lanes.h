@@ -1,7 +1,7 @@
 // lanes: which work a dispatcher does and how much at once: the values of --lanes and --concurrency. Pure.
 #pragma once
-#include "common/config.h"
-#include "common/error.h"
+#include "common/base/config.h"
+#include "common/base/error.h"
 #include <stdbool.h>
 
 enum lane { LANE_WEBHOOK, LANE_INDEX, LANE_SSE, LANE_COUNT };

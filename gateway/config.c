@@ -1,7 +1,7 @@
 #include "gateway/config.h"
-#include "common/egress.h"
-#include "common/redis_conn.h"
-#include "gateway/cors.h"
+#include "common/net/egress.h"
+#include "common/redis/redis_conn.h"
+#include "gateway/http/cors.h"
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stddef.h>

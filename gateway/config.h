@@ -1,7 +1,7 @@
 // config: the gateway's flags (config.def), and what must hold between them.
 #pragma once
-#include "common/config.h"
-#include "common/error.h"
+#include "common/base/config.h"
+#include "common/base/error.h"
 #include <stdbool.h>
 
 struct gateway_config {

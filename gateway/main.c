@@ -5,22 +5,22 @@
 //
 // A prepare and a check handle write what a loop turn appended, once before and once after the poll for events, and
 // keep the stream's timer at its due time.
-#include "common/admin_endpoint.h"
-#include "common/clock.h"
-#include "common/http_server.h"
-#include "common/log.h"
-#include "common/process.h"
+#include "common/daemon/admin_endpoint.h"
+#include "common/base/clock.h"
+#include "common/http/http_server.h"
+#include "common/base/log.h"
+#include "common/daemon/process.h"
 #include "gateway/config.h"
-#include "gateway/drain.h"
-#include "gateway/events_endpoint.h"
+#include "gateway/subscribers/drain.h"
+#include "gateway/http/events_endpoint.h"
 #include "gateway/metrics.h"
-#include "gateway/receipts_endpoint.h"
-#include "gateway/replay.h"
-#include "gateway/ring.h"
-#include "gateway/source_log.h"
-#include "gateway/source_redis.h"
-#include "gateway/stream.h"
-#include "gateway/subscriber.h"
+#include "gateway/http/receipts_endpoint.h"
+#include "gateway/stream/replay.h"
+#include "gateway/stream/ring.h"
+#include "gateway/stream/source_log.h"
+#include "gateway/stream/source_redis.h"
+#include "gateway/stream/stream.h"
+#include "gateway/subscribers/subscriber.h"
 #include <string.h>
 
 enum {

@@ -1,6 +1,6 @@
 // metrics: ids of the gateway's metrics (metrics.def).
 #pragma once
-#include "common/metrics.h"
+#include "common/base/metrics.h"
 
 enum gateway_metric {
 #define METRIC(kind, id, name, labels, help) METRIC_##id,

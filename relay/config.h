@@ -1,6 +1,6 @@
-// The relay's configuration: common/config.def and config.def as a struct.
+// The relay's configuration: common/base/config.def and config.def as a struct.
 #pragma once
-#include "common/config.h"
+#include "common/base/config.h"
 
 struct relay_config {
     struct config_common common;

@@ -1,8 +1,8 @@
 // rowbell-relay: claims outbox rows and queues a job for each event and subscription that match.
-#include "common/admin_endpoint.h"
-#include "common/log.h"
-#include "common/metrics.h"
-#include "common/process.h"
+#include "common/daemon/admin_endpoint.h"
+#include "common/base/log.h"
+#include "common/base/metrics.h"
+#include "common/daemon/process.h"
 #include "relay/config.h"
 #include "relay/metrics.h"
 #include "relay/relay.h"

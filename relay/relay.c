@@ -7,9 +7,9 @@
 // the relay as a whole back off. A pass whose conditions take too long is done again one event at a time, too; but
 // first the event's conditions are examined one by one, so that a slow one counts only against its own subscription.
 #include "relay/relay.h"
-#include "common/db_error.h"
-#include "common/log.h"
-#include "common/metrics.h"
+#include "common/db/db_error.h"
+#include "common/base/log.h"
+#include "common/base/metrics.h"
 #include "relay/metrics.h"
 #include <assert.h>
 #include <string.h>
@@ -126,7 +126,7 @@ static unsigned asleep_ms(struct relay *relay) {
     return wait_ms;
 }
 
-// Somebody said that there are events, who may be anybody. Passes that find none have a pace (common/hint.h).
+// Somebody said that there are events, who may be anybody. Passes that find none have a pace (common/base/hint.h).
 static void follow_hint(struct relay *relay) {
     uint64_t now_ms = now(relay);
     uint64_t due_ms = hint_due_ms(&relay->hints, now_ms);

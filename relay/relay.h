@@ -1,8 +1,8 @@
 // relay: the machine that turns outbox rows into jobs. Pure: no clock, no socket; time and the outbox are behind
 // relay_store. Any number of relays work side by side without knowing of each other (G2, G3).
 #pragma once
-#include "common/backoff.h"
-#include "common/hint.h"
+#include "common/base/backoff.h"
+#include "common/base/hint.h"
 #include "relay/relay_store.h"
 
 //                 nothing left              several times              the lock is back

@@ -3,7 +3,7 @@
 // One operation is in flight at a time (set_awake(true) is none). Each calls the matching relay_on_* function exactly
 // once, later, never from inside.
 #pragma once
-#include "common/error.h"
+#include "common/base/error.h"
 #include "relay/condition_watch.h"
 #include "relay/low_water.h"
 #include <stdbool.h>

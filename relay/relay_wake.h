@@ -5,7 +5,7 @@
 // is the way. Whether LISTEN really delivers is probed besides, with a nonce sent over another connection; while the
 // probe is unanswered the lock is not taken. A log line and rowbell_listen_working say so.
 #pragma once
-#include "common/error.h"
+#include "common/base/error.h"
 #include <stdbool.h>
 #include <uv.h>
 

@@ -8,8 +8,8 @@
 // PATH and the header may hold one %d: the stream's channel. Every event carries a number, counted per channel, so that
 // a lost, repeated or reordered one is seen, and streams that the server closed are counted; nobody waits for those.
 // Prints name=value lines.
-#include "common/buffer.h"
-#include "common/stream_message.h"
+#include "common/base/buffer.h"
+#include "common/redis/stream_message.h"
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>

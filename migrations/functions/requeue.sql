@@ -223,7 +223,7 @@ begin
       return to_jsonb(false);
     end if;
   end if;
-  -- As dispatcher/sql/job_unblock.sql: the claim looks again whether something earlier is open.
+  -- As dispatcher/store/sql/job_unblock.sql: the claim looks again whether something earlier is open.
   select w.subject into of_subject from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq;
   with next as (
     delete from rowbell.jobs_waiting w
@@ -262,7 +262,7 @@ begin
   end if;
   delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
   insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
-  -- As dispatcher/sql/job_unblock.sql: the claim looks again whether something earlier is open.
+  -- As dispatcher/store/sql/job_unblock.sql: the claim looks again whether something earlier is open.
   with next as (
     delete from rowbell.jobs_waiting w
      where w.ctid = any (array(

@@ -1,4 +1,4 @@
--- Sealed secrets. A form is sealed for one subscription and one use (common/seal.h): whoever copies it elsewhere has a secret that does
+-- Sealed secrets. A form is sealed for one subscription and one use (common/webhook/seal.h): whoever copies it elsewhere has a secret that does
 -- not open there. So a caller may give one, once the subscription is there to be sealed for. Forms of earlier versions (sealed:1)
 -- open anywhere: they stay where they are until `rowbell secrets rekey` seals them again, and are taken from no caller.
 

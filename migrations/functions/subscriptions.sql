@@ -31,7 +31,7 @@ begin
 end $$;
 
 -- What a webhook's settings may be, url among them: refused here is what the dispatcher would refuse (dispatcher/
--- sink_webhook.h, common/webhook_header.c). NULL when good, else what is wrong.
+-- sink_webhook.h, common/webhook/webhook_header.c). NULL when good, else what is wrong.
 create or replace function rowbell.webhook_settings_problem(settings jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -92,7 +92,7 @@ begin
     if (select count(*) from jsonb_object_keys(settings -> 'headers')) > 32 then
       return 'headers: at most 32';
     end if;
-    -- The rule of common/webhook_header.c. A value is never quoted: it may be a credential.
+    -- The rule of common/webhook/webhook_header.c. A value is never quoted: it may be a credential.
     for header in select h.key as name, h.value, h.value #>> '{}' as text from jsonb_each(settings -> 'headers') as h loop
       if header.name !~ '^[!#$%&''*+.^_`|~0-9A-Za-z-]+$' then
         return format('headers: %s is not a header name', quote_literal(left(header.name, 60)));

@@ -1,7 +1,7 @@
 // The dispatcher's guarantees with the real program on real PostgreSQL and a real receiver: G4 handling at least once,
 // and none twice without a crash; G5, G6 the stream's append; G7 isolation of endpoints; G9 disposable processes. Jobs
 // are put in by SQL, as a relay would.
-#include "common/stream_message.h"
+#include "common/redis/stream_message.h"
 #include "tests/e2e/delivery.h"
 #include "tests/support/stream_keys.h"
 #include <hiredis/hiredis.h>

@@ -1,6 +1,6 @@
 // No endpoint, no event and no clock of somebody else stops deliveries (G7): endpoints that hold their requests, events
 // of any size, receivers that ask for time, and machines whose clock is wrong.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/e2e/delivery.h"
 #include <inttypes.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 // Behind a transaction pooler the server's process that ran our statement is the application's a moment later. So every
 // command and every process is run through a real one, with a single server connection for all, and then an application
 // looks at that connection: nothing of ours may be left on it.
-#include "cli/command.h"
+#include "cli/line/command.h"
 #include "tests/e2e/cli/world.h"
 #include "tests/support/gateway.h"
 #include "tests/support/pgbouncer.h"

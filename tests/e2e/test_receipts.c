@@ -1,5 +1,5 @@
 // Receipts with the real programs: a writer waits for its own changes by SQL, HTTP and nothing else (docs/receipts.md).
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/support/fixture.h"
 #include <arpa/inet.h>
 #include <netinet/in.h>

@@ -2,8 +2,8 @@
 // of the list that they come from. Here: 1 to 5, 7, 8, 13 to 15. In test_delivery.c: 6 sends_are_not_sequential, 9
 // a_resend_never_reuses_a_number_nor_uses_up_a_retry, 12 a_rate_is_kept_while_owners_change. In
 // test_webhook_secrets.c: 10 and 11. Sizes are smaller than there where a test would take minutes; each says which.
-#include "common/clock.h"
-#include "common/db_conn.h"
+#include "common/base/clock.h"
+#include "common/db/db_conn.h"
 #include "dispatcher/sql.h"
 #include "tests/e2e/delivery.h"
 #include "tests/support/cluster.h"

@@ -1,6 +1,6 @@
 // Lines as arguments and variables ("ROWBELL_X=..."), as a duration and as an address: what is taken is within bounds,
 // and an error does not repeat what may be a secret.
-#include "common/config.h"
+#include "common/base/config.h"
 #include "tests/fuzz/fuzz.h"
 #include <arpa/inet.h>
 #include <stddef.h>

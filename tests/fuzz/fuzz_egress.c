@@ -1,6 +1,6 @@
 // An address (the first 16 bytes) and a range (the rest): one address is judged alike in each of its forms, none of
 // those that are well known to be private is allowed, and a range holds what it says and nothing more.
-#include "common/egress.h"
+#include "common/net/egress.h"
 #include "tests/fuzz/fuzz.h"
 #include <arpa/inet.h>
 

@@ -1,9 +1,9 @@
 // What a client's request says, one line each: X-Forwarded-For or Forwarded, Host, Last-Event-ID, the query. A client
 // cannot choose its address, nor pass with another host's name.
-#include "gateway/allowed_host.h"
-#include "gateway/client_address.h"
-#include "gateway/parameter_name.h"
-#include "gateway/resume.h"
+#include "gateway/http/allowed_host.h"
+#include "gateway/http/client_address.h"
+#include "gateway/http/parameter_name.h"
+#include "gateway/stream/resume.h"
 #include "tests/fuzz/fuzz.h"
 #include <arpa/inet.h>
 #include <inttypes.h>

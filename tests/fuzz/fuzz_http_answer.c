@@ -1,5 +1,5 @@
 // The reader of answers on any bytes: whole and byte by byte must be read the same, within its limits.
-#include "common/http_answer.h"
+#include "common/http/http_answer.h"
 #include "tests/fuzz/fuzz.h"
 
 static struct buffer read_as(const uint8_t *bytes, size_t length, size_t cut, size_t whole_max_bytes) {

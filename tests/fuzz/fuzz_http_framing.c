@@ -1,6 +1,6 @@
 // A kept connection is never out of step: where an answer ends that leaves its connection to the next request, an
 // independent reading of RFC 9112, 6.3 lets it end too, and what follows is read as the next answer, however it is cut.
-#include "common/http_answer.h"
+#include "common/http/http_answer.h"
 #include "tests/fuzz/fuzz.h"
 #include <strings.h>
 

@@ -1,8 +1,8 @@
 // The request parser on any bytes: whole and byte by byte must be read the same, and what is read keeps the promises of
-// common/http_request.h.
+// common/http/http_request.h.
 
-#include "common/buffer.h"
-#include "common/http_request.h"
+#include "common/base/buffer.h"
+#include "common/http/http_request.h"
 #include "tests/fuzz/fuzz.h"
 
 static bool accept_pair(void *arg, const char *name, const char *value) {

@@ -1,5 +1,5 @@
 // Any bytes as the answer of a search engine: what is not the answer to a request is no success for any document.
-#include "dispatcher/index_target.h"
+#include "dispatcher/index/index_target.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { DOCUMENTS = 2 };

@@ -1,7 +1,7 @@
 // Any bytes as a token, as a JSON text, and as a JWK Set: nothing is read beyond its end, what is refused leaves
 // nothing behind, and no token is ever valid but one that the key's owner made.
-#include "common/json_read.h"
-#include "gateway/jwt.h"
+#include "common/base/json_read.h"
+#include "gateway/auth/jwt.h"
 #include "tests/fuzz/fuzz.h"
 
 static void look_at(const struct json_value *value, unsigned depth) {

@@ -1,6 +1,6 @@
 // Any bytes as certificates, as a pair with a key, and as keys of a gateway.
-#include "common/pem.h"
-#include "gateway/jwt_keys.h"
+#include "common/webhook/pem.h"
+#include "gateway/auth/jwt_keys.h"
 #include "tests/fuzz/fuzz.h"
 
 FUZZ_TARGET(pem) {

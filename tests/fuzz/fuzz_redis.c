@@ -1,6 +1,6 @@
 // Any bytes as what a Redis sends, to a publisher and to a subscriber: hiredis, whose assertions end the process, gets
 // only what the guard lets through.
-#include "common/redis_guard.h"
+#include "common/redis/redis_guard.h"
 #include "tests/fuzz/fuzz.h"
 #include <sys/ioctl.h>
 #include <sys/socket.h>

@@ -1,5 +1,5 @@
 // Any bytes as an event stream: whole and byte by byte must be read the same, and what is read keeps to the standard.
-#include "cli/sse_parser.h"
+#include "cli/stream/sse_parser.h"
 #include "tests/fuzz/fuzz.h"
 
 static void on_event(void *arg, const struct sse_event *event) {

@@ -1,6 +1,6 @@
 // Any bytes as a message from Redis: nothing that is not signed is read. Then the same bytes as the body of a signed
 // one: what is read must hold together, and be read the same after it was written again.
-#include "common/stream_message.h"
+#include "common/redis/stream_message.h"
 #include "tests/fuzz/fuzz.h"
 
 struct copied {

@@ -1,9 +1,9 @@
 // Bytes of strangers on their way into other languages: PostgreSQL's array literals, JSON, a terminal. Read back, they
 // are what they were.
-#include "common/json_read.h"
-#include "common/plain_text.h"
-#include "dispatcher/pg_array.h"
-#include "gateway/sql_array.h"
+#include "common/base/json_read.h"
+#include "common/base/plain_text.h"
+#include "common/db/pg_array.h"
+#include "gateway/stream/sql_array.h"
 #include "tests/fuzz/fuzz.h"
 
 // The one element of a literal, as PostgreSQL reads it (docs, 8.15.6).

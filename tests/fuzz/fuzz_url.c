@@ -1,7 +1,7 @@
 // A URL of a webhook: what is taken leads where libcurl, which connects, would be led, and its host is a strict one.
 // The same bytes as the URL of a Redis: nothing is read beyond its end, and the error does not repeat it.
-#include "common/http_target.h"
-#include "common/redis_conn.h"
+#include "common/http/http_target.h"
+#include "common/redis/redis_conn.h"
 #include "tests/fuzz/fuzz.h"
 #include <arpa/inet.h>
 #include <curl/curl.h>

@@ -1,7 +1,7 @@
 // The settings of a webhook and, after a line's end, its secrets: what is taken makes a request whose headers are whole
 // and ours alone, and a refusal names no secret.
-#include "common/clock.h"
-#include "common/webhook_endpoint.h"
+#include "common/base/clock.h"
+#include "common/webhook/webhook_endpoint.h"
 #include "tests/fuzz/fuzz.h"
 #include <strings.h>
 

@@ -1,7 +1,7 @@
 // Attacks on the gateway, over real connections: who reaches Redis, who holds a valid credential, who only can connect.
-#include "common/buffer.h"
-#include "common/clock.h"
-#include "common/stream_message.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
+#include "common/redis/stream_message.h"
 #include "tests/e2e/gateway/world.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/stream_keys.h"

@@ -14,11 +14,11 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "common/admin_endpoint.h"
-#include "common/buffer.h"
-#include "common/clock.h"
-#include "common/http_server.h"
-#include "common/metrics.h"
+#include "common/daemon/admin_endpoint.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
+#include "common/http/http_server.h"
+#include "common/base/metrics.h"
 #include "tests/support/fixture.h"
 
 static uv_loop_t loop;

@@ -1,8 +1,8 @@
 // job_store_pg on real PostgreSQL: what a round may and may not do to the tables (G4), and ownership by session locks.
-#include "common/clock.h"
-#include "common/metrics.h"
-#include "dispatcher/job_store_pg.h"
-#include "dispatcher/shard.h"
+#include "common/base/clock.h"
+#include "common/base/metrics.h"
+#include "dispatcher/store/job_store_pg.h"
+#include "dispatcher/lane/shard.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,13 +1,13 @@
 // A stream in one process, without a database: source_memory behind stream, ring, replay and subscribers, on real
 // sockets. What is appended arrives; who comes back is served from the ring or from the log; what was taken back
 // resets.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "gateway/metrics.h"
-#include "gateway/replay.h"
-#include "gateway/source_memory.h"
-#include "gateway/source_redis.h"
-#include "gateway/stream.h"
-#include "gateway/subscriber.h"
+#include "gateway/stream/replay.h"
+#include "gateway/stream/source_memory.h"
+#include "gateway/stream/source_redis.h"
+#include "gateway/stream/stream.h"
+#include "gateway/subscribers/subscriber.h"
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
 #include <inttypes.h>

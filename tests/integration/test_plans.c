@@ -1,7 +1,7 @@
 // The plans of our statements when the planner knows nothing: statistics that say a large table is empty. They are
 // taken so while a queue happens to be empty, or while an import of millions is not committed yet
 // (docs/decisions/0006).
-#include "common/db_session.h"
+#include "common/db/db_session.h"
 #include "dispatcher/sql.h"
 #include "gateway/sql.h"
 #include "relay/sql.h"

@@ -1,6 +1,6 @@
 // redis_conn against a real Redis, and through a proxy that fails on demand.
-#include "common/clock.h"
-#include "common/redis_conn.h"
+#include "common/base/clock.h"
+#include "common/redis/redis_conn.h"
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
 #include "tests/support/redis_server.h"

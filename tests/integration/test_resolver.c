@@ -1,6 +1,6 @@
 // The resolver against a name server that does everything wrong.
-#include "common/clock.h"
-#include "common/resolver.h"
+#include "common/base/clock.h"
+#include "common/net/resolver.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/fixture.h"
 #include <arpa/inet.h>

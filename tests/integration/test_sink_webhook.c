@@ -1,7 +1,7 @@
 // The webhook sink against a real receiver: the bytes that arrive, and what its answers come to.
-#include "common/buffer.h"
-#include "common/seal.h"
-#include "dispatcher/sink_webhook.h"
+#include "common/base/buffer.h"
+#include "common/webhook/seal.h"
+#include "dispatcher/webhook/sink_webhook.h"
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
 #include "tests/support/script_server.h"

@@ -1,7 +1,7 @@
 // Subscribers on real sockets, without a gateway around them: what a socket that takes nothing does to itself and to
 // others (G7), and that a turn is one write.
 #include "gateway/metrics.h"
-#include "gateway/subscriber.h"
+#include "gateway/subscribers/subscriber.h"
 #include "tests/support/fixture.h"
 #include <errno.h>
 #include <netinet/in.h>

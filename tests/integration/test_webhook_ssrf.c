@@ -1,7 +1,7 @@
 // Server-side request forgery: every way to write an address that deliveries may not reach, through the webhook sink,
 // with a real receiver behind it that must hear nothing. Names are answered by a name server of this program's own.
-#include "common/resolver.h"
-#include "dispatcher/sink_webhook.h"
+#include "common/net/resolver.h"
+#include "dispatcher/webhook/sink_webhook.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>

@@ -1,6 +1,6 @@
 // stream_keys: the keys of messages on Redis, as this test's database has them.
 #pragma once
-#include "common/stream_message.h"
+#include "common/redis/stream_message.h"
 #include "tests/support/fixture.h"
 
 static inline struct stream_keys stream_keys_read(PGconn *conn) {

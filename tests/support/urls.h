@@ -1,5 +1,5 @@
 // urls: what is a URL for webhooks, search engines and callouts, and what is not, for the two places that judge: C
-// (common/http_target.c) and SQL (rowbell.url_problem).
+// (common/http/http_target.c) and SQL (rowbell.url_problem).
 #pragma once
 
 static const char *const good_urls[] = {

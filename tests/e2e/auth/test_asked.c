@@ -1,5 +1,5 @@
 // --auth callout and --auth header: somebody else says who it is.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/e2e/auth/world.h"
 #include <signal.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 // G7: nobody ever receives, live or by replay, what is not theirs.
-#include "common/buffer.h"
+#include "common/base/buffer.h"
 #include "tests/e2e/auth/world.h"
 #include <inttypes.h>
 #include <stdio.h>

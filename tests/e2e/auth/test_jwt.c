@@ -1,6 +1,6 @@
 // --auth jwt: tokens, keys and their rotation.
-#include "common/buffer.h"
-#include "common/clock.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
 #include "tests/e2e/auth/world.h"
 #include <inttypes.h>
 #include <openssl/evp.h>

@@ -1,5 +1,5 @@
 // Heartbeats, slow readers, caps, drain.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/e2e/gateway/world.h"
 #include <inttypes.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 // Where entries come from: Redis makes it fast, the log complete (G5, G9).
-#include "common/buffer.h"
-#include "common/clock.h"
-#include "common/stream_message.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
+#include "common/redis/stream_message.h"
 #include "tests/e2e/gateway/world.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/stream_keys.h"

@@ -1,5 +1,5 @@
 #include "tests/e2e/gateway/world.h"
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 // Positions across failovers, with real streaming replication (G6): ids that were issued and lost become
 // resets, older ones replay, none is issued twice; a switchover that loses nothing resets nobody. And gateways whose
 // reads go to a standby.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/e2e/stream/world.h"
 #include "tests/support/cluster.h"
 #include <inttypes.h>

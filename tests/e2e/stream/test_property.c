@@ -4,7 +4,7 @@
 // nothing else (G7); the log has each committed row exactly once (G1 to G4).
 //
 // ROWBELL_TEST_SEED=N runs one seed.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/e2e/stream/world.h"
 #include "tests/support/support.h"
 #include <inttypes.h>

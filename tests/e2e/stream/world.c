@@ -1,6 +1,6 @@
 #include "tests/e2e/stream/world.h"
-#include "common/buffer.h"
-#include "common/clock.h"
+#include "common/base/buffer.h"
+#include "common/base/clock.h"
 #include "tests/support/support.h"
 #include "tests/support/tcp_proxy.h"
 #include <inttypes.h>

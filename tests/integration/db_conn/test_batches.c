@@ -1,5 +1,5 @@
 // Batches, their parameters and answers; statements that are prepared once.
-#include "common/db_error.h"
+#include "common/db/db_error.h"
 #include "tests/integration/db_conn/world.h"
 #include <stdio.h>
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // A connection that is lost, and one that nobody answers on.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/integration/db_conn/world.h"
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,5 @@
 // What a session is like, whatever the database says, and what it hears.
-#include "common/clock.h"
+#include "common/base/clock.h"
 #include "tests/integration/db_conn/world.h"
 #include <stdio.h>
 

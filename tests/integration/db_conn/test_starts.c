@@ -1,7 +1,7 @@
 // A start that fails.
-#include "common/clock.h"
-#include "common/db_error.h"
-#include "common/schema_version.h"
+#include "common/base/clock.h"
+#include "common/db/db_error.h"
+#include "common/db/schema_version.h"
 #include "tests/integration/db_conn/world.h"
 #include <stdio.h>
 #include <string.h>

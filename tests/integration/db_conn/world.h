@@ -1,6 +1,6 @@
 // A connection of db_conn, what it was told, and the loop that it lives on.
 #pragma once
-#include "common/db_conn.h"
+#include "common/db/db_conn.h"
 #include "tests/support/fixture.h"
 #include "tests/support/tcp_proxy.h"
 #include <uv.h>

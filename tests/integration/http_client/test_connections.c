@@ -1,6 +1,6 @@
 // Names, addresses, and connections that are made, kept and closed.
-#include "common/http_connection.h"
-#include "common/resolver.h"
+#include "common/http/http_connection.h"
+#include "common/net/resolver.h"
 #include "tests/integration/http_client/world.h"
 #include "tests/support/loop.h"
 #include <arpa/inet.h>

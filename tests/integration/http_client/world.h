@@ -1,6 +1,6 @@
 // A client, the peer that it talks to, and what it was told.
 #pragma once
-#include "common/http_client.h"
+#include "common/http/http_client.h"
 #include "tests/support/fixture.h"
 #include "tests/support/script_server.h"
 #include <check.h>

@@ -1,6 +1,6 @@
 // Command lines, good and bad.
-#include "cli/arguments.h"
-#include "cli/parameters.h"
+#include "cli/line/arguments.h"
+#include "cli/line/parameters.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // docs/cli.md is what the table of commands says. ROWBELL_TEST_WRITE_DOCS=1 writes it anew.
-#include "cli/arguments.h"
+#include "cli/line/arguments.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
 #include <stdlib.h>
@@ -10,7 +10,7 @@ static const char path[] = SOURCE_ROOT "/docs/cli.md";
 static const char introduction[] =
     "# rowbell, the command line\n"
     "\n"
-    "This page is written from the program's own table of commands (`cli/commands.c`): a test compares them.\n"
+    "This page is written from the program's own table of commands (`cli/line/commands.c`): a test compares them.\n"
     "\n"
     "- The database is `--database-url`, else `ROWBELL_DATABASE_URL`, else `DATABASE_URL`.\n"
     "- Results go to stdout, everything else to stderr. An error is one line that says what to do about it.\n"

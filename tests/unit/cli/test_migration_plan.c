@@ -1,6 +1,6 @@
 // What runs on which database.
-#include "cli/migration_plan.h"
-#include "common/buffer.h"
+#include "cli/migrate/migration_plan.h"
+#include "common/base/buffer.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
 #include <string.h>

@@ -1,5 +1,5 @@
 // Event streams, whole and in pieces of one byte (HTML standard, 9.2.6).
-#include "cli/sse_parser.h"
+#include "cli/stream/sse_parser.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
 #include <string.h>

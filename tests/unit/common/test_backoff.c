@@ -1,5 +1,5 @@
 // backoff: doubles, stops at most_ms, and no two processes do the same.
-#include "common/backoff.h"
+#include "common/base/backoff.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 

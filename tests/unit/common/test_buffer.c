@@ -1,5 +1,5 @@
 // buffer: the invariant of its header, and JSON strings from any bytes.
-#include "common/buffer.h"
+#include "common/base/buffer.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <signal.h>

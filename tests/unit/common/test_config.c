@@ -1,5 +1,5 @@
 // config: flags, variables, defaults; errors that name the place and never the secret.
-#include "common/config.h"
+#include "common/base/config.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <fcntl.h>

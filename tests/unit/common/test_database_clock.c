@@ -1,5 +1,5 @@
 // The database's time between two looks at it, whatever this machine's clock says.
-#include "common/database_clock.h"
+#include "common/db/database_clock.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <stdlib.h>

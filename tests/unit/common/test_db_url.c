@@ -1,5 +1,5 @@
 // db_url: a parameter is named; a piece of a password is not.
-#include "common/db_url.h"
+#include "common/db/db_url.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <string.h>

@@ -1,4 +1,4 @@
-#include "common/egress.h"
+#include "common/net/egress.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <arpa/inet.h>

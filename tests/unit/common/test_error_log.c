@@ -1,7 +1,7 @@
 // error and log: one line, whatever is put in.
-#include "common/error.h"
-#include "common/json_read.h"
-#include "common/log.h"
+#include "common/base/error.h"
+#include "common/base/json_read.h"
+#include "common/base/log.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <math.h>

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/buffer.h"
-#include "common/http_request.h"
+#include "common/base/buffer.h"
+#include "common/http/http_request.h"
 #include "tests/support/fixture.h"
 
 #define HOST "Host: a\r\n"

@@ -1,4 +1,4 @@
-#include "common/http_target.h"
+#include "common/http/http_target.h"
 #include "tests/support/urls.h"
 #include "tests/unit/common/tests.h"
 #include <string.h>

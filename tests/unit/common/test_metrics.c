@@ -1,5 +1,5 @@
 // metrics: the text that Prometheus reads (exposition format 0.0.4).
-#include "common/metrics.h"
+#include "common/base/metrics.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <math.h>

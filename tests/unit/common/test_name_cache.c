@@ -1,5 +1,5 @@
 // With a time of its own: what is fresh, stale and faulty, and which look-up is the next.
-#include "common/name_cache.h"
+#include "common/net/name_cache.h"
 #include "tests/unit/common/tests.h"
 #include <stdio.h>
 #include <string.h>

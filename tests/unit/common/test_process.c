@@ -1,6 +1,6 @@
 // process: what every daemon does at its start and its end. Each case is a child process, watched from outside.
-#include "common/admin_endpoint.h"
-#include "common/process.h"
+#include "common/daemon/admin_endpoint.h"
+#include "common/daemon/process.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <arpa/inet.h>

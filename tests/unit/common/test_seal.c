@@ -1,5 +1,5 @@
 // seal: what is opened is what was sealed, and nothing else opens.
-#include "common/seal.h"
+#include "common/webhook/seal.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <stdlib.h>

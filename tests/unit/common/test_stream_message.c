@@ -1,5 +1,5 @@
 // stream_message: what goes over Redis comes back, and damage is never mistaken for entries.
-#include "common/stream_message.h"
+#include "common/redis/stream_message.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <signal.h>

@@ -1,8 +1,8 @@
 // The dispatcher over a store that answers when the test says: what is sent, kept, given back, and sent again (G4).
-#include "common/clock.h"
-#include "common/metrics.h"
-#include "dispatcher/dispatcher.h"
-#include "dispatcher/endpoint.h"
+#include "common/base/clock.h"
+#include "common/base/metrics.h"
+#include "dispatcher/lane/dispatcher.h"
+#include "dispatcher/lane/endpoint.h"
 #include "dispatcher/metrics.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdio.h>

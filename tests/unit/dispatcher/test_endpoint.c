@@ -1,6 +1,6 @@
 // Slots and turns (G7): no subscription gets more than it may, each gets some.
-#include "dispatcher/endpoint.h"
-#include "dispatcher/shard.h"
+#include "dispatcher/lane/endpoint.h"
+#include "dispatcher/lane/shard.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdio.h>
 #include <string.h>

@@ -1,5 +1,5 @@
 // Slots are shared by the time for which they are held (G7): slow endpoints, however many, leave room for the others.
-#include "dispatcher/fair_share.h"
+#include "dispatcher/lane/fair_share.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdlib.h>
 

@@ -1,5 +1,5 @@
 // What becomes of a job after an attempt: a table.
-#include "dispatcher/job.h"
+#include "dispatcher/lane/job.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
 

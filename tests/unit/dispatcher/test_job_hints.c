@@ -1,5 +1,5 @@
 // NOTIFY rowbell_jobs, which anybody may send: followed at a pace, and none is lost (G7).
-#include "dispatcher/job_hints.h"
+#include "dispatcher/lane/job_hints.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdio.h>
 #include <string.h>

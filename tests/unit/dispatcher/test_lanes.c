@@ -1,5 +1,5 @@
 #include "dispatcher/lanes.h"
-#include "dispatcher/pg_array.h"
+#include "common/db/pg_array.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
 

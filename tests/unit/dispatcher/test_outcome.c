@@ -1,4 +1,4 @@
-#include "dispatcher/outcome.h"
+#include "dispatcher/webhook/outcome.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/dispatcher/webhook_tests.h"
 #include <check.h>

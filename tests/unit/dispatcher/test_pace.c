@@ -1,5 +1,5 @@
 // A rate is kept in every window of time, whoever asks and when.
-#include "dispatcher/pace.h"
+#include "dispatcher/lane/pace.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <limits.h>
 

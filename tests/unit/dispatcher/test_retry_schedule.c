@@ -1,5 +1,5 @@
 // Who owns retries: the job's schedule (WEBHOOKS, "Retry, and who owns it").
-#include "dispatcher/retry_schedule.h"
+#include "dispatcher/lane/retry_schedule.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
 

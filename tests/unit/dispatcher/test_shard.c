@@ -1,5 +1,5 @@
 // Ownership as a plan: simulated fleets of dispatchers that look at one lock table.
-#include "dispatcher/shard.h"
+#include "dispatcher/lane/shard.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdlib.h>
 

@@ -1,6 +1,6 @@
 // docs/operating.md lists every flag and every metric as the tables of the programs have them (config.def,
 // metrics.def). ROWBELL_TEST_WRITE_DOCS=1 writes these lists anew.
-#include "common/buffer.h"
+#include "common/base/buffer.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -17,7 +17,7 @@ struct metric_row {
 
 #define OPTION(kind, field, flag, fallback, argument, help) {flag, fallback, argument, help},
 static const struct option_row common_options[] = {
-#include "common/config.def"
+#include "common/base/config.def"
     {0}};
 static const struct option_row relay_options[] = {
 #include "relay/config.def"

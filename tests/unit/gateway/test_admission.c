@@ -1,4 +1,4 @@
-#include "gateway/admission.h"
+#include "gateway/http/admission.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 

@@ -1,5 +1,5 @@
 // The bytes of the wire, to the byte: clients of years depend on them.
-#include "gateway/frame.h"
+#include "gateway/stream/frame.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 #include <string.h>

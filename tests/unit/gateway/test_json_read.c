@@ -1,4 +1,4 @@
-#include "common/json_read.h"
+#include "common/base/json_read.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/auth_tests.h"
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 // Tokens and keys made by npm jose, and by hand what jose would not make (tests/auth/make_vectors.mjs).
-#include "common/buffer.h"
-#include "gateway/jwt.h"
+#include "common/base/buffer.h"
+#include "gateway/auth/jwt.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/auth_tests.h"
 #include <stdio.h>

@@ -1,4 +1,4 @@
-#include "gateway/parameter_name.h"
+#include "gateway/http/parameter_name.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 

@@ -1,4 +1,4 @@
-#include "gateway/resume.h"
+#include "gateway/stream/resume.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 

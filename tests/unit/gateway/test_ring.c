@@ -1,4 +1,4 @@
-#include "gateway/ring.h"
+#include "gateway/stream/ring.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 #include <stdlib.h>

@@ -1,5 +1,5 @@
 // Who is found by an event's scope (G7), against a model that asks everybody.
-#include "gateway/scope_index.h"
+#include "gateway/subscribers/scope_index.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/auth_tests.h"
 #include <stdio.h>

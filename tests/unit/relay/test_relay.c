@@ -1,6 +1,6 @@
 // The relay's machine against a strict fake of its store: every operation is answered by the test, so each order of
 // events can be played without a clock or a database.
-#include "common/metrics.h"
+#include "common/base/metrics.h"
 #include "relay/metrics.h"
 #include "relay/relay.h"
 #include "tests/support/fixture.h"
