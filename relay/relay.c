@@ -7,6 +7,7 @@
 // the relay as a whole back off. A pass whose conditions take too long is done again one event at a time, too; but
 // first the event's conditions are examined one by one, so that a slow one counts only against its own subscription.
 #include "relay/relay.h"
+#include "common/base/random.h"
 #include "common/db/db_error.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
@@ -167,7 +168,7 @@ static void rest(struct relay *relay) {
 static void back_off(struct relay *relay, const struct error *error) {
     move(relay, RELAY_BACKING_OFF);
     low_water_init(&relay->water);
-    uint64_t wait_ms = db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5) : backoff_next_ms(&relay->backoff);
+    uint64_t wait_ms = db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, random_unit()) : backoff_next_ms(&relay->backoff, random_unit());
     log_warn("pass_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate),
              LOG_INT("retry_ms", wait_ms));
     metric_add(METRIC_FANOUT_ERRORS, NULL, NULL, 1);

@@ -1,4 +1,5 @@
 #include "relay/relay_wake.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/db/db_conn.h"
 #include "common/base/log.h"

@@ -1,5 +1,7 @@
 #include "common/db/db_batch.h"
 #include "common/base/memory.h"
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -141,4 +143,9 @@ struct db_batch *db_batch_list_take_first(struct db_batch_list *list) {
             list->last = NULL;
     }
     return batch;
+}
+
+const char *db_format_int(char text[static 24], int64_t value) {
+    snprintf(text, 24, "%" PRId64, value);
+    return text;
 }

@@ -8,6 +8,7 @@
 // callbacks and on_down are delivered by `soon` in the loop's next turn. So no owner is ever called from inside its own
 // call.
 #include "common/db/db_conn.h"
+#include "common/base/random.h"
 #include "common/base/clock.h"
 #include "common/db/db_conn_inside.h"
 #include "common/db/db_error.h"
@@ -614,7 +615,7 @@ void db_conn_drop(struct db_conn *conn, const struct error *why) {
         remedy_add(&error);
     conn_move(conn, STATE_WAITING);
     conn_disconnect(conn, &error);
-    uint64_t retry_ms = backoff_next_ms(&conn->backoff);
+    uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
     bool news = down_is_news(conn, &error);
     // The owner of an on_down says it in its own words.
     log_write(news && !conn->options.on_down && conn->ever_up ? LOG_WARN : LOG_DEBUG, "db_disconnected",

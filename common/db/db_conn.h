@@ -81,6 +81,12 @@ void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg
 // in the loop's next turn. No effect on a conn that is down.
 void db_conn_reset(struct db_conn *conn, const char *reason);
 
+// An integer as a statement's value. It lives to the end of the enclosing block.
+#define DB_INT(value) db_format_int((char[24]){0}, (int64_t)(value))
+const char *db_format_int(char text[static 24], int64_t value);
+// Stands for the two arguments value_count and values: db_batch_add(batch, &sql_x, DB_VALUES(name, DB_INT(seq))).
+#define DB_VALUES(...) (int)(sizeof (const char *[]){__VA_ARGS__} / sizeof(const char *)), ((const char *[]){__VA_ARGS__})
+
 // A batch is begun, filled and sent in one go, without returning to the loop. On a conn that is down the callback
 // gets ERROR_CONNECT in a later turn. values are text format, copied; NULL is SQL NULL. A statement is prepared ahead
 // of its batch, so it cannot name what an earlier statement of the same batch creates.

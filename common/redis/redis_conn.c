@@ -6,6 +6,7 @@
 // in conn_drop. hiredis frees its context itself after a failed connect callback and after the disconnect callback; in
 // every other case conn_drop does. An abandoned context has data NULL, so that what it still reports is ignored.
 #include "common/redis/redis_conn.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/db/db_url.h"
@@ -586,7 +587,7 @@ static void conn_drop(struct redis_conn *conn, const struct error *why) {
         error_wrap(&error, "%s", conn->state == STATE_UP ? "the connection to Redis was lost" : "connect to Redis");
     conn->state = STATE_WAITING;
     conn_disconnect(conn);
-    uint64_t retry_ms = backoff_next_ms(&conn->backoff);
+    uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
     log_write(conn->down_told ? LOG_DEBUG : LOG_WARN, "redis_disconnected",
               LOG_FIELDS(LOG_TEXT("role", conn->options.channel ? "subscriber" : "publisher"),
                          LOG_TEXT("reason", error.text), LOG_INT("retry_ms", retry_ms)));

@@ -6,7 +6,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "dispatcher/index/index_write.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "dispatcher/sql.h"
 #include <assert.h>
 #include <stdio.h>
@@ -279,10 +279,10 @@ static void read_next(struct batch *batch) {
     struct buffer seqs = {0};
     char id[16];
     snprintf(id, sizeof id, "%d", batch->queue->subscription_id);
-    pg_array_begin(&seqs);
+    db_array_begin(&seqs);
     for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++)
-        pg_array_int(&seqs, batch->items[i]->delivery->event_seq);
-    const char *values[] = {id, pg_array_end(&seqs)};
+        db_array_int(&seqs, batch->items[i]->delivery->event_seq);
+    const char *values[] = {id, db_array_end(&seqs)};
     db_query(batch->queue->sink->conn, batch->target->engine ? &sql_index_read : &sql_index_write, 2, values,
              INDEX_DEADLINE_MS, on_read, batch);
     buffer_free(&seqs);

@@ -7,7 +7,7 @@
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
 #include "dispatcher/index/index_write.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -124,7 +124,7 @@ static void on_step_due(void *arg) {
 // Gives the turn back. The next step begins when it is due and has a turn.
 static void step_end(struct index_walk *walk, uint64_t delay_ms) {
     clear_documents(walk);
-    pg_array_begin(&walk->refused_rows);
+    db_array_begin(&walk->refused_rows);
     if (walk->has_turn) {
         walk->has_turn = false;
         walk->queue->turn_taken = false;
@@ -167,7 +167,7 @@ static void save(struct index_walk *walk, const char *phase, const char *after_k
     snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
     snprintf(mark, sizeof mark, "%" PRId64, walk->mark);
     snprintf(count, sizeof count, "%zu", rows);
-    const char *values[] = {id, walk->item->table, mark, phase, after_key, count, pg_array_end(&walk->refused_rows)};
+    const char *values[] = {id, walk->item->table, mark, phase, after_key, count, db_array_end(&walk->refused_rows)};
     db_query(walk->sink->conn, &sql_index_walk_save, 7, values, INDEX_DEADLINE_MS,
              strcmp(phase, "done") == 0 ? on_saved_done : on_saved, walk);
 }
@@ -178,7 +178,7 @@ static void note_refused(struct index_walk *walk, const struct index_document *d
     char row[300];
     snprintf(row, sizeof row, "%.80s: %.200s", document->key, problem);
     plain_text_make(row, strlen(row)); // it may be cut within a character
-    pg_array_text(&walk->refused_rows, row);
+    db_array_text(&walk->refused_rows, row);
     if (walk->refused++ == 0)
         snprintf(walk->first_refused, sizeof walk->first_refused, "%s", row);
 }
@@ -343,16 +343,16 @@ static void on_list(void *arg, const struct http_outcome *http) {
         return;
     bool good = walk->target->engine->judge_list(http->answer, &keys, &walk->listed);
     struct buffer array = {0};
-    pg_array_begin(&array);
+    db_array_begin(&array);
     for (size_t i = 0; i < walk->listed; i++) {
         if (keys[i][0] != '\0') // one that we did not write
-            pg_array_text(&array, keys[i]);
+            db_array_text(&array, keys[i]);
         free(keys[i]);
     }
     free(keys);
     char id[16];
     snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
-    const char *values[] = {id, walk->item->table, pg_array_end(&array)};
+    const char *values[] = {id, walk->item->table, db_array_end(&array)};
     walk->moment = index_moment(walk->sink);
     if (good)
         db_query(walk->sink->conn, &sql_index_read_keys, 3, values, INDEX_DEADLINE_MS, on_keys_read, walk);

@@ -1,4 +1,5 @@
 #include "dispatcher/index/sink_index.h"
+#include "common/base/random.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -198,7 +199,7 @@ void index_queue_note(struct index_queue *queue, struct attempt_outcome *outcome
         backoff_reset(&queue->backoff);
     } else if (outcome->class != CLASS_LOST && !outcome->unsent) {
         // Else every waiting job would try, each in its turn, whether the target is back.
-        uint64_t pause_ms = backoff_next_ms(&queue->backoff);
+        uint64_t pause_ms = backoff_next_ms(&queue->backoff, random_unit());
         if (pause_ms > outcome->after_ms)
             outcome->after_ms = pause_ms;
         outcome->pause_endpoint = true;

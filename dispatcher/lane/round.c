@@ -1,6 +1,7 @@
 // Attempts and what becomes of them: ends are collected and written by the next round, whose claims bring the jobs that
 // are sent next. See dispatcher.c for what may fail.
 #include "common/base/clock.h"
+#include "common/base/random.h"
 #include "common/db/db_error.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -347,7 +348,7 @@ static void round_failed(struct dispatcher *d, const struct error *error) {
         log_debug("round_conflict", LOG_TEXT("lane", d->options.lane), LOG_TEXT("error", error->text));
         return; // the same again at once
     }
-    uint64_t wait_ms = backoff_next_ms(&d->backoff);
+    uint64_t wait_ms = backoff_next_ms(&d->backoff, random_unit());
     d->retry_at_ms = clock_ms() + wait_ms;
     if (d->up && error->code != ERROR_CANCELLED)
         log_warn("round_failed", LOG_TEXT("lane", d->options.lane), LOG_TEXT("error", error->text),

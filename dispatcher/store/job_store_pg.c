@@ -1,13 +1,14 @@
 // The happy path: calls become batches on one pipelined connection and answers come back in order. The failure modes
 // are those of db_conn: every call in flight is answered with an error, and on_down says that the shards are gone.
 #include "dispatcher/store/job_store_pg.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/db/db_conn.h"
 #include "dispatcher/store/event_id.h"
 #include "common/base/memory.h"
 #include "dispatcher/lane/job_hints.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "dispatcher/sql.h"
 #include <assert.h>
 #include <inttypes.h>
@@ -103,7 +104,7 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
     const int array_count = plain ? DELIVERED_ARRAYS : FINISH_ARRAYS;
     size_t count = 0;
     for (int i = 0; i < array_count; i++)
-        pg_array_begin(&arrays[i]);
+        db_array_begin(&arrays[i]);
     uint64_t now = clock_ms();
     for (size_t i = 0; i < round->end_count; i++) {
         const struct job_end *end = round->ends[i];
@@ -111,36 +112,36 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
             continue;
         count++;
         struct buffer *to = arrays;
-        pg_array_int(to++, end->ref.subscription_id);
-        pg_array_int(to++, end->ref.event_seq);
-        pg_array_int(to++, end->ref.token);
-        pg_array_int(to++, end->attempt);
-        pg_array_int(to++, (int64_t)(now - end->started_ms));
-        pg_array_number(to++, end->dns_ms);
-        pg_array_number(to++, end->connect_ms);
-        pg_array_number(to++, end->tls_ms);
-        pg_array_number(to++, end->first_byte_ms);
-        pg_array_number(to++, end->total_ms);
+        db_array_int(to++, end->ref.subscription_id);
+        db_array_int(to++, end->ref.event_seq);
+        db_array_int(to++, end->ref.token);
+        db_array_int(to++, end->attempt);
+        db_array_int(to++, (int64_t)(now - end->started_ms));
+        db_array_number(to++, end->dns_ms);
+        db_array_number(to++, end->connect_ms);
+        db_array_number(to++, end->tls_ms);
+        db_array_number(to++, end->first_byte_ms);
+        db_array_number(to++, end->total_ms);
         if (end->status > 0)
-            pg_array_int(to++, end->status);
+            db_array_int(to++, end->status);
         else
-            pg_array_null(to++);
-        pg_array_text(to++, end->peer);
-        pg_array_text(to++, end->response_head);
+            db_array_null(to++);
+        db_array_text(to++, end->peer);
+        db_array_text(to++, end->response_head);
         if (!plain) {
-            pg_array_text(to++, end->fate);
-            pg_array_int(to++, (int64_t)end->delay_ms);
-            pg_array_text(to++, end->class);
-            pg_array_text(to++, end->error);
-            pg_array_int(to++, (int64_t)end->pause_ms);
-            pg_array_text(to++, end->subject);
-            pg_array_int(to++, end->uncounts);
+            db_array_text(to++, end->fate);
+            db_array_int(to++, (int64_t)end->delay_ms);
+            db_array_text(to++, end->class);
+            db_array_text(to++, end->error);
+            db_array_int(to++, (int64_t)end->pause_ms);
+            db_array_text(to++, end->subject);
+            db_array_int(to++, end->uncounts);
         }
         assert(to == arrays + array_count);
     }
     const char *values[FINISH_ARRAYS];
     for (int i = 0; i < array_count; i++)
-        values[i] = pg_array_end(&arrays[i]);
+        values[i] = db_array_end(&arrays[i]);
     if (count)
         db_batch_add(batch, plain ? &sql_job_finish_delivered : &sql_job_finish, array_count, values);
     for (int i = 0; i < array_count; i++)
@@ -151,15 +152,15 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
 static void add_refs(struct db_batch *batch, const struct db_statement *statement, const struct job_ref *refs,
                      size_t count, const char *last) {
     struct buffer ids = {0}, seqs = {0}, tokens = {0};
-    pg_array_begin(&ids);
-    pg_array_begin(&seqs);
-    pg_array_begin(&tokens);
+    db_array_begin(&ids);
+    db_array_begin(&seqs);
+    db_array_begin(&tokens);
     for (size_t i = 0; i < count; i++) {
-        pg_array_int(&ids, refs[i].subscription_id);
-        pg_array_int(&seqs, refs[i].event_seq);
-        pg_array_int(&tokens, refs[i].token);
+        db_array_int(&ids, refs[i].subscription_id);
+        db_array_int(&seqs, refs[i].event_seq);
+        db_array_int(&tokens, refs[i].token);
     }
-    const char *values[] = {pg_array_end(&ids), pg_array_end(&seqs), pg_array_end(&tokens), last};
+    const char *values[] = {db_array_end(&ids), db_array_end(&seqs), db_array_end(&tokens), last};
     db_batch_add(batch, statement, last ? 4 : 3, values);
     buffer_free(&ids);
     buffer_free(&seqs);
@@ -169,31 +170,31 @@ static void add_refs(struct db_batch *batch, const struct db_statement *statemen
 // What has to follow the ends: the next jobs of subjects, alerts. Returns how many statements were added.
 static int add_consequences(struct db_batch *batch, const struct job_round *round) {
     struct buffer ids = {0}, subjects = {0}, poisoned = {0}, seqs = {0}, attempts = {0};
-    pg_array_begin(&ids);
-    pg_array_begin(&subjects);
-    pg_array_begin(&poisoned);
-    pg_array_begin(&seqs);
-    pg_array_begin(&attempts);
+    db_array_begin(&ids);
+    db_array_begin(&subjects);
+    db_array_begin(&poisoned);
+    db_array_begin(&seqs);
+    db_array_begin(&attempts);
     int passed_count = 0, poisoned_count = 0;
     for (size_t i = 0; i < round->end_count; i++) {
         const struct job_end *end = round->ends[i];
         bool passed = strcmp(end->fate, "delivered") == 0 || strcmp(end->fate, "cancelled") == 0;
         if (end->subject && passed) {
-            pg_array_int(&ids, end->ref.subscription_id);
-            pg_array_text(&subjects, end->subject);
+            db_array_int(&ids, end->ref.subscription_id);
+            db_array_text(&subjects, end->subject);
             passed_count++;
         } else if (strcmp(end->fate, "poisoned") == 0) {
-            pg_array_int(&poisoned, end->ref.subscription_id);
-            pg_array_int(&seqs, end->ref.event_seq);
-            pg_array_int(&attempts, end->attempt);
+            db_array_int(&poisoned, end->ref.subscription_id);
+            db_array_int(&seqs, end->ref.event_seq);
+            db_array_int(&attempts, end->attempt);
             poisoned_count++;
         }
     }
     if (passed_count)
-        db_batch_add(batch, &sql_job_unblock, 2, (const char *[]){pg_array_end(&ids), pg_array_end(&subjects)});
+        db_batch_add(batch, &sql_job_unblock, 2, (const char *[]){db_array_end(&ids), db_array_end(&subjects)});
     if (poisoned_count)
         db_batch_add(batch, &sql_job_poisoned, 3,
-                     (const char *[]){pg_array_end(&poisoned), pg_array_end(&seqs), pg_array_end(&attempts)});
+                     (const char *[]){db_array_end(&poisoned), db_array_end(&seqs), db_array_end(&attempts)});
     buffer_free(&ids);
     buffer_free(&subjects);
     buffer_free(&poisoned);
@@ -208,16 +209,16 @@ static bool add_claim(struct db_batch *batch, const struct job_round *round, boo
     struct buffer arrays[ARRAYS] = {0};
     size_t count = 0;
     for (int i = 0; i < ARRAYS; i++)
-        pg_array_begin(&arrays[i]);
+        db_array_begin(&arrays[i]);
     for (size_t i = 0; i < round->claim_count; i++) {
         const struct job_claim *claim = &round->claims[i];
         if (claim->ordered != ordered)
             continue;
-        pg_array_int(&arrays[0], claim->subscription_id);
-        pg_array_int(&arrays[1], claim->slots);
-        pg_array_int(&arrays[2], claim->lease_ms);
-        pg_array_int(&arrays[3], claim->lowest);
-        pg_array_int(&arrays[4], claim->highest);
+        db_array_int(&arrays[0], claim->subscription_id);
+        db_array_int(&arrays[1], claim->slots);
+        db_array_int(&arrays[2], claim->lease_ms);
+        db_array_int(&arrays[3], claim->lowest);
+        db_array_int(&arrays[4], claim->highest);
         count++;
     }
     char token[32], bytes[32], grace[32];
@@ -226,7 +227,7 @@ static bool add_claim(struct db_batch *batch, const struct job_round *round, boo
     snprintf(grace, sizeof grace, "%" PRIu64, round->throttle_grace_ms);
     const char *values[ARRAYS + 3] = {[ARRAYS] = token, bytes, grace};
     for (int i = 0; i < ARRAYS; i++)
-        values[i] = pg_array_end(&arrays[i]);
+        values[i] = db_array_end(&arrays[i]);
     if (count)
         db_batch_add(batch, ordered ? &sql_job_claim_ordered : &sql_job_claim, ARRAYS + 3, values);
     for (int i = 0; i < ARRAYS; i++)
@@ -373,10 +374,10 @@ static void store_round(void *arg, const struct job_round *round, job_round_done
     }
     if (round->disable_count) {
         struct buffer ids = {0};
-        pg_array_begin(&ids);
+        db_array_begin(&ids);
         for (size_t i = 0; i < round->disable_count; i++)
-            pg_array_int(&ids, round->disables[i]);
-        db_batch_add(batch, &sql_subscription_disable, 1, (const char *[]){pg_array_end(&ids)});
+            db_array_int(&ids, round->disables[i]);
+        db_batch_add(batch, &sql_subscription_disable, 1, (const char *[]){db_array_end(&ids)});
         buffer_free(&ids);
         at++;
     }
@@ -422,15 +423,15 @@ static void store_changes(void *arg, const struct subscription_known *known, siz
     struct call *call = call_new(store, done_arg);
     call->done.changes = done;
     struct buffer ids = {0}, versions = {0};
-    pg_array_begin(&ids);
-    pg_array_begin(&versions);
+    db_array_begin(&ids);
+    db_array_begin(&versions);
     for (size_t i = 0; i < count; i++) {
-        pg_array_int(&ids, known[i].id);
-        pg_array_text(&versions, known[i].version);
+        db_array_int(&ids, known[i].id);
+        db_array_text(&versions, known[i].version);
     }
     char kinds[32];
     snprintf(kinds, sizeof kinds, "{%s}", store->options.kind);
-    const char *values[] = {pg_array_end(&ids), pg_array_end(&versions), kinds};
+    const char *values[] = {db_array_end(&ids), db_array_end(&versions), kinds};
     db_query(store->conn, &sql_subscription_changes, 3, values, DEADLINE_MS, changes_answered, call);
     buffer_free(&ids);
     buffer_free(&versions);
@@ -458,7 +459,7 @@ static void promote_answered(void *arg, const struct db_reply *reply, const stru
         time_told(call, reply->results[0]);
         const PGresult *result = reply->results[1];
         more = cell_int(result, 0, 0) >= PROMOTE_LIMIT;
-        pg_array_each_int(PQgetvalue(result, 0, 1), collect_id, &list);
+        db_array_each_int(PQgetvalue(result, 0, 1), collect_id, &list);
         if (cell(result, 0, 3))
             next_due_ms = cell_int(result, 0, 3) > 0 ? cell_int(result, 0, 3) : 0;
     }
@@ -482,10 +483,10 @@ static void hold_answered(void *arg, const struct db_reply *reply, const struct 
 }
 
 static void write_ids(struct buffer *array, const int *ids, size_t count) {
-    pg_array_begin(array);
+    db_array_begin(array);
     for (size_t i = 0; i < count; i++)
-        pg_array_int(array, ids[i]);
-    pg_array_end(array);
+        db_array_int(array, ids[i]);
+    db_array_end(array);
 }
 
 static void store_hold(void *arg, const int *subscription_ids, size_t count, held_done *done, void *done_arg) {
@@ -539,13 +540,13 @@ static void store_release_held(void *arg, const struct job_release *releases, si
     struct call *call = call_new(store, done_arg);
     call->done.released = done;
     struct buffer ids = {0}, counts = {0};
-    pg_array_begin(&ids);
-    pg_array_begin(&counts);
+    db_array_begin(&ids);
+    db_array_begin(&counts);
     for (size_t i = 0; i < count; i++) {
-        pg_array_int(&ids, releases[i].subscription_id);
-        pg_array_int(&counts, releases[i].count);
+        db_array_int(&ids, releases[i].subscription_id);
+        db_array_int(&counts, releases[i].count);
     }
-    send_job_query(store, &sql_job_release, 2, (const char *[]){pg_array_end(&ids), pg_array_end(&counts)}, released,
+    send_job_query(store, &sql_job_release, 2, (const char *[]){db_array_end(&ids), db_array_end(&counts)}, released,
                    call);
     buffer_free(&ids);
     buffer_free(&counts);
@@ -584,11 +585,11 @@ static void send_shards(struct job_store_pg *store, const struct db_statement *s
     struct call *call = call_new(store, done_arg);
     call->done.shards = done;
     struct buffer ids = {0};
-    pg_array_begin(&ids);
+    db_array_begin(&ids);
     for (int shard = 0; shard < SHARD_COUNT; shard++)
         if (shards & shard_bit(shard))
-            pg_array_int(&ids, shard);
-    const char *values[] = {pg_array_end(&ids), store->lock_offset};
+            db_array_int(&ids, shard);
+    const char *values[] = {db_array_end(&ids), store->lock_offset};
     db_query(store->conn, statement, 2, values, DEADLINE_MS, shards_answered, call);
     buffer_free(&ids);
 }
@@ -629,13 +630,13 @@ static void store_leases(void *arg, const int *subscription_ids, size_t count, l
 static void store_cut(void *arg, const struct lease_count *leases, size_t count) {
     struct job_store_pg *store = arg;
     struct buffer ids = {0}, owners = {0};
-    pg_array_begin(&ids);
-    pg_array_begin(&owners);
+    db_array_begin(&ids);
+    db_array_begin(&owners);
     for (size_t i = 0; i < count; i++) {
-        pg_array_int(&ids, leases[i].subscription_id);
-        pg_array_int(&owners, leases[i].owner);
+        db_array_int(&ids, leases[i].subscription_id);
+        db_array_int(&owners, leases[i].owner);
     }
-    send_job_query(store, &sql_lease_cut, 2, (const char *[]){pg_array_end(&ids), pg_array_end(&owners)}, NULL, NULL);
+    send_job_query(store, &sql_lease_cut, 2, (const char *[]){db_array_end(&ids), db_array_end(&owners)}, NULL, NULL);
     buffer_free(&ids);
     buffer_free(&owners);
 }

@@ -8,6 +8,7 @@
 // A job that fails alone is counted, set aside and tried again alone (2 s doubling to 1 min), while the others go on
 // without it; its fifth failure poisons it and marks the log.
 #include "dispatcher/stream/sink_sse.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/db/db_conn.h"
@@ -18,7 +19,7 @@
 #include "common/redis/redis_conn.h"
 #include "common/redis/stream_message.h"
 #include "dispatcher/metrics.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -136,7 +137,7 @@ static bool is_data_fault(const struct error *error) {
 static void system_fault(struct stream *stream, const struct error *error) {
     stream->state = STATE_IDLE;
     stream->woken = true;
-    uint64_t wait_ms = db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff);
+    uint64_t wait_ms = db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
     stream->retry_at_ms = clock_ms() + wait_ms;
     if (stream->sse->up && error->code != ERROR_CANCELLED)
         log_warn("append_failed", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text),
@@ -151,10 +152,10 @@ static void send_append(struct stream *stream, int64_t lowest, int64_t highest, 
     snprintf(from, sizeof from, "%" PRId64, lowest);
     snprintf(to, sizeof to, "%" PRId64, highest);
     struct buffer seqs = {0};
-    pg_array_begin(&seqs);
+    db_array_begin(&seqs);
     for (size_t i = 0; except && i < except->count; i++)
-        pg_array_int(&seqs, except->seqs[i]);
-    const char *values[] = {id, from, to, pg_array_end(&seqs), sse->redis ? "f" : "t"};
+        db_array_int(&seqs, except->seqs[i]);
+    const char *values[] = {id, from, to, db_array_end(&seqs), sse->redis ? "f" : "t"};
     struct db_batch *batch = db_batch_begin(sse->conn);
     db_batch_add(batch, &sql_stream_lock, 1, values);
     db_batch_add(batch, &sql_stream_append, 5, values);
@@ -182,10 +183,10 @@ static void list_suspects(struct stream *stream) {
     char id[16];
     snprintf(id, sizeof id, "%d", stream->id);
     struct buffer seqs = {0};
-    pg_array_begin(&seqs);
+    db_array_begin(&seqs);
     for (size_t i = 0; i < stream->faulty.count; i++)
-        pg_array_int(&seqs, stream->faulty.seqs[i]);
-    db_query(stream->sse->conn, &sql_stream_suspects, 2, (const char *[]){id, pg_array_end(&seqs)}, DEADLINE_MS,
+        db_array_int(&seqs, stream->faulty.seqs[i]);
+    db_query(stream->sse->conn, &sql_stream_suspects, 2, (const char *[]){id, db_array_end(&seqs)}, DEADLINE_MS,
              suspects_listed, stream);
     buffer_free(&seqs);
 }
@@ -262,7 +263,7 @@ static void try_next(struct stream *stream) {
         return;
     }
     if (stream->faulty.count > 0)
-        stream->faulty_at_ms = clock_ms() + backoff_next_ms(&stream->data_backoff);
+        stream->faulty_at_ms = clock_ms() + backoff_next_ms(&stream->data_backoff, random_unit());
     else
         backoff_reset(&stream->data_backoff);
     stream->state = STATE_IDLE;

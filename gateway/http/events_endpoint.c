@@ -1,4 +1,5 @@
 #include "gateway/http/events_endpoint.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -134,7 +135,7 @@ static void refuse(const struct events_endpoint *endpoint, struct http_exchange 
     metric_add(METRIC_STREAM_OPENED, "refused", NULL, 1);
     metric_add(METRIC_STREAM_REFUSED, reason, NULL, 1);
     if (strcmp(request->method, "HEAD") != 0) {
-        frame_append_retry(&body, jitter_ms((uint64_t)endpoint->config->retry_ms, 0.5));
+        frame_append_retry(&body, jitter_ms((uint64_t)endpoint->config->retry_ms, 0.5, random_unit()));
     }
     write_and_close(endpoint, exchange, request, &body);
     buffer_free(&body);

@@ -1,4 +1,5 @@
 #include "gateway/subscribers/drain.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -29,7 +30,7 @@ static void on_step(uv_timer_t *timer) {
     uint64_t now = clock_ms();
     uint64_t left_ms = now < drain->end_ms ? drain->end_ms - now : 0;
     for (size_t quota = drain_quota(subscribers_count(drain->subscribers), left_ms); quota > 0; quota--) {
-        subscribers_disconnect_one(drain->subscribers, jitter_ms(drain->retry_ms, 0.5));
+        subscribers_disconnect_one(drain->subscribers, jitter_ms(drain->retry_ms, 0.5, random_unit()));
     }
     if (subscribers_count(drain->subscribers) == 0) {
         uv_close((uv_handle_t *)timer, on_closed);

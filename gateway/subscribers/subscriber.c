@@ -10,6 +10,7 @@
 // <= `position` was given to its socket (or came before it); `pending` of those after it are in the ring, the first of
 // them at or after `cursor`; with a socket that is not full, pending is 0 after each write.
 #include "gateway/subscribers/subscriber.h"
+#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -511,7 +512,7 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
     if (error) {
         struct buffer text = {0};
         log_warn("replay_failed", LOG_TEXT("error", error->text));
-        frame_append_retry(&text, jitter_ms(all->options.retry_ms, 0.5));
+        frame_append_retry(&text, jitter_ms(all->options.retry_ms, 0.5, random_unit()));
         subscriber_send(subscriber, text.bytes, text.length);
         buffer_free(&text);
         subscriber_close(subscriber, "replay_failed");
@@ -689,7 +690,7 @@ static void close_ended(struct subscribers *all, uint64_t now) {
         if (end > now && end < next) {
             next = end;
         } else if (end > 0 && end <= now) {
-            subscriber_say_goodbye(subscriber, jitter_ms(all->options.retry_ms, 0.5));
+            subscriber_say_goodbye(subscriber, jitter_ms(all->options.retry_ms, 0.5, random_unit()));
             subscriber_close(subscriber, "grant_ended");
         }
     }

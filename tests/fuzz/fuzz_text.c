@@ -2,7 +2,7 @@
 // are what they were.
 #include "common/base/json_read.h"
 #include "common/base/plain_text.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "gateway/stream/sql_array.h"
 #include "tests/fuzz/fuzz.h"
 
@@ -39,10 +39,10 @@ FUZZ_TARGET(text) {
     char *text = input_text(bytes, length), *exact = input_copy(bytes, length);
     struct buffer array = {0};
     int count = 0;
-    pg_array_begin(&array);
-    pg_array_text(&array, text);
-    require_element(pg_array_end(&array), text);
-    pg_array_each_int(text, each_int, &count);
+    db_array_begin(&array);
+    db_array_text(&array, text);
+    require_element(db_array_end(&array), text);
+    db_array_each_int(text, each_int, &count);
     buffer_clear(&array);
     buffer_char(&array, '{');
     sql_array_append(&array, text);

@@ -1,5 +1,6 @@
 // backoff: doubles, stops at most_ms, and no two processes do the same.
 #include "common/base/backoff.h"
+#include "common/base/random.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 
@@ -13,17 +14,17 @@ START_TEST(backoff_doubles_to_the_most) {
     for (int round = 0; round < 200; round++) {
         struct backoff backoff = {.first_ms = 100, .most_ms = 5000};
         for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++)
-            assert_about(backoff_next_ms(&backoff), expected[i]);
+            assert_about(backoff_next_ms(&backoff, random_unit()), expected[i]);
         ck_assert_uint_eq(backoff.failures, sizeof expected / sizeof expected[0]);
         backoff_reset(&backoff);
-        assert_about(backoff_next_ms(&backoff), 100);
+        assert_about(backoff_next_ms(&backoff, random_unit()), 100);
     }
 }
 END_TEST
 
 START_TEST(backoff_survives_years_of_failures) {
     struct backoff backoff = {.first_ms = 2000, .most_ms = UINT32_MAX, .failures = UINT32_MAX};
-    assert_about(backoff_next_ms(&backoff), UINT32_MAX);
+    assert_about(backoff_next_ms(&backoff, random_unit()), UINT32_MAX);
     ck_assert_uint_eq(backoff.failures, UINT32_MAX);
 }
 END_TEST
@@ -32,7 +33,7 @@ START_TEST(jitter_fills_its_range_and_stays_in_it) {
     uint64_t least = UINT64_MAX;
     uint64_t most = 0;
     for (int i = 0; i < 10000; i++) {
-        uint64_t value = jitter_ms(1000, 0.5);
+        uint64_t value = jitter_ms(1000, 0.5, random_unit());
         ck_assert_uint_ge(value, 500);
         ck_assert_uint_le(value, 1500);
         least = value < least ? value : least;
@@ -40,8 +41,8 @@ START_TEST(jitter_fills_its_range_and_stays_in_it) {
     }
     ck_assert_uint_lt(least, 520);
     ck_assert_uint_gt(most, 1480);
-    ck_assert_uint_eq(jitter_ms(1000, 0), 1000);
-    ck_assert_uint_eq(jitter_ms(0, 1), 0);
+    ck_assert_uint_eq(jitter_ms(1000, 0, random_unit()), 1000);
+    ck_assert_uint_eq(jitter_ms(0, 1, random_unit()), 0);
 }
 END_TEST
 

@@ -1,5 +1,5 @@
 #include "dispatcher/lanes.h"
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
 
@@ -50,20 +50,20 @@ static void sum(void *arg, int value) {
 
 START_TEST(array_literals) {
     struct buffer array = {0};
-    pg_array_begin(&array);
-    pg_array_text(&array, "a\"b\\c, {}");
-    pg_array_text(&array, NULL);
-    pg_array_text(&array, "");
-    pg_array_int(&array, -5);
-    pg_array_number(&array, -1);
-    pg_array_number(&array, 1.5);
-    ck_assert_str_eq(pg_array_end(&array), "{\"a\\\"b\\\\c, {}\",NULL,\"\",-5,NULL,1.500}");
-    pg_array_begin(&array);
-    ck_assert_str_eq(pg_array_end(&array), "{}");
+    db_array_begin(&array);
+    db_array_text(&array, "a\"b\\c, {}");
+    db_array_text(&array, NULL);
+    db_array_text(&array, "");
+    db_array_int(&array, -5);
+    db_array_number(&array, -1);
+    db_array_number(&array, 1.5);
+    ck_assert_str_eq(db_array_end(&array), "{\"a\\\"b\\\\c, {}\",NULL,\"\",-5,NULL,1.500}");
+    db_array_begin(&array);
+    ck_assert_str_eq(db_array_end(&array), "{}");
     buffer_free(&array);
     int total = 0;
-    pg_array_each_int("{1,2,3}", sum, &total);
-    pg_array_each_int("{}", sum, &total);
+    db_array_each_int("{1,2,3}", sum, &total);
+    db_array_each_int("{}", sum, &total);
     ck_assert_int_eq(total, 123);
 }
 END_TEST

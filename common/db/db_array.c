@@ -1,9 +1,9 @@
-#include "common/db/pg_array.h"
+#include "common/db/db_array.h"
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
-void pg_array_begin(struct buffer *array) {
+void db_array_begin(struct buffer *array) {
     buffer_clear(array);
     buffer_char(array, '{');
 }
@@ -13,14 +13,14 @@ static void separate(struct buffer *array) {
         buffer_char(array, ',');
 }
 
-void pg_array_int(struct buffer *array, int64_t value) {
+void db_array_int(struct buffer *array, int64_t value) {
     separate(array);
     buffer_int(array, value);
 }
 
-void pg_array_number(struct buffer *array, double value) {
+void db_array_number(struct buffer *array, double value) {
     if (!(value >= 0)) {
-        pg_array_null(array);
+        db_array_null(array);
         return;
     }
     separate(array);
@@ -32,9 +32,9 @@ void pg_array_number(struct buffer *array, double value) {
                   4);
 }
 
-void pg_array_text(struct buffer *array, const char *text) {
+void db_array_text(struct buffer *array, const char *text) {
     if (!text) {
-        pg_array_null(array);
+        db_array_null(array);
         return;
     }
     separate(array);
@@ -51,17 +51,17 @@ void pg_array_text(struct buffer *array, const char *text) {
     buffer_char(array, '"');
 }
 
-void pg_array_null(struct buffer *array) {
+void db_array_null(struct buffer *array) {
     separate(array);
     buffer_text(array, "NULL");
 }
 
-const char *pg_array_end(struct buffer *array) {
+const char *db_array_end(struct buffer *array) {
     buffer_char(array, '}');
     return buffer_cstr(array);
 }
 
-void pg_array_each_int(const char *text, void (*each)(void *arg, int value), void *arg) {
+void db_array_each_int(const char *text, void (*each)(void *arg, int value), void *arg) {
     while (*text == '{' || *text == ',') {
         char *end;
         long value = strtol(text + 1, &end, 10);

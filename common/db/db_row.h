@@ -1,0 +1,27 @@
+// db_row: reads the values of a result in text format. SQL NULL reads as NULL, 0 or false.
+#pragma once
+#include <libpq-fe.h>
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+// Returns a view into the result.
+static inline const char *db_text(const PGresult *result, int row, int column) {
+    return PQgetisnull(result, row, column) ? NULL : PQgetvalue(result, row, column);
+}
+
+static inline int64_t db_int64(const PGresult *result, int row, int column) {
+    return strtoll(PQgetvalue(result, row, column), NULL, 10);
+}
+
+static inline int db_int(const PGresult *result, int row, int column) {
+    return (int)db_int64(result, row, column);
+}
+
+static inline double db_double(const PGresult *result, int row, int column) {
+    return strtod(PQgetvalue(result, row, column), NULL);
+}
+
+static inline bool db_bool(const PGresult *result, int row, int column) {
+    return PQgetvalue(result, row, column)[0] == 't';
+}
