@@ -32,23 +32,27 @@ struct child {
 // Installed, all programs lie together; in a build directory each in its component's.
 static bool find_program(const char *name, char ret_path[PATH_MAX], struct error *ret_error) {
     char self[PATH_MAX];
-    ssize_t length = readlink("/proc/self/exe", self, sizeof(self) - 1);
-    if (length < 0)
+    ssize_t length = readlink("/proc/self/exe", self, sizeof self - 1);
+    if (length < 0) {
         return error_set(ret_error, ERROR_IO, "/proc/self/exe: %m");
+    }
     self[length] = 0;
     const char *directory = dirname(self);
-    if (snprintf(ret_path, PATH_MAX, "%s/rowbell-%s", directory, name) < PATH_MAX && access(ret_path, X_OK) == 0)
+    if (snprintf(ret_path, PATH_MAX, "%s/rowbell-%s", directory, name) < PATH_MAX && access(ret_path, X_OK) == 0) {
         return true;
+    }
     if (snprintf(ret_path, PATH_MAX, "%s/../%s/rowbell-%s", directory, name, name) < PATH_MAX &&
-        access(ret_path, X_OK) == 0)
+        access(ret_path, X_OK) == 0) {
         return true;
+    }
     return error_set(ret_error, ERROR_IO, "rowbell-%s is not beside this program (%s)", name, directory);
 }
 
 static bool add_argument(void *arg, const char *value) {
     struct child *child = arg;
-    if (child->argument_count < MAX_ARGUMENTS - 2)
+    if (child->argument_count < MAX_ARGUMENTS - 2) {
         child->arguments[child->argument_count++] = memory_copy_text(value);
+    }
     return true;
 }
 
@@ -68,8 +72,9 @@ static void command_lines(struct cli *cli, struct child children[CHILDREN]) {
     add_flag(&(struct repeated){dispatcher, "--allow-egress"}, "127.0.0.0/8");
     add_flag(&(struct repeated){dispatcher, "--allow-egress"}, "::1");
     option_each(cli, "allow-egress", ',', add_flag, &(struct repeated){dispatcher, "--allow-egress"});
-    if (option_given(cli, "listen"))
+    if (option_given(cli, "listen")) {
         add_flag(&(struct repeated){gateway, "--listen"}, option_value(cli, "listen"));
+    }
     option_each(cli, "cors-origin", ',', add_flag, &(struct repeated){gateway, "--cors-origin"});
     add_argument(gateway, "--auth");
     add_argument(gateway, "none"); // on the loopback address
@@ -90,27 +95,32 @@ static bool child_start(struct child *child, const char *name, const sigset_t *s
     }
     setpgid(0, 0);
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    if (getppid() != parent)
+    if (getppid() != parent) {
         _exit(1);
+    }
     sigprocmask(SIG_UNBLOCK, signals, NULL);
     char *argv[MAX_ARGUMENTS + 1] = {child->path};
-    for (int i = 0; i < child->argument_count; i++)
+    for (int i = 0; i < child->argument_count; i++) {
         argv[i + 1] = (char *)child->arguments[i];
+    }
     execv(child->path, argv);
     fprintf(stderr, "%s: %s\n", child->path, strerror(errno));
     _exit(127);
 }
 
 static void stop_all(struct child children[CHILDREN]) {
-    for (int i = 0; i < CHILDREN; i++)
-        if (children[i].pid > 0)
+    for (int i = 0; i < CHILDREN; i++) {
+        if (children[i].pid > 0) {
             kill(children[i].pid, SIGTERM);
+        }
+    }
 }
 
 static int running(const struct child children[CHILDREN]) {
     int count = 0;
-    for (int i = 0; i < CHILDREN; i++)
+    for (int i = 0; i < CHILDREN; i++) {
         count += children[i].pid > 0;
+    }
     return count;
 }
 
@@ -118,12 +128,14 @@ static int running(const struct child children[CHILDREN]) {
 static void reap(struct child children[CHILDREN], bool stopping, bool *ret_ok, struct error *ret_error) {
     for (int i = 0; i < CHILDREN; i++) {
         int status;
-        if (children[i].pid == 0 || waitpid(children[i].pid, &status, WNOHANG) != children[i].pid)
+        if (children[i].pid == 0 || waitpid(children[i].pid, &status, WNOHANG) != children[i].pid) {
             continue;
+        }
         children[i].pid = 0;
         bool clean = WIFEXITED(status) && WEXITSTATUS(status) == 0;
-        if ((stopping && clean) || !*ret_ok)
+        if ((stopping && clean) || !*ret_ok) {
             continue;
+        }
         *ret_ok = error_set(ret_error, ERROR_IO, "rowbell-%s ended with %s %d, so the others were stopped", names[i],
                             WIFEXITED(status) ? "status" : "signal",
                             WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
@@ -132,8 +144,9 @@ static void reap(struct child children[CHILDREN], bool stopping, bool *ret_ok, s
 
 static bool watch(struct child children[CHILDREN], const sigset_t *signals, bool ok, struct error *ret_error) {
     bool stopping = !ok;
-    if (stopping)
+    if (stopping) {
         stop_all(children);
+    }
     while (running(children) > 0) {
         siginfo_t info;
         int signal = sigwaitinfo(signals, &info);
@@ -148,15 +161,19 @@ static bool watch(struct child children[CHILDREN], const sigset_t *signals, bool
 
 bool run_dev(struct cli *cli, struct error *ret_error) {
     struct child children[CHILDREN] = {0};
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) // says better what is wrong than three children would
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // says better what is wrong than three children would
         return false;
+    }
     cli_disconnect(cli);
-    for (int i = 0; i < CHILDREN; i++)
-        if (!find_program(names[i], children[i].path, ret_error))
+    for (int i = 0; i < CHILDREN; i++) {
+        if (!find_program(names[i], children[i].path, ret_error)) {
             return false;
+        }
+    }
     // Not on their command lines, which others can see.
-    if (option_given(cli, "database-url"))
+    if (option_given(cli, "database-url")) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
+    }
     command_lines(cli, children);
 
     sigset_t signals;
@@ -166,11 +183,14 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
     sigaddset(&signals, SIGCHLD);
     sigprocmask(SIG_BLOCK, &signals, NULL);
     bool ok = true;
-    for (int i = 0; i < CHILDREN && ok; i++)
+    for (int i = 0; i < CHILDREN && ok; i++) {
         ok = child_start(&children[i], names[i], &signals, ret_error);
+    }
     ok = watch(children, &signals, ok, ret_error);
-    for (int i = 0; i < CHILDREN; i++)
-        for (int k = 0; k < children[i].argument_count; k++)
+    for (int i = 0; i < CHILDREN; i++) {
+        for (int k = 0; k < children[i].argument_count; k++) {
             free((char *)children[i].arguments[k]);
+        }
+    }
     return ok;
 }

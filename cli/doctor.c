@@ -24,9 +24,10 @@ static void print_problems(const PGresult *problems) {
 }
 
 static void print_json(const PGresult *schema, const PGresult *problems) {
-    json_object *rows = output_json_rows(schema), *more = problems != NULL ? output_json_rows(problems) : NULL;
-    for (size_t i = 0; more != NULL && i < json_object_array_length(more); i++)
+    json_object *rows = output_json_rows(schema), *more = problems ? output_json_rows(problems) : NULL;
+    for (size_t i = 0; more && i < json_object_array_length(more); i++) {
         json_object_array_add(rows, json_object_get(json_object_array_get_idx(more, i)));
+    }
     json_object_put(more);
     output_json(rows);
 }
@@ -36,8 +37,9 @@ bool run_doctor(struct cli *cli, struct error *ret_error) {
     char now[24];
     snprintf(now, sizeof now, "%" PRId64, clock_wall_us() / 1000000);
     if (!cli_connect(cli, CONNECT_FOR_DOCTOR, ret_error) ||
-        !cli_query(cli, &sql_doctor_schema, 0, NULL, &schema, ret_error))
+        !cli_query(cli, &sql_doctor_schema, 0, NULL, &schema, ret_error)) {
         return false;
+    }
     // Where something is wrong with the schema, the rest may be unreadable because of it.
     int count = PQntuples(schema);
     bool read = cli_query(cli, &sql_doctor, 1, (const char *const[]){now}, &problems, ret_error);
@@ -46,10 +48,11 @@ bool run_doctor(struct cli *cli, struct error *ret_error) {
         return false;
     }
     count += PQntuples(problems);
-    if (cli->json)
+    if (cli->json) {
         print_json(schema, problems);
-    else if (count == 0)
+    } else if (count == 0) {
         puts("nothing is wrong");
+    }
     if (!cli->json) {
         print_problems(schema);
         print_problems(problems);

@@ -22,11 +22,14 @@ static const char keys_comment[] =
     "// For connect(): the queries that a change touches. An empty key is the whole collection.\n";
 
 static bool is_identifier(const char *text) {
-    if (text[0] == 0 || isdigit((unsigned char)text[0]))
+    if (text[0] == 0 || isdigit((unsigned char)text[0])) {
         return false;
-    for (; *text != 0; text++)
-        if ((unsigned char)*text >= 128 || (!isalnum((unsigned char)*text) && *text != '_' && *text != '$'))
+    }
+    for (; *text != 0; text++) {
+        if ((unsigned char)*text >= 128 || (!isalnum((unsigned char)*text) && *text != '_' && *text != '$')) {
             return false;
+        }
+    }
     return true;
 }
 
@@ -38,20 +41,22 @@ static void append_string(struct buffer *out, const char *text) {
 static void append_property(struct buffer *out, const char *table) {
     bool plain = is_identifier(table) && strcmp(table, "__proto__") != 0;
     buffer_text(out, plain ? "  " : "  [");
-    if (plain)
+    if (plain) {
         buffer_text(out, table);
-    else
+    } else {
         append_string(out, table);
+    }
     buffer_text(out, plain ? ": " : "]: ");
 }
 
 static void append_array(struct buffer *out, json_object *key, bool names) {
     for (size_t i = 0; i < json_object_array_length(key); i++) {
         buffer_text(out, i > 0 ? ", " : "");
-        if (names)
+        if (names) {
             append_string(out, json_object_get_string(json_object_array_get_idx(key, i)));
-        else
+        } else {
             buffer_text(out, "Part");
+        }
     }
 }
 
@@ -126,12 +131,14 @@ bool run_generate_client(struct cli *cli, struct error *ret_error) {
     PGresult *tables = NULL;
     const char *module = option_value(cli, "module");
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_generate_client, 0, NULL, &tables, ret_error))
+        !cli_query(cli, &sql_generate_client, 0, NULL, &tables, ret_error)) {
         return false;
-    if (cli->json)
+    }
+    if (cli->json) {
         output_rows(tables, true);
-    else
-        write_typescript(tables, module != NULL ? module : "rowbell");
+    } else {
+        write_typescript(tables, module ? module : "rowbell");
+    }
     PQclear(tables);
     return true;
 }

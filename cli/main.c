@@ -12,14 +12,17 @@ int main(int argc, char **argv) {
     struct error error = {0};
     bool exit_early = false;
     bool ok = arguments_parse(commands, argc, argv, &cli, &exit_early, &error);
-    if (ok && !exit_early)
+    if (ok && !exit_early) {
         ok = cli.command->run(&cli, &error);
+    }
     cli_disconnect(&cli);
     free(cli.given);
-    if (ok && (fflush(stdout) != 0 || ferror(stdout)))
+    if (ok && (fflush(stdout) != 0 || ferror(stdout))) {
         ok = error_set(&error, ERROR_IO, "standard output: %m");
-    if (ok)
+    }
+    if (ok) {
         return 0;
+    }
     fflush(stdout);
     fprintf(stderr, "rowbell: %s\n", error.text);
     return error_exit_status(&error);

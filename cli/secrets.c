@@ -25,53 +25,57 @@ static void add_base64(struct buffer *buffer, const char *prefix, const unsigned
     EVP_EncodeBlock((unsigned char *)base64, bytes, SECRET_BYTES);
     buffer_text(buffer, prefix);
     buffer_text(buffer, base64);
-    OPENSSL_cleanse(base64, sizeof(base64));
+    OPENSSL_cleanse(base64, sizeof base64);
 }
 
 static void make_hmac(struct buffer *text) {
     unsigned char bytes[SECRET_BYTES];
-    int done = RAND_bytes(bytes, sizeof(bytes));
+    int done = RAND_bytes(bytes, sizeof bytes);
     assert(done == 1);
     add_base64(text, "whsec_", bytes);
-    OPENSSL_cleanse(bytes, sizeof(bytes));
+    OPENSSL_cleanse(bytes, sizeof bytes);
 }
 
 static void make_ed25519(struct buffer *private_text, struct buffer *public_text) {
     unsigned char seed[SECRET_BYTES], public_key[SECRET_BYTES];
-    size_t length = sizeof(public_key);
-    int done = RAND_bytes(seed, sizeof(seed));
-    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof(seed));
-    assert(done == 1 && key != NULL);
+    size_t length = sizeof public_key;
+    int done = RAND_bytes(seed, sizeof seed);
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, seed, sizeof seed);
+    assert(done == 1 && key);
     done = EVP_PKEY_get_raw_public_key(key, public_key, &length);
     assert(done == 1);
     EVP_PKEY_free(key);
     add_base64(private_text, "whsk_", seed);
     add_base64(public_text, "whpk_", public_key);
-    OPENSSL_cleanse(seed, sizeof(seed));
+    OPENSSL_cleanse(seed, sizeof seed);
 }
 
 // The first line of a file, or of standard input for "-".
 static bool read_secret_file(const char *path, struct buffer *text, struct error *ret_error) {
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
-    if (file == NULL)
+    if (!file) {
         return error_set(ret_error, ERROR_IO, "--secret-file %s: %m", path);
+    }
     char line[MAX_OWN_SECRET_BYTES + 2];
-    bool ok = fgets(line, sizeof(line), file) != NULL;
-    if (file != stdin)
+    bool ok = fgets(line, sizeof line, file) != NULL;
+    if (file != stdin) {
         fclose(file);
+    }
     size_t length = ok ? strcspn(line, "\r\n") : 0;
-    if (length == 0 || length > MAX_OWN_SECRET_BYTES)
+    if (length == 0 || length > MAX_OWN_SECRET_BYTES) {
         ok = error_set(ret_error, ERROR_USAGE, "--secret-file %s: its first line must be a secret of at most %d bytes",
                        path, MAX_OWN_SECRET_BYTES);
-    else
+    } else {
         buffer_append(text, line, length);
-    OPENSSL_cleanse(line, sizeof(line));
+    }
+    OPENSSL_cleanse(line, sizeof line);
     return ok;
 }
 
 void secret_wipe(struct buffer *buffer) {
-    if (buffer->bytes != NULL)
+    if (buffer->bytes) {
         OPENSSL_cleanse(buffer->bytes, buffer->length);
+    }
     buffer_free(buffer);
 }
 
@@ -81,14 +85,16 @@ bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_s
     struct buffer *text = &secret->text;
     const char *path = option_value(cli, "secret-file");
     bool ed25519 = option_given(cli, "ed25519");
-    if (path != NULL && ed25519)
+    if (path && ed25519) {
         return error_set(ret_error, ERROR_USAGE, "--secret-file and --ed25519 exclude each other");
-    if (path != NULL && !read_secret_file(path, text, ret_error))
+    }
+    if (path && !read_secret_file(path, text, ret_error)) {
         return false;
+    }
     if (ed25519) {
         make_ed25519(text, &secret->shown);
         secret->is_public = true;
-    } else if (path == NULL && keys->count > 0) {
+    } else if (!path && keys->count > 0) {
         make_hmac(text);
         buffer_append(&secret->shown, text->bytes, text->length);
     }
@@ -96,8 +102,9 @@ bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_s
 }
 
 void new_secret_plain(const struct new_secret *secret, struct buffer *ret_form) {
-    if (secret->text.length == 0)
+    if (secret->text.length == 0) {
         return;
+    }
     buffer_text(ret_form, "plain:");
     buffer_append(ret_form, secret->text.bytes, secret->text.length);
 }
@@ -109,7 +116,7 @@ void new_secret_wipe(struct new_secret *secret) {
 
 void new_secret_print(const struct new_secret *secret, const char *from_database, json_object *json) {
     const char *shown = secret->shown.length > 0 ? secret->shown.bytes : from_database;
-    if (json != NULL) {
+    if (json) {
         json_object *value = *shown != 0 ? json_object_new_string(shown) : NULL;
         json_object_object_add(json, "secret", secret->is_public ? NULL : value);
         json_object_object_add(json, "public_key", secret->is_public ? value : NULL);
@@ -126,16 +133,18 @@ void new_secret_print(const struct new_secret *secret, const char *from_database
 
 bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error) {
     PGresult *row;
-    if (!cli_query(cli, &sql_subscription_seal, 1, &name, &row, ret_error))
+    if (!cli_query(cli, &sql_subscription_seal, 1, &name, &row, ret_error)) {
         return false;
+    }
     bool found = PQntuples(row) > 0;
     if (found) {
-        snprintf(ret_place->seal_id, sizeof(ret_place->seal_id), "%s", PQgetvalue(row, 0, 0));
+        snprintf(ret_place->seal_id, sizeof ret_place->seal_id, "%s", PQgetvalue(row, 0, 0));
         ret_place->is_index = strcmp(PQgetvalue(row, 0, 1), "index") == 0;
     }
     PQclear(row);
-    if (!found)
+    if (!found) {
         error_set(ret_error, ERROR_SQL, "there is no subscription %s: see rowbell subscription list", name);
+    }
     return found;
 }
 
@@ -146,8 +155,9 @@ struct seal_place secret_place_main(const struct secret_place *place) {
 bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const char *name, const char *text,
                          struct error *ret_error) {
     struct secret_place place;
-    if (!secret_place_read(cli, name, &place, ret_error))
+    if (!secret_place_read(cli, name, &place, ret_error)) {
         return false;
+    }
     struct buffer form = {0};
     seal_text(keys, secret_place_main(&place), text, &form);
     const char *values[] = {name, "0", form.bytes};
@@ -170,8 +180,9 @@ static bool reseal(const struct seal_keys *keys, struct seal_place place, const 
     }
     struct buffer text = {0};
     bool ok = seal_open(keys, place, form, &text, ret_error);
-    if (ok)
+    if (ok) {
         seal_text(keys, place, buffer_cstr(&text), ret_stored);
+    }
     secret_wipe(&text);
     *ret_changed |= ok;
     return ok;
@@ -189,11 +200,13 @@ static bool reseal_array(const struct seal_keys *keys, struct seal_place place, 
         struct buffer after = {0};
         bool ok = reseal(keys, place, json_object_get_string(json_object_array_get_idx(secrets, i)), &after,
                          ret_changed, ret_error);
-        if (ok)
+        if (ok) {
             json_object_array_add(ret_after, json_object_new_string(buffer_cstr(&after)));
+        }
         buffer_free(&after);
-        if (!ok)
+        if (!ok) {
             return false;
+        }
     }
     return true;
 }
@@ -206,23 +219,25 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
     const char *client_key = PQgetisnull(rows, row, 3) ? NULL : PQgetvalue(rows, row, 3);
     json_object *secrets = json_tokener_parse(secrets_text), *after = json_object_new_array();
     struct secret_place place = {.is_index = strcmp(PQgetvalue(rows, row, 5), "index") == 0};
-    snprintf(place.seal_id, sizeof(place.seal_id), "%s", PQgetvalue(rows, row, 4));
+    snprintf(place.seal_id, sizeof place.seal_id, "%s", PQgetvalue(rows, row, 4));
     struct buffer key_after = {0};
     bool changed = false;
     bool ok = reseal_array(&rekeying->keys, secret_place_main(&place), secrets, after, &changed, ret_error) &&
-              (client_key == NULL || reseal(&rekeying->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY},
-                                            client_key, &key_after, &changed, ret_error));
-    if (!ok)
+              (!client_key || reseal(&rekeying->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY}, client_key,
+                                     &key_after, &changed, ret_error));
+    if (!ok) {
         error_wrap(ret_error, "subscription %s", name);
+    }
     rekeying->current += ok && !changed;
     rekeying->sealed += ok && changed;
     if (ok && changed && !rekeying->dry_run) {
         const char *values[] = {id, secrets_text, json_object_to_json_string_ext(after, JSON_C_TO_STRING_NOSLASHESCAPE),
-                                client_key, client_key != NULL ? key_after.bytes : NULL};
+                                client_key, client_key ? key_after.bytes : NULL};
         PGresult *result = NULL;
         ok = cli_query(cli, &sql_secrets_store, 5, values, &result, ret_error);
-        if (ok && atoi(PQgetvalue(result, 0, 0)) == 0)
+        if (ok && atoi(PQgetvalue(result, 0, 0)) == 0) {
             ok = error_set(ret_error, ERROR_SQL, "subscription %s was changed meanwhile: run it again", name);
+        }
         PQclear(result);
     }
     json_object_put(secrets);
@@ -233,16 +248,18 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
 
 bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
     struct rekeying rekeying = {.dry_run = option_given(cli, "dry-run")};
-    if (!secrets_keys(&rekeying.keys, ret_error))
+    if (!secrets_keys(&rekeying.keys, ret_error)) {
         return false;
+    }
     PGresult *rows = NULL;
     bool ok = rekeying.keys.count > 0 ||
               error_set(ret_error, ERROR_USAGE,
                         "ROWBELL_SECRET_KEY is not set: give the new key, then the old ones, with commas between");
     ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
          cli_query(cli, &sql_secrets_list, 0, NULL, &rows, ret_error);
-    for (int row = 0; ok && row < PQntuples(rows); row++)
+    for (int row = 0; ok && row < PQntuples(rows); row++) {
         ok = rekey_one(cli, &rekeying, rows, row, ret_error);
+    }
     PQclear(rows);
     if (ok && cli->json) {
         json_object *json = json_object_new_object();

@@ -21,8 +21,9 @@ static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_e
         json_object_object_add(json, "tables", output_json_rows(tables));
         output_json(json);
     } else if (ok) {
-        if (clear_screen)
+        if (clear_screen) {
             fputs("\033[H\033[2J", stdout);
+        }
         output_record(status, 0);
         puts("");
         output_table(subscriptions);
@@ -38,11 +39,13 @@ static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_e
 
 bool run_status(struct cli *cli, struct error *ret_error) {
     bool watch = option_given(cli, "watch");
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error))
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) {
         return false;
+    }
     do {
-        if (!print_status(cli, watch && isatty(STDOUT_FILENO), ret_error))
+        if (!print_status(cli, watch && isatty(STDOUT_FILENO), ret_error)) {
             return false;
+        }
     } while (watch && !ferror(stdout) && poll(NULL, 0, WATCH_MS) == 0);
     return true;
 }

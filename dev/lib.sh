@@ -26,7 +26,7 @@ packages_for() {
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
     on) printf '%s\n' debootstrap ;;
-    lint) printf '%s\n' clang clang-format clang-tidy libclang-rt-dev cppcheck docker-compose ;;
+    lint) printf '%s\n' clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac
 }

@@ -4,10 +4,10 @@
 // metrics, and tried again when its chore is due; a session that is lost took the lock along.
 #include "dispatcher/housekeeper.h"
 #include "common/base/clock.h"
-#include "common/db/db_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/db/db_conn.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
@@ -86,8 +86,9 @@ static void lock_tried(void *arg, const struct db_reply *reply, const struct err
         log_info("housekeeping");
         self->due_ms[FOLLOW_FAILOVER] = 0;
     }
-    if (self->locked && !self->closing)
+    if (self->locked && !self->closing) {
         uv_timer_start(&self->timer, on_timer, PAUSE_MS, TICK_MS);
+    }
 }
 
 static void told(void *arg, const struct db_reply *reply, const struct error *error) {
@@ -99,8 +100,9 @@ static void told(void *arg, const struct db_reply *reply, const struct error *er
         metric_set(METRIC_HOUSEKEEPING_FAILING_SINCE, chores[self->running].name, NULL,
                    well ? 0 : strtod(PQgetvalue(reply->results[0], 0, 0), NULL));
     }
-    if (!self->closing)
+    if (!self->closing) {
         uv_timer_start(&self->timer, on_timer, PAUSE_MS, TICK_MS);
+    }
 }
 
 // Tells the database what came of a step; failure NULL: it succeeded.
@@ -113,8 +115,9 @@ static void tell(struct housekeeper *self, const char *failure) {
 // A chore is through for now.
 static void rest(struct housekeeper *self, enum chore_id id) {
     self->due_ms[id] = clock_ms() + chores[id].every_ms;
-    if (self->done[id] > 0)
+    if (self->done[id] > 0) {
         log_info(chores[id].name, LOG_INT("count", self->done[id]));
+    }
     self->done[id] = 0;
 }
 
@@ -130,22 +133,26 @@ static void step_done(void *arg, const struct db_reply *reply, const struct erro
         more = chores[id].full > 0 && count >= chores[id].full;
         if (chores[id].full < 0) {
             more = !PQgetisnull(result, 0, 1);
-            if (more)
+            if (more) {
                 self->after_seq[id] = strtoll(PQgetvalue(result, 0, 1), NULL, 10);
-            else if (chores[id].full == ANEW)
+            } else if (chores[id].full == ANEW) {
                 self->after_seq[id] = 0;
+            }
         }
     } else if (failed) {
         log_warn("housekeeping_failed", LOG_TEXT("chore", chores[id].name), LOG_TEXT("error", error->text));
     }
-    if (!more)
+    if (!more) {
         rest(self, id);
-    if (self->closing)
+    }
+    if (self->closing) {
         return;
-    if (self->locked && (failed || !self->well[id]))
+    }
+    if (self->locked && (failed || !self->well[id])) {
         tell(self, failed ? error->text : NULL);
-    else
+    } else {
         uv_timer_start(&self->timer, on_timer, PAUSE_MS, TICK_MS);
+    }
 }
 
 static void take_step(struct housekeeper *self, enum chore_id id) {
@@ -154,10 +161,12 @@ static void take_step(struct housekeeper *self, enum chore_id id) {
     int count = 0;
     snprintf(age, sizeof age, "%ld", self->age_ms[id]);
     snprintf(after, sizeof after, "%" PRId64, self->after_seq[id]);
-    if (self->has_age[id])
+    if (self->has_age[id]) {
         values[count++] = age;
-    if (chores[id].full < 0)
+    }
+    if (chores[id].full < 0) {
         values[count++] = after;
+    }
     self->running = id;
     self->busy = true;
     db_query(self->conn, chores[id].statement, count, values, STEP_DEADLINE_MS, step_done, self);
@@ -166,21 +175,24 @@ static void take_step(struct housekeeper *self, enum chore_id id) {
 static void on_timer(uv_timer_t *timer) {
     struct housekeeper *self = timer->data;
     uint64_t now = clock_ms();
-    if (self->busy || !db_conn_is_up(self->conn))
+    if (self->busy || !db_conn_is_up(self->conn)) {
         return;
+    }
     if (!self->locked) {
-        if (now < self->lock_at_ms)
+        if (now < self->lock_at_ms) {
             return;
+        }
         self->lock_at_ms = now + LOCK_MS;
         self->busy = true;
         db_query(self->conn, &sql_housekeeping_lock, 0, NULL, STEP_DEADLINE_MS, lock_tried, self);
         return;
     }
-    for (int id = 0; id < CHORES; id++)
+    for (int id = 0; id < CHORES; id++) {
         if (now >= self->due_ms[id]) {
             take_step(self, (enum chore_id)id);
             return;
         }
+    }
 }
 
 static void came_up(void *arg, struct db_conn *conn) {
@@ -203,8 +215,9 @@ struct housekeeper *housekeeper_new(uv_loop_t *loop, const struct housekeeper_op
     self->age_ms[PRUNE_ATTEMPTS] = options->keep_attempts_ms;
     self->age_ms[PRUNE_STREAM] = options->keep_stream_ms;
     self->age_ms[DISABLE_FAILING] = FAILING_MOST_MS;
-    for (int id = 0; id < CHORES; id++)
+    for (int id = 0; id < CHORES; id++) {
         self->has_age[id] = self->age_ms[id] > 0;
+    }
     uv_timer_init(loop, &self->timer);
     self->timer.data = self;
     uv_timer_start(&self->timer, on_timer, TICK_MS, TICK_MS);
@@ -227,8 +240,9 @@ static void timer_closed(uv_handle_t *handle) {
     void (*on_closed)(void *) = self->on_closed;
     void *arg = self->closed_arg;
     free(self);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void conn_closed(void *arg) {
@@ -238,8 +252,9 @@ static void conn_closed(void *arg) {
 
 void housekeeper_close(struct housekeeper *self, void (*on_closed)(void *arg), void *arg) {
     if (!self) {
-        if (on_closed)
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     self->closing = true;

@@ -5,21 +5,21 @@
 //
 // A prepare and a check handle write what a loop turn appended, once before and once after the poll for events, and
 // keep the stream's timer at its due time.
-#include "common/daemon/admin_endpoint.h"
 #include "common/base/clock.h"
-#include "common/http/http_server.h"
 #include "common/base/log.h"
+#include "common/daemon/admin_endpoint.h"
 #include "common/daemon/process.h"
+#include "common/http/http_server.h"
 #include "gateway/config.h"
-#include "gateway/subscribers/drain.h"
 #include "gateway/http/events_endpoint.h"
-#include "gateway/metrics.h"
 #include "gateway/http/receipts_endpoint.h"
+#include "gateway/metrics.h"
 #include "gateway/stream/replay.h"
 #include "gateway/stream/ring.h"
 #include "gateway/stream/source_log.h"
 #include "gateway/stream/source_redis.h"
 #include "gateway/stream/stream.h"
+#include "gateway/subscribers/drain.h"
 #include "gateway/subscribers/subscriber.h"
 #include <string.h>
 
@@ -102,7 +102,7 @@ static void tell_readiness(struct gateway *gateway) {
         reason = "stream: neither the database nor Redis is connected";
     }
     admin_endpoint_set_ready(gateway->process.admin, reason);
-    if (reason == NULL && !gateway->started) {
+    if (!reason && !gateway->started) {
         gateway->started = true;
         const struct gateway_config *config = &gateway->config;
         log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
@@ -135,8 +135,9 @@ static void on_source_down(void *arg, const struct error *error, bool first) {
 // What was published while a way was down is in the log.
 static void on_source_change(void *arg) {
     struct gateway *gateway = arg;
-    if (gateway->source.check_ms)
+    if (gateway->source.check_ms) {
         stream_set_check_ms(gateway->stream, gateway->source.check_ms(gateway->source.feed));
+    }
     stream_wake(gateway->stream);
     tell_readiness(gateway);
 }
@@ -181,8 +182,9 @@ static void on_scrape(void *arg) {
 
 static void on_drained(void *arg) {
     struct gateway *gateway = arg;
-    if (gateway->process.exit_status == 0)
+    if (gateway->process.exit_status == 0) {
         log_info("gateway_drained");
+    }
     http_server_close(gateway->server, NULL, NULL);
     auth_close(gateway->auth); // answers who still waits: they come back to another gateway
     receipts_endpoint_close(gateway->receipts);

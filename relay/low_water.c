@@ -27,14 +27,16 @@ bool low_water_wants_sample(const struct low_water *water, uint64_t now_ms) {
 
 void low_water_on_sample(struct low_water *water, const struct low_water_sample *sample, uint64_t now_ms) {
     water->sampled_at_ms = now_ms;
-    if (sample->seq == water->sampled_seq)
+    if (sample->seq == water->sampled_seq) {
         return;
+    }
     water->sampled_seq = sample->seq;
     if (water->sample_count == LOW_WATER_SAMPLES) {
         // A long writer holds everything back. Keep the oldest ones, which will be useful first, and thin out the rest.
         int kept = 0;
-        for (int i = 0; i < LOW_WATER_SAMPLES; i += 2)
+        for (int i = 0; i < LOW_WATER_SAMPLES; i += 2) {
             water->samples[kept++] = water->samples[i];
+        }
         water->sample_count = kept;
     }
     water->samples[water->sample_count++] = *sample;
@@ -43,10 +45,12 @@ void low_water_on_sample(struct low_water *water, const struct low_water_sample 
 // The highest seq such that every row at or below it was visible to a snapshot with this xmin, or will never exist.
 static int64_t settled(struct low_water *water, uint64_t xmin) {
     int usable = 0;
-    while (usable < water->sample_count && water->samples[usable].xid <= xmin)
+    while (usable < water->sample_count && water->samples[usable].xid <= xmin) {
         usable++;
-    if (usable == 0)
+    }
+    if (usable == 0) {
         return 0;
+    }
     int64_t seq = water->samples[usable - 1].seq;
     // The newest usable one says all that the older ones do; it stays for the passes to come.
     memmove(water->samples, water->samples + usable - 1,
@@ -70,11 +74,14 @@ void low_water_on_pass(struct low_water *water, const struct low_water_pass *pas
         water->mark = 0; // seen and left: it will be claimed again, wherever it is
         return;
     }
-    if (pass->left > 0)
+    if (pass->left > 0) {
         return; // above the mark, where the next pass finds it
+    }
     int64_t seq = settled(water, pass->xmin);
-    if (pass->full && pass->highest < seq)
+    if (pass->full && pass->highest < seq) {
         seq = pass->highest;
-    if (seq > water->mark)
+    }
+    if (seq > water->mark) {
         water->mark = seq;
+    }
 }

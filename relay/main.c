@@ -1,7 +1,7 @@
 // rowbell-relay: claims outbox rows and queues a job for each event and subscription that match.
-#include "common/daemon/admin_endpoint.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
+#include "common/daemon/admin_endpoint.h"
 #include "common/daemon/process.h"
 #include "relay/config.h"
 #include "relay/metrics.h"

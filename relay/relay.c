@@ -7,10 +7,10 @@
 // the relay as a whole back off. A pass whose conditions take too long is done again one event at a time, too; but
 // first the event's conditions are examined one by one, so that a slow one counts only against its own subscription.
 #include "relay/relay.h"
-#include "common/base/random.h"
-#include "common/db/db_error.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
+#include "common/base/random.h"
+#include "common/db/db_error.h"
 #include "relay/metrics.h"
 #include <assert.h>
 #include <string.h>
@@ -58,11 +58,13 @@ static uint64_t now(const struct relay *relay) {
 static struct relay_conditions conditions(struct relay *relay) {
     struct relay_conditions of = {0};
     of.aside_count = condition_watch_aside(&relay->conditions, now(relay), of.aside);
-    for (size_t i = 0; i < of.aside_count; i++)
+    for (size_t i = 0; i < of.aside_count; i++) {
         of.skip[of.skip_count++] = of.aside[i];
+    }
     relay->aside_count = of.aside_count;
-    for (size_t i = 0; i < relay->slow_count; i++)
+    for (size_t i = 0; i < relay->slow_count; i++) {
         of.skip[of.skip_count++] = relay->slow[i];
+    }
     return of;
 }
 
@@ -74,10 +76,12 @@ static void pass(struct relay *relay) {
     relay->woken = false;
     uint64_t now_ms = now(relay);
     int64_t mark = low_water_next(&relay->water, now_ms);
-    if (now_ms - relay->swept_ms >= relay->options.sweep_ms)
+    if (now_ms - relay->swept_ms >= relay->options.sweep_ms) {
         mark = 0;
-    if (mark == 0)
+    }
+    if (mark == 0) {
         relay->swept_ms = now_ms;
+    }
     struct relay_conditions of = conditions(relay);
     relay->store->pass(relay->store->arg, mark, low_water_wants_sample(&relay->water, now_ms), hardly, &of);
 }
@@ -94,18 +98,20 @@ static void list_due(struct relay *relay) {
 
 static bool retries_are_due(struct relay *relay) {
     uint64_t now_ms = now(relay);
-    if (now_ms - relay->retries_looked_ms < RETRIES_EVERY_MS)
+    if (now_ms - relay->retries_looked_ms < RETRIES_EVERY_MS) {
         return false;
+    }
     relay->retries_looked_ms = now_ms;
     return true;
 }
 
 // The next pass; once a second the events that were set aside come first, however busy the database is.
 static void look(struct relay *relay) {
-    if (!relay->options.once && retries_are_due(relay))
+    if (!relay->options.once && retries_are_due(relay)) {
         list_due(relay);
-    else
+    } else {
         pass(relay);
+    }
 }
 
 static void wake(struct relay *relay) {
@@ -135,8 +141,9 @@ static void follow_hint(struct relay *relay) {
         pass(relay);
         return;
     }
-    if (relay->state != RELAY_ASLEEP && relay->state != RELAY_LINGERING)
+    if (relay->state != RELAY_ASLEEP && relay->state != RELAY_LINGERING) {
         move(relay, RELAY_LINGERING);
+    }
     relay->store->wait(relay->store->arg, due_ms - now_ms);
 }
 
@@ -168,7 +175,8 @@ static void rest(struct relay *relay) {
 static void back_off(struct relay *relay, const struct error *error) {
     move(relay, RELAY_BACKING_OFF);
     low_water_init(&relay->water);
-    uint64_t wait_ms = db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, random_unit()) : backoff_next_ms(&relay->backoff, random_unit());
+    uint64_t wait_ms = db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, random_unit())
+                                                             : backoff_next_ms(&relay->backoff, random_unit());
     log_warn("pass_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate),
              LOG_INT("retry_ms", wait_ms));
     metric_add(METRIC_FANOUT_ERRORS, NULL, NULL, 1);
@@ -194,10 +202,11 @@ static void isolate_next(struct relay *relay) {
     }
     relay->slow_count = 0;
     relay->examined = false;
-    if (relay->examines)
+    if (relay->examines) {
         examine(relay, 0);
-    else
+    } else {
         pass_one(relay);
+    }
 }
 
 void relay_init(struct relay *relay, const struct relay_store *store, const struct relay_options *options) {
@@ -224,15 +233,17 @@ void relay_on_up(struct relay *relay) {
 
 void relay_on_down(struct relay *relay) {
     log_debug("relay_down", LOG_TEXT("was", state_names[relay->state]));
-    if (relay->state != RELAY_DOWN)
+    if (relay->state != RELAY_DOWN) {
         move(relay, RELAY_DOWN);
+    }
 }
 
 void relay_on_timer(struct relay *relay) {
-    if (relay->state == RELAY_BACKING_OFF)
+    if (relay->state == RELAY_BACKING_OFF) {
         pass(relay);
-    else if (relay->state == RELAY_LINGERING || relay->state == RELAY_ASLEEP)
+    } else if (relay->state == RELAY_LINGERING || relay->state == RELAY_ASLEEP) {
         look(relay);
+    }
 }
 
 void relay_on_wake(struct relay *relay) {
@@ -244,8 +255,9 @@ void relay_on_wake(struct relay *relay) {
 }
 
 void relay_on_asleep(struct relay *relay) {
-    if (relay->state == RELAY_FALLING_ASLEEP)
+    if (relay->state == RELAY_FALLING_ASLEEP) {
         pass(relay);
+    }
 }
 
 static void count(struct relay *relay, const struct relay_pass *done) {
@@ -255,10 +267,12 @@ static void count(struct relay *relay, const struct relay_pass *done) {
         metric_add(METRIC_FANOUT_JOBS, NULL, NULL, (double)done->jobs);
         metric_observe(METRIC_FANOUT_LATENCY, NULL, done->oldest_age_s);
     }
-    if (relay->aside_count > 0 && done->put_aside == (int64_t)relay->aside_count)
+    if (relay->aside_count > 0 && done->put_aside == (int64_t)relay->aside_count) {
         condition_watch_recorded(&relay->conditions);
-    if (done->poisoned > 0)
+    }
+    if (done->poisoned > 0) {
         log_error("job_poisoned", LOG_TEXT("class", "condition"), LOG_INT("jobs", done->poisoned));
+    }
 }
 
 static void found(struct relay *relay, const struct relay_pass *done) {
@@ -268,8 +282,9 @@ static void found(struct relay *relay, const struct relay_pass *done) {
     relay->woken = relay->woken || done->claim.left > 0;
     relay->idle_passes = 0;
     relay->asleep_ms = FIRST_POLL_MS;
-    if (relay->busy)
+    if (relay->busy) {
         wake(relay);
+    }
 }
 
 // Class 42 in a batch may be one subscription's condition (an unknown variable); alone, conditions are fenced off, so
@@ -284,25 +299,30 @@ static bool is_time_out(const struct error *error) {
 }
 
 void relay_on_pass(struct relay *relay, const struct relay_pass *done, const struct error *error) {
-    if (relay->state != RELAY_PASSING)
+    if (relay->state != RELAY_PASSING) {
         return; // the connection went down meanwhile; the pass is claimed again
+    }
     if (!error) {
         backoff_reset(&relay->backoff);
         count(relay, done);
-        if (done->sampled)
+        if (done->sampled) {
             low_water_on_sample(&relay->water, &done->sample, now(relay));
+        }
         low_water_on_pass(&relay->water, &done->claim, now(relay));
         metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)relay->water.mark);
-        if (done->events > 0 || done->claim.left > 0)
+        if (done->events > 0 || done->claim.left > 0) {
             found(relay, done);
-        else
+        } else {
             relay->idle_passes++;
-        if (relay->hinted && done->events == 0)
+        }
+        if (relay->hinted && done->events == 0) {
             hint_spend(&relay->hints, now(relay));
-        if (done->claim.full || done->claim.left > 0)
+        }
+        if (done->claim.full || done->claim.left > 0) {
             look(relay);
-        else
+        } else {
             rest(relay);
+        }
     } else if (!may_be_one_rows(error) && !(is_time_out(error) && done->conditions)) {
         back_off(relay, error);
     } else {

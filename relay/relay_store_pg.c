@@ -2,10 +2,10 @@
 #include "relay/relay_store_pg.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/db/db_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/db/db_conn.h"
 #include "relay/metrics.h"
 #include "relay/relay_wake.h"
 #include "relay/sql.h"
@@ -66,11 +66,12 @@ static struct relay_pass read_pass(const struct relay_store_pg *store, const str
         .conditions = store->conditions,
         .put_aside = number(row, PUT_ASIDE),
     };
-    if (pass.sampled)
+    if (pass.sampled) {
         pass.sample = (struct low_water_sample){
             .seq = number(reply->results[0], 0),
             .xid = strtoull(PQgetvalue(reply->results[1], 0, 0), NULL, 10),
         };
+    }
     return pass;
 }
 
@@ -81,10 +82,11 @@ static void on_pass(void *arg, const struct db_reply *reply, const struct error 
         const PGresult *row = reply->results[reply->count - 1];
         pass = read_pass(store, reply);
         pass.claim.left = number(row, LEFT);
-        if (number(row, SPECIAL) > 0)
+        if (number(row, SPECIAL) > 0) {
             store->whole = WHOLE_PASSES;
-        else if (pass.claim.claimed > 0 && store->whole > 0)
+        } else if (pass.claim.claimed > 0 && store->whole > 0) {
             store->whole--;
+        }
     }
     relay_on_pass(store->options.relay, &pass, error);
 }
@@ -134,8 +136,9 @@ static void on_fail(void *arg, const struct db_reply *reply, const struct error 
 static void keys_array(struct buffer *array, const char *const *keys, size_t count) {
     buffer_clear(array);
     buffer_text(array, "{");
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         buffer_format(array, "%s%s", i ? "," : "", keys[i]);
+    }
     buffer_text(array, "}");
 }
 
@@ -220,8 +223,9 @@ static void port_pass_one(void *arg, int64_t seq, bool patient, const struct rel
     keep_conditions(store, conditions);
     store->sampled = false;
     struct db_batch *batch = db_batch_begin(store->conn);
-    if (!patient)
+    if (!patient) {
         add_time_limit(batch, CONDITIONS_PASS_MS);
+    }
     const char *const values[] = {text, "true", store->skip.bytes, store->aside.bytes};
     db_batch_add(batch, &sql_pass_one, 4, values);
     db_batch_send(batch, OPERATION_DEADLINE_MS, on_pass_one, store);
@@ -275,9 +279,10 @@ static void on_pending(void *arg, const struct db_reply *reply, const struct err
 static void on_raised(void *arg, const struct db_reply *reply, const struct error *error) {
     (void)arg;
     const PGresult *rows = error ? NULL : reply->results[0];
-    for (int i = 0; rows && i < PQntuples(rows); i++)
+    for (int i = 0; rows && i < PQntuples(rows); i++) {
         log_warn("sequence_was_behind", LOG_TEXT("sequence", PQgetvalue(rows, i, 0)),
                  LOG_TEXT("next", PQgetvalue(rows, i, 1)));
+    }
 }
 
 static void on_gauges(uv_timer_t *timer) {
@@ -323,8 +328,9 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
 
 static void on_wake_refused(void *arg, const struct error *error) {
     const struct relay_store_pg *store = arg;
-    if (store->options.on_down)
+    if (store->options.on_down) {
         store->options.on_down(store->options.arg, error, true);
+    }
 }
 
 static uv_timer_t *timer_new(uv_loop_t *loop, struct relay_store_pg *store) {
@@ -383,8 +389,9 @@ static void on_timer_closed(uv_handle_t *timer) {
 
 static void on_closed(void *arg) {
     struct relay_store_pg *store = arg;
-    if (--store->open_handles > 0)
+    if (--store->open_handles > 0) {
         return;
+    }
     buffer_free(&store->skip);
     buffer_free(&store->aside);
     free(store);

@@ -1,10 +1,10 @@
 #include "relay/relay_wake.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
-#include "common/db/db_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/base/random.h"
+#include "common/db/db_conn.h"
 #include "relay/metrics.h"
 #include "relay/sql.h"
 #include <stdio.h>
@@ -38,28 +38,32 @@ static void nothing(void *arg, const struct db_reply *reply, const struct error 
 static void on_asleep(void *arg, const struct db_reply *reply, const struct error *error) {
     struct relay_wake *wake = arg;
     (void)reply;
-    if (!error || error->code != ERROR_CANCELLED)
+    if (!error || error->code != ERROR_CANCELLED) {
         wake->options.on_asleep(wake->options.arg);
+    }
 }
 
 void relay_wake_set_awake(struct relay_wake *wake, bool awake) {
     wake->awake = awake;
-    if (!awake)
+    if (!awake) {
         db_query(wake->conn, &sql_asleep, 0, NULL, DEADLINE_MS, on_asleep, wake);
-    else if (wake->working)
+    } else if (wake->working) {
         db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, nothing, wake);
+    }
 }
 
 static void set_working(struct relay_wake *wake, bool working) {
-    if (working && !wake->working && wake->awake)
+    if (working && !wake->working && wake->awake) {
         db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, nothing, wake);
+    }
     if (!wake->told || wake->working != working) {
-        if (working)
+        if (working) {
             log_info("listen_working");
-        else
+        } else {
             log_warn("listen_not_working",
                      LOG_TEXT("remedy", "give --direct-database-url, past the transaction pooler; polling "
                                         "meanwhile"));
+        }
     }
     wake->told = true;
     wake->working = working;
@@ -82,14 +86,16 @@ static void probe(struct relay_wake *wake) {
 
 static void on_probe_timer(uv_timer_t *timer) {
     struct relay_wake *wake = timer->data;
-    if (wake->nonce[0] && db_conn_is_up(wake->sender) && db_conn_is_up(wake->conn))
+    if (wake->nonce[0] && db_conn_is_up(wake->sender) && db_conn_is_up(wake->conn)) {
         set_working(wake, false);
+    }
     bool answered = !wake->nonce[0];
     wake->nonce[0] = '\0';
-    if (answered)
+    if (answered) {
         probe(wake);
-    else
+    } else {
         uv_timer_start(timer, on_probe_timer, wake->options.probe_every_ms, 0);
+    }
 }
 
 void relay_wake_probe_from(struct relay_wake *wake, struct db_conn *sender) {
@@ -123,12 +129,13 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
     struct relay_wake *wake = arg;
     (void)conn;
     bool pooler = error->code == ERROR_USAGE;
-    if (pooler && wake->options.direct_url && first)
+    if (pooler && wake->options.direct_url && first) {
         wake->options.on_refused(wake->options.arg, error);
-    else if (pooler)
+    } else if (pooler) {
         set_working(wake, false);
-    else if (first)
+    } else if (first) {
         log_warn("listen_down", LOG_TEXT("error", error->text));
+    }
     wake->working = false;
     wake->told = pooler;
     wake->nonce[0] = '\0';
@@ -154,10 +161,12 @@ struct relay_wake *relay_wake_new(uv_loop_t *loop, const struct relay_wake_optio
 }
 
 static void release(struct relay_wake *wake) {
-    if (--wake->open_handles > 0)
+    if (--wake->open_handles > 0) {
         return;
-    if (wake->on_closed)
+    }
+    if (wake->on_closed) {
         wake->on_closed(wake->closed_arg);
+    }
     free(wake);
 }
 

@@ -81,7 +81,7 @@ static bool listener_has(PGconn *conn, int number) {
     PGnotify *notify;
     bool has = false;
     PQconsumeInput(conn);
-    while ((notify = PQnotifies(conn)) != NULL) {
+    while ((notify = PQnotifies(conn))) {
         has = has || atoi(notify->extra) == number;
         PQfreemem(notify);
     }

@@ -144,7 +144,7 @@ static double servers_cpu(void) {
         if (!tasks) {
             die(path);
         }
-        for (struct dirent *task; (task = readdir(tasks)) != NULL;) {
+        for (struct dirent *task; (task = readdir(tasks));) {
             unsigned long long ns = 0;
             snprintf(path, sizeof path, "/proc/%d/task/%s/schedstat", options.servers[i], task->d_name);
             FILE *file = task->d_name[0] == '.' ? NULL : fopen(path, "r");
@@ -466,7 +466,7 @@ static void publisher_readable(struct publisher *publisher) {
     }
     const char *size = strcasestr(publisher->answer, "\ncontent-length:");
     bool whole = size ? publisher->length - (size_t)(body + 4 - publisher->answer) >= strtoul(size + 16, NULL, 10)
-                      : strcasestr(publisher->answer, "\ntransfer-encoding:") == NULL || strstr(body, "\r\n0\r\n\r\n");
+                      : !strcasestr(publisher->answer, "\ntransfer-encoding:") || strstr(body, "\r\n0\r\n\r\n");
     if (whole && strcasestr(publisher->answer, "\nconnection: close")) {
         return; // free when it has been closed and opened again
     }
@@ -665,31 +665,31 @@ static void parse(int argc, char **argv) {
         const char *name = argv[i];
         const char *value = i + 1 < argc ? argv[i + 1] : "";
         i++;
-        if (strcmp(name, "--host") == 0)
+        if (strcmp(name, "--host") == 0) {
             options.host = value;
-        else if (strcmp(name, "--port") == 0)
+        } else if (strcmp(name, "--port") == 0) {
             options.port = atoi(value);
-        else if (strcmp(name, "--path") == 0)
+        } else if (strcmp(name, "--path") == 0) {
             options.path = value;
-        else if (strcmp(name, "--header") == 0)
+        } else if (strcmp(name, "--header") == 0) {
             options.header = value;
-        else if (strcmp(name, "--connections") == 0)
+        } else if (strcmp(name, "--connections") == 0) {
             options.connections = atoi(value);
-        else if (strcmp(name, "--channels") == 0)
+        } else if (strcmp(name, "--channels") == 0) {
             options.channels = atoi(value);
-        else if (strcmp(name, "--in-flight") == 0)
+        } else if (strcmp(name, "--in-flight") == 0) {
             options.in_flight = atoi(value);
-        else if (strcmp(name, "--seconds") == 0)
+        } else if (strcmp(name, "--seconds") == 0) {
             options.seconds = atof(value);
-        else if (strcmp(name, "--publish") == 0)
+        } else if (strcmp(name, "--publish") == 0) {
             options.publish = value;
-        else if (strcmp(name, "--database-url") == 0)
+        } else if (strcmp(name, "--database-url") == 0) {
             options.database_url = value;
-        else if (strcmp(name, "--hold") == 0)
+        } else if (strcmp(name, "--hold") == 0) {
             options.hold = atof(value);
-        else if (strcmp(name, "--server") == 0 && options.server_count < SERVERS_MOST)
+        } else if (strcmp(name, "--server") == 0 && options.server_count < SERVERS_MOST) {
             options.servers[options.server_count++] = atoi(value);
-        else if (strcmp(name, "--stopped-reader") == 0) {
+        } else if (strcmp(name, "--stopped-reader") == 0) {
             options.stopped_reader = true;
             i--;
         } else {

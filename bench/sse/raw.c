@@ -138,7 +138,7 @@ static void control_read(int fd) {
     char *at = control;
     char *end = control + control_length;
     char *line;
-    while ((line = memchr(at, '\n', (size_t)(end - at))) != NULL) {
+    while ((line = memchr(at, '\n', (size_t)(end - at)))) {
         char *space;
         int which = (int)strtol(at, &space, 10) % CHANNELS;
         size_t length = strtoul(space, NULL, 10);

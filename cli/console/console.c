@@ -7,15 +7,15 @@
 // is answered with its exit status, its document and its error. So the page can do what the command line can, with the
 // same rights, checks and texts, and shows the command lines that it runs. Every request carries a token, in a header
 // that no other site's page can set; the page reads it from the URL's fragment, which is never sent.
+#include "cli/console/console_child.h"
+#include "cli/console_files.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
-#include "cli/console/console_child.h"
-#include "cli/console_files.h"
 #include "cli/line/output.h"
-#include "common/http/http_server.h"
 #include "common/base/json_read.h"
 #include "common/base/memory.h"
+#include "common/http/http_server.h"
 #include <assert.h>
 #include <ctype.h>
 #include <openssl/crypto.h>
@@ -103,19 +103,22 @@ static void respond_error(struct http_exchange *exchange, int status, const char
 // ---- a command
 
 static void run_end(struct run *run) {
-    for (size_t i = 0; i < MAX_CHILDREN; i++)
-        if (run->console->runs[i] == run)
+    for (size_t i = 0; i < MAX_CHILDREN; i++) {
+        if (run->console->runs[i] == run) {
             run->console->runs[i] = NULL;
+        }
+    }
     buffer_free(&run->line);
     free(run);
 }
 
 static void on_end(void *arg, const struct console_outcome *outcome, const struct error *error) {
     struct run *run = arg;
-    if (outcome == NULL) {
+    if (!outcome) {
         struct error wrapped = *error;
-        if (run->acts)
+        if (run->acts) {
             error_wrap(&wrapped, "a part of it may be done; when it is run again it goes on");
+        }
         respond_error(run->exchange, error->code == ERROR_CANCELLED ? 503 : 500, wrapped.text);
         run_end(run);
         return;
@@ -126,12 +129,14 @@ static void on_end(void *arg, const struct console_outcome *outcome, const struc
     buffer_format(&body, ",\"exit\":%d,\"output\":%s,\"error\":", outcome->status,
                   outcome->output.length > 0 ? outcome->output.bytes : "null");
     size_t length = outcome->error.length;
-    while (length > 0 && outcome->error.bytes[length - 1] == '\n')
+    while (length > 0 && outcome->error.bytes[length - 1] == '\n') {
         length--;
-    if (length > 0)
+    }
+    if (length > 0) {
         buffer_json_string(&body, outcome->error.bytes, length);
-    else
+    } else {
         buffer_text(&body, "null");
+    }
     buffer_text(&body, "}\n");
     respond_json(run->exchange, 200, &body);
     run_end(run);
@@ -146,11 +151,13 @@ static void append_word(struct buffer *line, const char *word) {
         return;
     }
     buffer_char(line, '\'');
-    for (; *word != 0; word++)
-        if (*word == '\'')
+    for (; *word != 0; word++) {
+        if (*word == '\'') {
             buffer_text(line, "'\\''");
-        else
+        } else {
             buffer_char(line, *word);
+        }
+    }
     buffer_char(line, '\'');
 }
 
@@ -160,32 +167,37 @@ struct command_line {
 };
 
 static bool add_word(struct command_line *line, const char *word) {
-    if (line->count == MAX_ARGUMENTS)
+    if (line->count == MAX_ARGUMENTS) {
         return false;
+    }
     line->words[line->count++] = memory_copy_text(word);
     return true;
 }
 
 static void command_line_free(struct command_line *line) {
-    for (size_t i = 0; i < line->count; i++)
+    for (size_t i = 0; i < line->count; i++) {
         free(line->words[i]);
+    }
 }
 
 static const struct runnable *runnable_find(const char *path) {
-    for (size_t i = 0; path != NULL && i < sizeof(runnables) / sizeof(*runnables); i++)
-        if (strcmp(runnables[i].path, path) == 0)
+    for (size_t i = 0; path && i < sizeof runnables / sizeof *runnables; i++) {
+        if (strcmp(runnables[i].path, path) == 0) {
             return &runnables[i];
+        }
+    }
     return NULL;
 }
 
 // *ret_valued: it takes a value.
 static bool option_may(const struct runnable *runnable, const char *name, bool *ret_valued) {
     size_t length = strlen(name);
-    for (const char *at = runnable->options; *at != 0; at += strcspn(at, " "), at += *at == ' ')
+    for (const char *at = runnable->options; *at != 0; at += strcspn(at, " "), at += *at == ' ') {
         if (strcspn(at, " =") == length && strncmp(at, name, length) == 0) {
             *ret_valued = at[length] == '=';
             return true;
         }
+    }
     return false;
 }
 
@@ -193,8 +205,9 @@ static bool option_may(const struct runnable *runnable, const char *name, bool *
 static bool add_option(struct command_line *line, const char *name, bool valued, const struct json_value *value) {
     struct buffer word = {0};
     buffer_format(&word, "--%s", name);
-    if (valued && json_is(value, JSON_STRING))
+    if (valued && json_is(value, JSON_STRING)) {
         buffer_format(&word, "=%s", value->text);
+    }
     bool ok = json_is(value, valued ? JSON_STRING : JSON_TRUE) && add_word(line, word.bytes);
     buffer_free(&word);
     return ok;
@@ -203,17 +216,21 @@ static bool add_option(struct command_line *line, const char *name, bool valued,
 // {"option": "value" | true | ["value", ...]}
 static bool add_options(struct command_line *line, const struct runnable *runnable, const struct json_value *options) {
     bool valued = false;
-    for (const struct json_value *option = options->first; option != NULL; option = option->next) {
-        if (!option_may(runnable, option->name, &valued))
+    for (const struct json_value *option = options->first; option; option = option->next) {
+        if (!option_may(runnable, option->name, &valued)) {
             return false;
+        }
         if (!json_is(option, JSON_ARRAY)) {
-            if (!add_option(line, option->name, valued, option))
+            if (!add_option(line, option->name, valued, option)) {
                 return false;
+            }
             continue;
         }
-        for (const struct json_value *value = option->first; value != NULL; value = value->next)
-            if (!add_option(line, option->name, valued, value))
+        for (const struct json_value *value = option->first; value; value = value->next) {
+            if (!add_option(line, option->name, valued, value)) {
                 return false;
+            }
+        }
     }
     return true;
 }
@@ -222,21 +239,26 @@ static bool add_options(struct command_line *line, const struct runnable *runnab
 static bool read_command_line(const struct json_value *request, const struct runnable *runnable,
                               struct command_line *line) {
     const struct json_value *options = json_member(request, "options"), *arguments = json_member(request, "arguments");
-    if ((options != NULL && !json_is(options, JSON_OBJECT)) || (arguments != NULL && !json_is(arguments, JSON_ARRAY)))
+    if ((options && !json_is(options, JSON_OBJECT)) || (arguments && !json_is(arguments, JSON_ARRAY))) {
         return false;
+    }
     add_word(line, "rowbell");
     char *path = memory_copy_text(runnable->path), *rest = path;
-    for (char *word; (word = strsep(&rest, " ")) != NULL;)
+    for (char *word; (word = strsep(&rest, " "));) {
         add_word(line, word);
+    }
     free(path);
     add_word(line, "--json");
-    if (options != NULL && !add_options(line, runnable, options))
+    if (options && !add_options(line, runnable, options)) {
         return false;
-    if (arguments == NULL || arguments->first == NULL)
+    }
+    if (!arguments || !arguments->first) {
         return true;
+    }
     bool ok = add_word(line, "--"); // what follows is never a flag
-    for (const struct json_value *word = arguments->first; ok && word != NULL; word = word->next)
+    for (const struct json_value *word = arguments->first; ok && word; word = word->next) {
         ok = json_is(word, JSON_STRING) && add_word(line, word->text);
+    }
     return ok;
 }
 
@@ -244,10 +266,11 @@ static bool read_command_line(const struct json_value *request, const struct run
 static size_t slot_find(const struct console *console, bool acts) {
     size_t slot = MAX_CHILDREN, readers = 0;
     for (size_t i = 0; i < MAX_CHILDREN; i++) {
-        if (console->runs[i] == NULL)
+        if (!console->runs[i]) {
             slot = i;
-        else
+        } else {
             readers += !console->runs[i]->acts;
+        }
     }
     return acts || readers < MAX_READERS ? slot : MAX_CHILDREN;
 }
@@ -261,17 +284,18 @@ static void run_start(struct console *console, struct http_exchange *exchange, c
                       console->stopping ? "the console ends" : "too many commands are running: try again");
         return;
     }
-    struct run *run = memory_alloc(sizeof(*run));
+    struct run *run = memory_alloc(sizeof *run);
     *run = (struct run){.console = console, .acts = acts, .exchange = exchange};
     buffer_text(&run->line, line->words[0]);
     for (size_t i = 1; i < line->count; i++) {
         bool ours = strcmp(line->words[i], "--json") == 0 || strcmp(line->words[i], "--") == 0;
-        if (!ours || (i > 1 && strcmp(line->words[i - 1], "--") == 0))
+        if (!ours || (i > 1 && strcmp(line->words[i - 1], "--") == 0)) {
             append_word(&run->line, line->words[i]);
+        }
     }
     console->runs[slot] = run;
     run->child = console_child_start(&console->loop, line->words, acts ? 0 : READER_DEADLINE_MS, on_end, run, &error);
-    if (run->child == NULL) {
+    if (!run->child) {
         respond_error(exchange, 500, error.text);
         run_end(run);
     }
@@ -281,21 +305,22 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
     struct error error = {0};
     struct command_line line = {0};
     struct json_document *document = json_read(request->body, request->body_length, &error);
-    const struct json_value *root = document != NULL ? json_root(document) : NULL;
+    const struct json_value *root = document ? json_root(document) : NULL;
     const struct runnable *runnable = runnable_find(json_member_text(root, "command"));
     bool dry = json_is(json_member(json_member(root, "options"), "dry-run"), JSON_TRUE);
-    if (document == NULL)
+    if (!document) {
         respond_error(exchange, 400, error.text);
-    else if (runnable == NULL)
+    } else if (!runnable) {
         respond_error(exchange, 404, "expected {\"command\": ...} with a command that the console runs");
-    else if (console->read_only && runnable->acts && !dry)
+    } else if (console->read_only && runnable->acts && !dry) {
         respond_error(exchange, 403, "this console was started with --read-only");
-    else if (!read_command_line(root, runnable, &line))
+    } else if (!read_command_line(root, runnable, &line)) {
         respond_error(exchange, 400,
                       "expected \"arguments\": [text, ...] and \"options\": {name: text, true or a list of "
                       "texts}, with options that the console gives to this command");
-    else
+    } else {
         run_start(console, exchange, &line, runnable->acts && !dry);
+    }
     command_line_free(&line);
     json_free(document);
 }
@@ -305,9 +330,10 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
 static bool token_matches(const struct console *console, const struct http_request *request) {
     static const char scheme[] = "Bearer ";
     const char *given = http_request_header(request, "authorization");
-    if (given == NULL || strncmp(given, scheme, sizeof(scheme) - 1) != 0)
+    if (!given || strncmp(given, scheme, sizeof scheme - 1) != 0) {
         return false;
-    given += sizeof(scheme) - 1;
+    }
+    given += sizeof scheme - 1;
     size_t length = strlen(console->token);
     return strlen(given) == length && CRYPTO_memcmp(given, console->token, length) == 0;
 }
@@ -321,12 +347,14 @@ static const struct {
 };
 
 static const struct embedded_file *page_find(const char *path, const char **ret_type) {
-    for (size_t i = 0; i < sizeof(pages) / sizeof(*pages); i++)
-        for (size_t k = 0; strcmp(pages[i].path, path) == 0 && k < console_files_count; k++)
+    for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
+        for (size_t k = 0; strcmp(pages[i].path, path) == 0 && k < console_files_count; k++) {
             if (strcmp(console_files[k].name, pages[i].name) == 0) {
                 *ret_type = pages[i].content_type;
                 return &console_files[k];
             }
+        }
+    }
     return NULL;
 }
 
@@ -334,19 +362,20 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
     struct console *console = arg;
     const char *type = NULL;
     const struct embedded_file *page = page_find(request->path, &type);
-    if (page != NULL && (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0))
+    if (page && (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0)) {
         http_exchange_respond(exchange, 200, type, page_headers, page->bytes, page->length);
-    else if (page != NULL)
+    } else if (page) {
         http_exchange_respond(exchange, 405, NULL, "Allow: GET, HEAD\r\n", "", 0);
-    else if (strcmp(request->path, "/run") != 0)
+    } else if (strcmp(request->path, "/run") != 0) {
         respond_error(exchange, 404, "nothing here; the page is at /");
-    else if (strcmp(request->method, "POST") != 0)
+    } else if (strcmp(request->method, "POST") != 0) {
         http_exchange_respond(exchange, 405, NULL, "Allow: POST\r\n", "", 0);
-    else if (!token_matches(console, request))
+    } else if (!token_matches(console, request)) {
         respond_error(exchange, 401,
                       "expected Authorization: Bearer TOKEN, with the token that the console was started with");
-    else
+    } else {
         handle_run(console, exchange, request);
+    }
 }
 
 // ---- start and end
@@ -354,17 +383,20 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
 static bool read_token_file(const char *path, char ret_token[TOKEN_MOST + 1], struct error *ret_error) {
     char line[TOKEN_MOST + 2];
     FILE *file = fopen(path, "r");
-    if (file == NULL)
+    if (!file) {
         return error_set(ret_error, ERROR_IO, "--token-file %s: %m", path);
-    bool ok = fgets(line, sizeof(line), file) != NULL;
+    }
+    bool ok = fgets(line, sizeof line, file) != NULL;
     fclose(file);
     size_t length = ok ? strcspn(line, "\r\n") : 0;
-    for (size_t i = 0; i < length; i++)
+    for (size_t i = 0; i < length; i++) {
         ok = ok && isgraph((unsigned char)line[i]);
-    if (!ok || length < TOKEN_LEAST || length > TOKEN_MOST)
+    }
+    if (!ok || length < TOKEN_LEAST || length > TOKEN_MOST) {
         return error_set(ret_error, ERROR_USAGE,
                          "--token-file %s: its first line must be %d to %d printable characters", path, TOKEN_LEAST,
                          TOKEN_MOST);
+    }
     memcpy(ret_token, line, length);
     ret_token[length] = 0;
     return true;
@@ -372,30 +404,36 @@ static bool read_token_file(const char *path, char ret_token[TOKEN_MOST + 1], st
 
 static void make_token(char ret_token[TOKEN_MOST + 1]) {
     unsigned char bytes[TOKEN_BYTES];
-    int done = RAND_bytes(bytes, sizeof(bytes));
+    int done = RAND_bytes(bytes, sizeof bytes);
     assert(done == 1);
-    for (size_t i = 0; i < sizeof(bytes); i++)
+    for (size_t i = 0; i < sizeof bytes; i++) {
         snprintf(ret_token + 2 * i, 3, "%02x", bytes[i]);
+    }
 }
 
 static void on_signal(uv_signal_t *signal, int number) {
     struct console *console = signal->data;
-    if (console->stopping)
+    if (console->stopping) {
         return;
+    }
     console->stopping = true;
-    for (size_t i = 0; i < MAX_CHILDREN; i++)
-        if (console->runs[i] != NULL)
+    for (size_t i = 0; i < MAX_CHILDREN; i++) {
+        if (console->runs[i]) {
             console_child_stop(console->runs[i]->child);
+        }
+    }
     http_server_close(console->server, NULL, NULL);
-    for (size_t i = 0; i < 2; i++)
+    for (size_t i = 0; i < 2; i++) {
         uv_close((uv_handle_t *)&console->signals[i], NULL);
+    }
 }
 
 static void tell_address(const struct cli *cli, const struct console *console, bool with_token) {
     struct buffer url = {0};
     buffer_format(&url, "http://%s/", http_server_address(console->server));
-    if (with_token)
+    if (with_token) {
         buffer_format(&url, "#token=%s", console->token);
+    }
     if (cli->json) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "url", json_object_new_string(url.bytes));
@@ -410,16 +448,20 @@ static void tell_address(const struct cli *cli, const struct console *console, b
 bool run_console(struct cli *cli, struct error *ret_error) {
     struct console console = {.read_only = option_given(cli, "read-only")};
     const char *token_file = option_value(cli, "token-file");
-    if (token_file != NULL && !read_token_file(token_file, console.token, ret_error))
+    if (token_file && !read_token_file(token_file, console.token, ret_error)) {
         return false;
-    if (token_file == NULL)
+    }
+    if (!token_file) {
         make_token(console.token);
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) // says now what is wrong, and not at each command
+    }
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // says now what is wrong, and not at each command
         return false;
+    }
     cli_disconnect(cli);
     // Not on the commands' lines, which others can see.
-    if (option_given(cli, "database-url"))
+    if (option_given(cli, "database-url")) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
+    }
 
     uv_loop_init(&console.loop);
     const struct http_server_options options = {.listen = option_given(cli, "listen") ? option_value(cli, "listen")
@@ -428,7 +470,7 @@ bool run_console(struct cli *cli, struct error *ret_error) {
                                                 .arg = &console,
                                                 .handle = handle};
     console.server = http_server_new(&console.loop, &options, ret_error);
-    if (console.server != NULL) {
+    if (console.server) {
         static const int numbers[] = {SIGINT, SIGTERM};
         for (size_t i = 0; i < 2; i++) {
             uv_signal_init(&console.loop, &console.signals[i]);
@@ -436,10 +478,10 @@ bool run_console(struct cli *cli, struct error *ret_error) {
             uv_signal_start(&console.signals[i], on_signal, numbers[i]);
         }
         signal(SIGPIPE, SIG_IGN);
-        tell_address(cli, &console, token_file == NULL);
+        tell_address(cli, &console, !token_file);
     }
     uv_run(&console.loop, UV_RUN_DEFAULT);
     uv_loop_close(&console.loop);
-    OPENSSL_cleanse(console.token, sizeof(console.token));
+    OPENSSL_cleanse(console.token, sizeof console.token);
     return console.server != NULL;
 }

@@ -31,32 +31,37 @@ struct console_child {
 
 static void on_closed(uv_handle_t *handle) {
     struct console_child *child = handle->data;
-    if (--child->open > 0)
+    if (--child->open > 0) {
         return;
+    }
     bool killed = child->killed.code != ERROR_NONE;
-    if (child->on_end != NULL)
+    if (child->on_end) {
         child->on_end(child->arg, killed ? NULL : &child->outcome, killed ? &child->killed : NULL);
+    }
     buffer_free(&child->outcome.output);
     buffer_free(&child->outcome.error);
     free(child);
 }
 
 static void close_once(uv_handle_t *handle) {
-    if (!uv_is_closing(handle))
+    if (!uv_is_closing(handle)) {
         uv_close(handle, on_closed);
+    }
 }
 
 static void kill_for(struct console_child *child, enum error_code code, const char *why) {
-    if (child->killed.code == ERROR_NONE)
+    if (child->killed.code == ERROR_NONE) {
         error_set(&child->killed, code, "%s", why);
+    }
     uv_process_kill(&child->process, SIGKILL);
 }
 
 static void on_ended(uv_process_t *process, int64_t status, int signal) {
     struct console_child *child = process->data;
     child->outcome.status = (int)status;
-    if (signal != 0 && child->killed.code == ERROR_NONE)
+    if (signal != 0 && child->killed.code == ERROR_NONE) {
         error_set(&child->killed, ERROR_IO, "the command was ended by signal %d", signal);
+    }
     close_once((uv_handle_t *)process);
     close_once((uv_handle_t *)&child->deadline);
 }
@@ -67,17 +72,18 @@ static void on_deadline(uv_timer_t *timer) {
 
 static void on_room(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_room) {
     struct console_child *child = handle->data;
-    *ret_room = uv_buf_init(child->chunk, sizeof(child->chunk));
+    *ret_room = uv_buf_init(child->chunk, sizeof child->chunk);
 }
 
 static void on_read(uv_stream_t *stream, ssize_t length, const uv_buf_t *chunk) {
     struct pipe *pipe = (struct pipe *)stream;
-    if (length < 0)
+    if (length < 0) {
         close_once((uv_handle_t *)stream);
-    else if (pipe->text->length + (size_t)length > pipe->most)
+    } else if (pipe->text->length + (size_t)length > pipe->most) {
         kill_for(pipe->child, ERROR_REFUSED, "the answer is longer than 8 MiB: ask for less at a time");
-    else
+    } else {
         buffer_append(pipe->text, chunk->base, (size_t)length);
+    }
 }
 
 static void own(struct console_child *child, uv_handle_t *handle) {
@@ -89,7 +95,7 @@ struct console_child *console_child_start(uv_loop_t *loop, char *const *argument
                                           void (*on_end)(void *arg, const struct console_outcome *outcome,
                                                          const struct error *error),
                                           void *arg, struct error *ret_error) {
-    struct console_child *child = memory_alloc(sizeof(*child));
+    struct console_child *child = memory_alloc(sizeof *child);
     uv_stdio_container_t stdio[3] = {{.flags = UV_IGNORE}};
     child->pipes[0] = (struct pipe){.child = child, .text = &child->outcome.output, .most = OUTPUT_MAX_BYTES};
     child->pipes[1] = (struct pipe){.child = child, .text = &child->outcome.error, .most = ERROR_MAX_BYTES};
@@ -114,16 +120,19 @@ struct console_child *console_child_start(uv_loop_t *loop, char *const *argument
         error_set(ret_error, ERROR_IO, "the command could not be started: %s", uv_strerror(failed));
         close_once((uv_handle_t *)&child->process);
         close_once((uv_handle_t *)&child->deadline);
-        for (int i = 0; i < 2; i++)
+        for (int i = 0; i < 2; i++) {
             close_once((uv_handle_t *)&child->pipes[i].handle);
+        }
         return NULL;
     }
     child->on_end = on_end;
     child->arg = arg;
-    if (deadline_ms > 0)
+    if (deadline_ms > 0) {
         uv_timer_start(&child->deadline, on_deadline, deadline_ms, 0);
-    for (int i = 0; i < 2; i++)
+    }
+    for (int i = 0; i < 2; i++) {
         uv_read_start((uv_stream_t *)&child->pipes[i].handle, on_room, on_read);
+    }
     return child;
 }
 

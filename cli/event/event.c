@@ -17,8 +17,9 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
     const char *id = cli->arguments[0];
     PGresult *result = NULL;
     if (!parameter_event(id, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_event_cancel, 1, &id, &result, ret_error))
+        !cli_query(cli, &sql_event_cancel, 1, &id, &result, ret_error)) {
         return false;
+    }
     bool found =
         PQgetvalue(result, 0, 0)[0] == 't' ||
         error_set(ret_error, ERROR_SQL,
@@ -37,14 +38,16 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
 
 bool run_event_show(struct cli *cli, struct error *ret_error) {
     const char *id = cli->arguments[0];
-    if (!parameter_event(id, ret_error))
+    if (!parameter_event(id, ret_error)) {
         return false;
+    }
     PGresult *event = NULL, *fanout = NULL, *attempts = NULL;
     bool ok =
         cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_query(cli, &sql_event_show, 1, &id, &event, ret_error);
-    if (ok && PQntuples(event) == 0)
+    if (ok && PQntuples(event) == 0) {
         ok = error_set(ret_error, ERROR_SQL,
                        "there is no event %s: it was never committed, or pruned after its retention", id);
+    }
     const char *seq = ok ? PQgetvalue(event, 0, 0) : NULL;
     ok = ok && cli_query(cli, &sql_event_fanout, 1, &seq, &fanout, ret_error) &&
          cli_query(cli, &sql_event_attempts, 1, &seq, &attempts, ret_error);

@@ -37,19 +37,21 @@ static void print_job(const struct cli *cli, const char *key, const char *value,
 bool run_job_retry(struct cli *cli, struct error *ret_error) {
     PGresult *result = NULL;
     if (!parameter_event(cli->arguments[1], ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_job_retry, 2, cli->arguments, &result, ret_error))
+        !cli_query(cli, &sql_job_retry, 2, cli->arguments, &result, ret_error)) {
         return false;
+    }
     const char *was = PQgetvalue(result, 0, 0);
     bool found = !PQgetisnull(result, 0, 0) ||
                  error_set(ret_error, ERROR_SQL,
                            "event %s never went to %s: see rowbell event show, and rowbell replay for events that it "
                            "never got",
                            cli->arguments[1], cli->arguments[0]);
-    if (found)
+    if (found) {
         print_job(cli, "was", was,
                   strcmp(was, "open") == 0        ? "is in line already"
                   : strcmp(was, "delivered") == 0 ? "is sent again"
                                                   : "is sent now");
+    }
     PQclear(result);
     return found;
 }
@@ -57,14 +59,16 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
 bool run_job_cancel(struct cli *cli, struct error *ret_error) {
     PGresult *result = NULL;
     if (!parameter_event(cli->arguments[1], ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_job_cancel, 2, cli->arguments, &result, ret_error))
+        !cli_query(cli, &sql_job_cancel, 2, cli->arguments, &result, ret_error)) {
         return false;
+    }
     bool found =
         PQgetvalue(result, 0, 0)[0] == 't' ||
         error_set(ret_error, ERROR_SQL, "there is no job of event %s to %s: it was delivered, or cancelled already",
                   cli->arguments[1], cli->arguments[0]);
-    if (found)
+    if (found) {
         print_job(cli, "state", "cancelled", "is cancelled");
+    }
     PQclear(result);
     return found;
 }

@@ -35,15 +35,18 @@ static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *
             int64_t count = strtoll(PQgetvalue(result, 0, 0), NULL, 10);
             *ret_count += count;
             more = pruned->cursor ? !PQgetisnull(result, 0, 1) : count > 0;
-            if (pruned->cursor && more)
+            if (pruned->cursor && more) {
                 snprintf(after, sizeof after, "%s", PQgetvalue(result, 0, 1));
-            if (!cli->json && isatty(STDERR_FILENO))
+            }
+            if (!cli->json && isatty(STDERR_FILENO)) {
                 fprintf(stderr, "\r%" PRId64 " %s\x1b[K", *ret_count, pruned->what);
+            }
         }
         PQclear(result);
     }
-    if (!cli->json && isatty(STDERR_FILENO))
+    if (!cli->json && isatty(STDERR_FILENO)) {
         fputs("\r\x1b[K", stderr);
+    }
     return ok;
 }
 
@@ -51,13 +54,15 @@ static void print_counts(const struct cli *cli, const int64_t counts[PRUNED]) {
     json_object *json = json_object_new_object();
     for (int i = 0; i < PRUNED; i++) {
         json_object_object_add(json, pruned_table[i].flag, json_object_new_int64(counts[i]));
-        if (!cli->json)
+        if (!cli->json) {
             printf("%" PRId64 " %s pruned\n", counts[i], pruned_table[i].what);
+        }
     }
-    if (cli->json)
+    if (cli->json) {
         output_json(json);
-    else
+    } else {
         json_object_put(json);
+    }
 }
 
 bool run_prune(struct cli *cli, struct error *ret_error) {
@@ -65,15 +70,18 @@ bool run_prune(struct cli *cli, struct error *ret_error) {
     for (int i = 0; i < PRUNED; i++) {
         const char *given = option_value(cli, pruned_table[i].flag);
         long ms = 0;
-        if (!config_parse_duration_ms(given ? given : pruned_table[i].fallback, &ms, ret_error))
+        if (!config_parse_duration_ms(given ? given : pruned_table[i].fallback, &ms, ret_error)) {
             return error_wrap(ret_error, "--%s", pruned_table[i].flag);
+        }
         snprintf(older_ms[i], sizeof older_ms[i], "%ld", ms);
     }
     int64_t counts[PRUNED] = {0};
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error);
-    for (int i = 0; i < PRUNED && ok; i++)
+    for (int i = 0; i < PRUNED && ok; i++) {
         ok = prune_one(cli, &pruned_table[i], older_ms[i], &counts[i], ret_error);
-    if (ok)
+    }
+    if (ok) {
         print_counts(cli, counts);
+    }
     return ok;
 }

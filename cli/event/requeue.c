@@ -17,17 +17,20 @@ static const char step_rows[] = "1000";
 
 // A person sees how far it is.
 static void print_progress(const struct cli *cli, const char *what, int64_t done, int64_t of) {
-    if (cli->json || !isatty(STDERR_FILENO))
+    if (cli->json || !isatty(STDERR_FILENO)) {
         return;
-    if (of > 0)
+    }
+    if (of > 0) {
         fprintf(stderr, "\r%lld of %lld %s\x1b[K", (long long)done, (long long)of, what);
-    else
+    } else {
         fprintf(stderr, "\r%lld %s\x1b[K", (long long)done, what);
+    }
 }
 
 static void end_progress(const struct cli *cli) {
-    if (!cli->json && isatty(STDERR_FILENO))
+    if (!cli->json && isatty(STDERR_FILENO)) {
         fputs("\r\x1b[K", stderr);
+    }
 }
 
 static void print_result(const struct cli *cli, int64_t count, const char *what, const char *verb) {
@@ -44,9 +47,11 @@ static void print_result(const struct cli *cli, int64_t count, const char *what,
 
 static bool is_state(void *arg, const char *value) {
     static const char *const states[] = {"poisoned", "cancelled", "waiting", "held"};
-    for (size_t i = 0; i < sizeof(states) / sizeof(*states); i++)
-        if (strcmp(states[i], value) == 0)
+    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
+        if (strcmp(states[i], value) == 0) {
             return true;
+        }
+    }
     return error_set(arg, ERROR_USAGE, "--state %s: expected poisoned, cancelled, waiting or held", value);
 }
 
@@ -59,8 +64,9 @@ static bool requeue_step(struct cli *cli, bool jobs, const char **values, bool d
     const char *event_values[] = {values[1], values[2], values[3], values[5], values[6]};
     bool ok = jobs ? cli_query(cli, &sql_requeue_jobs, 7, values, &result, ret_error)
                    : cli_query(cli, &sql_requeue_events, 5, event_values, &result, ret_error);
-    if (ok)
+    if (ok) {
         *ret_count = atoll(PQgetvalue(result, 0, 0));
+    }
     PQclear(result);
     return ok;
 }
@@ -69,9 +75,11 @@ static bool requeue_all(struct cli *cli, bool jobs, const char **values, struct 
     const char *what = jobs ? "jobs" : "events";
     int64_t total = 0, done = 0, step = STEP_ROWS;
     bool dry_run = option_given(cli, "dry-run");
-    if (dry_run || isatty(STDERR_FILENO))
-        if (!requeue_step(cli, jobs, values, true, &total, ret_error))
+    if (dry_run || isatty(STDERR_FILENO)) {
+        if (!requeue_step(cli, jobs, values, true, &total, ret_error)) {
             return false;
+        }
+    }
     while (!dry_run && step == STEP_ROWS) {
         if (!requeue_step(cli, jobs, values, false, &step, ret_error)) {
             end_progress(cli);
@@ -87,12 +95,14 @@ static bool requeue_all(struct cli *cli, bool jobs, const char **values, struct 
 
 static bool requeue(struct cli *cli, bool jobs, struct error *ret_error) {
     const char *subscription = jobs ? option_value(cli, "subscription") : NULL;
-    if (!option_given(cli, "id") && subscription == NULL && !option_given(cli, "since") &&
-        !option_given(cli, "until") && !option_given(cli, "all"))
+    if (!option_given(cli, "id") && !subscription && !option_given(cli, "since") && !option_given(cli, "until") &&
+        !option_given(cli, "all")) {
         return error_set(ret_error, ERROR_USAGE, "say which: --id, %s--since, --until, or --all",
                          jobs ? "--subscription, " : "");
-    if (jobs && !option_each(cli, "state", ',', is_state, ret_error))
+    }
+    if (jobs && !option_each(cli, "state", ',', is_state, ret_error)) {
         return false;
+    }
     struct buffer ids = {0}, states = {0};
     const char *events = NULL;
     char *since = NULL, *until = NULL;
@@ -119,8 +129,9 @@ bool run_requeue_jobs(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_replay(struct cli *cli, struct error *ret_error) {
-    if (!option_given(cli, "since"))
+    if (!option_given(cli, "since")) {
         return error_set(ret_error, ERROR_USAGE, "--since is missing: a time (2026-11-29T20:00Z) or an age (2h)");
+    }
     char *since = NULL, *until = NULL;
     bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) && parameter_time(cli, "since", &since, ret_error) &&
               parameter_time(cli, "until", &until, ret_error);
@@ -135,16 +146,17 @@ bool run_replay(struct cli *cli, struct error *ret_error) {
         if (more) {
             queued += atoll(PQgetvalue(result, 0, 0));
             looked_at += atoll(PQgetvalue(result, 0, 2));
-            snprintf(after, sizeof(after), "%s", PQgetvalue(result, 0, 1));
+            snprintf(after, sizeof after, "%s", PQgetvalue(result, 0, 1));
             print_progress(cli, "events looked at", looked_at, 0);
         }
         PQclear(result);
     }
     end_progress(cli);
-    if (ok)
+    if (ok) {
         print_result(cli, queued, "events", "queued");
-    else if (queued > 0)
+    } else if (queued > 0) {
         error_wrap(ret_error, "%lld events were queued, then", (long long)queued);
+    }
     free(since);
     free(until);
     return ok;

@@ -1,5 +1,5 @@
-// command: what a subcommand of `rowbell` is, and what its function is given. The table is in cli/line/commands.c; from it
-// come the parser, --help and docs/cli.md.
+// command: what a subcommand of `rowbell` is, and what its function is given. The table is in cli/line/commands.c; from
+// it come the parser, --help and docs/cli.md.
 #pragma once
 #include "common/base/error.h"
 #include <libpq-fe.h>

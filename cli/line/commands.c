@@ -40,13 +40,11 @@ static const struct command_option publish_options[] = {
         {"ca", "FILE", "authorities to judge its certificate by, instead of the system's (PEM)"},                      \
         {"client-certificate", "FILE", "to show to a receiver that asks for one (PEM)"},                               \
         {"client-key", "FILE", "its private key (PEM); stored sealed under ROWBELL_SECRET_KEY"},                       \
-        {"ordered", NULL, "one at a time and in order for each subject"}, {                                            \
-        "allow-http", NULL, "the URL may be http: instead of https:"                                                   \
-    }
+        {"ordered", NULL, "one at a time and in order for each subject"},                                              \
+        {"allow-http", NULL, "the URL may be http: instead of https:"}
 #define SECRET_OPTIONS                                                                                                 \
-    {"ed25519", NULL, "sign with a new Ed25519 key (v1a); its public part is printed"}, {                              \
-        "secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)"                  \
-    }
+    {"ed25519", NULL, "sign with a new Ed25519 key (v1a); its public part is printed"},                                \
+        {"secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)"}
 
 static const struct command_option webhook_options[] = {WEBHOOK_OPTIONS, SECRET_OPTIONS, {0}};
 

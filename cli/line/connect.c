@@ -1,10 +1,10 @@
 #include "cli/line/connect.h"
 #include "cli/line/arguments.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
 #include "common/db/db_error.h"
 #include "common/db/db_server.h"
 #include "common/db/db_url.h"
-#include "common/base/memory.h"
 #include "common/db/schema_version.h"
 #include <poll.h>
 #include <stdint.h>
@@ -21,24 +21,27 @@ enum { DEFAULT_CONNECT_TIMEOUT_MS = 10000 };
 
 static const char *environment(const char *name) {
     const char *value = getenv(name);
-    return value != NULL && value[0] != 0 ? value : NULL;
+    return value && value[0] != 0 ? value : NULL;
 }
 
 static const char *database_url(const struct cli *cli, enum connect_for purpose) {
     const char *url = option_value(cli, "database-url");
     // Long statements: a pooler may have a limit for them.
-    if (url == NULL && purpose == CONNECT_FOR_MIGRATE)
+    if (!url && purpose == CONNECT_FOR_MIGRATE) {
         url = environment("ROWBELL_DIRECT_DATABASE_URL");
-    if (url == NULL && purpose == CONNECT_FOR_MIGRATE)
+    }
+    if (!url && purpose == CONNECT_FOR_MIGRATE) {
         url = environment("DIRECT_DATABASE_URL");
-    if (url == NULL)
+    }
+    if (!url) {
         url = environment("ROWBELL_DATABASE_URL");
-    return url != NULL ? url : environment("DATABASE_URL");
+    }
+    return url ? url : environment("DATABASE_URL");
 }
 
 static void print_notice(void *arg, const PGresult *result) {
     const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    fprintf(stderr, "rowbell: %s\n", message != NULL ? message : "notice");
+    fprintf(stderr, "rowbell: %s\n", message ? message : "notice");
 }
 
 // ---- statements
@@ -58,11 +61,14 @@ static const char name_sql[] = "select pg_catalog.set_config('application_name',
 
 static bool send_all(PGconn *conn, const char *const *before, const char *sql, int value_count,
                      const char *const *values) {
-    if (!PQenterPipelineMode(conn))
+    if (!PQenterPipelineMode(conn)) {
         return false;
-    for (; *before != NULL; before++)
-        if (!PQsendQueryParams(conn, *before, 0, NULL, NULL, NULL, NULL, 0))
+    }
+    for (; *before; before++) {
+        if (!PQsendQueryParams(conn, *before, 0, NULL, NULL, NULL, NULL, 0)) {
             return false;
+        }
+    }
     return PQsendQueryParams(conn, sql, value_count, NULL, values, NULL, NULL, 0) && PQpipelineSync(conn);
 }
 
@@ -74,8 +80,8 @@ static PGresult *run(PGconn *conn, const char *const *before, const char *sql, i
     while (!synced && PQstatus(conn) == CONNECTION_OK) {
         PGresult *result = PQgetResult(conn);
         ExecStatusType status = PQresultStatus(result);
-        synced = result != NULL && status == PGRES_PIPELINE_SYNC;
-        if (result == NULL || synced || status == PGRES_PIPELINE_ABORTED) {
+        synced = result && status == PGRES_PIPELINE_SYNC;
+        if (!result || synced || status == PGRES_PIPELINE_ABORTED) {
             PQclear(result);
         } else {
             PQclear(kept);
@@ -95,26 +101,30 @@ static const char *const *settings_of(const struct cli *cli) {
 static void explain_read_only(struct cli *cli, struct error *error) {
     struct error why;
     static const char *const settings[] = {db_server_settings_sql, NULL};
-    if (strcmp(error->sqlstate, "25006") != 0 && strcmp(error->sqlstate, "0A000") != 0)
+    if (strcmp(error->sqlstate, "25006") != 0 && strcmp(error->sqlstate, "0A000") != 0) {
         return;
-    if (PQtransactionStatus(cli->conn) != PQTRANS_IDLE)
+    }
+    if (PQtransactionStatus(cli->conn) != PQTRANS_IDLE) {
         PQclear(PQexec(cli->conn, "rollback"));
+    }
     PGresult *server = run(cli->conn, settings, db_server_sql, 0, NULL);
-    if (PQresultStatus(server) == PGRES_TUPLES_OK && !db_server_gives(server, DB_WRITES, &why))
+    if (PQresultStatus(server) == PGRES_TUPLES_OK && !db_server_gives(server, DB_WRITES, &why)) {
         *error = why;
+    }
     PQclear(server);
 }
 
 static bool take_result(struct cli *cli, PGresult *result, PGresult **ret_result, struct error *ret_error) {
     ExecStatusType status = PQresultStatus(result);
     if (status == PGRES_TUPLES_OK || status == PGRES_COMMAND_OK || status == PGRES_EMPTY_QUERY) {
-        if (ret_result != NULL)
+        if (ret_result) {
             *ret_result = result;
-        else
+        } else {
             PQclear(result);
+        }
         return true;
     }
-    if (PQstatus(cli->conn) == CONNECTION_BAD || result == NULL) {
+    if (PQstatus(cli->conn) == CONNECTION_BAD || !result) {
         error_set(ret_error, ERROR_CONNECT, "the connection to the database was lost: try again");
     } else {
         cli_error_from_result(result, ret_error);
@@ -139,8 +149,9 @@ bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {
 // SHOW, since the path may name another current_setting() first.
 static bool read_search_path(struct cli *cli, struct error *ret_error) {
     PGresult *result = NULL;
-    if (!take_result(cli, PQexec(cli->conn, "show search_path"), &result, ret_error))
+    if (!take_result(cli, PQexec(cli->conn, "show search_path"), &result, ret_error)) {
         return false;
+    }
     cli->search_path = memory_copy_text(PQgetvalue(result, 0, 0));
     PQclear(result);
     return true;
@@ -151,8 +162,9 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
     PGresult *result = run(cli->conn, before, schema_version_sql, 0, NULL);
     bool ok = PQresultStatus(result) == PGRES_TUPLES_OK;
     struct error sql_error = {0};
-    if (!ok)
+    if (!ok) {
         db_error_from_result(result, &sql_error);
+    }
     bool usable = (purpose == CONNECT_FOR_PUBLISH && strcmp(sql_error.sqlstate, "42501") == 0) ||
                   (purpose == CONNECT_FOR_DOCTOR && strcmp(sql_error.sqlstate, SCHEMA_IS_DISTURBED) == 0) ||
                   schema_version_check(ok ? result : NULL, ok ? NULL : &sql_error, ret_error);
@@ -163,9 +175,11 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
 static long connect_timeout_ms(const PGconn *conn) {
     long seconds = 0;
     PQconninfoOption *options = PQconninfo((PGconn *)conn);
-    for (const PQconninfoOption *option = options; option != NULL && option->keyword != NULL; option++)
-        if (strcmp(option->keyword, "connect_timeout") == 0 && option->val != NULL)
+    for (const PQconninfoOption *option = options; option && option->keyword; option++) {
+        if (strcmp(option->keyword, "connect_timeout") == 0 && option->val) {
             seconds = atol(option->val);
+        }
+    }
     PQconninfoFree(options);
     return seconds > 0 ? seconds * 1000 : DEFAULT_CONNECT_TIMEOUT_MS;
 }
@@ -176,8 +190,9 @@ static bool connect_blocking(struct cli *cli, const char *url) {
     const char *const keys[] = {"dbname", NULL};
     const char *const values[] = {url, NULL};
     cli->conn = PQconnectStartParams(keys, values, 1);
-    if (cli->conn == NULL || PQstatus(cli->conn) == CONNECTION_BAD)
+    if (!cli->conn || PQstatus(cli->conn) == CONNECTION_BAD) {
         return true;
+    }
     PQsetErrorVerbosity(cli->conn, PQERRORS_VERBOSE);
     uint64_t deadline = clock_ms() + (uint64_t)connect_timeout_ms(cli->conn);
     PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
@@ -185,8 +200,9 @@ static bool connect_blocking(struct cli *cli, const char *url) {
         uint64_t now = clock_ms();
         struct pollfd socket = {.fd = PQsocket(cli->conn),
                                 .events = wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT};
-        if (now >= deadline || poll(&socket, 1, (int)(deadline - now)) == 0)
+        if (now >= deadline || poll(&socket, 1, (int)(deadline - now)) == 0) {
             return false;
+        }
         wanted = PQconnectPoll(cli->conn);
     }
     PQsetErrorVerbosity(cli->conn, PQERRORS_DEFAULT);
@@ -195,19 +211,23 @@ static bool connect_blocking(struct cli *cli, const char *url) {
 
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
     const char *url = database_url(cli, purpose);
-    if (url == NULL)
+    if (!url) {
         return error_set(ret_error, ERROR_USAGE, "no database given: set DATABASE_URL or give --database-url (%s)",
                          expected_url);
-    if (!db_url_check(url, ret_error))
+    }
+    if (!db_url_check(url, ret_error)) {
         return false;
-    if (!connect_blocking(cli, url))
+    }
+    if (!connect_blocking(cli, url)) {
         return error_set(ret_error, ERROR_CONNECT, "the database did not answer in time: %s", unreachable);
+    }
     if (PQstatus(cli->conn) != CONNECTION_OK) {
         db_error_from_conn(cli->conn, ret_error);
         size_t length = strlen(ret_error->text);
-        if (ret_error->code == ERROR_USAGE)
+        if (ret_error->code == ERROR_USAGE) {
             return false; // of the URL itself
-        snprintf(ret_error->text + length, sizeof(ret_error->text) - length, ": %s",
+        }
+        snprintf(ret_error->text + length, sizeof ret_error->text - length, ": %s",
                  ret_error->code == ERROR_AUTH ? refused : unreachable);
         return false;
     }
@@ -220,8 +240,9 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
 void cli_disconnect(struct cli *cli) {
     // A pooler would have to end the server's session of a client that goes in the middle of a transaction.
     PGTransactionStatusType status = PQtransactionStatus(cli->conn);
-    if (status == PQTRANS_INTRANS || status == PQTRANS_INERROR)
+    if (status == PQTRANS_INTRANS || status == PQTRANS_INERROR) {
         PQclear(PQexec(cli->conn, "rollback"));
+    }
     PQfinish(cli->conn);
     cli->conn = NULL;
     free(cli->search_path);
@@ -250,12 +271,14 @@ void cli_error_from_result(const PGresult *result, struct error *ret_error) {
     db_error_from_result(result, ret_error);
     const char *hint = PQresultErrorField(result, PG_DIAG_MESSAGE_HINT);
     // PostgreSQL's own hint for a missing function speaks of type casts, which is no help here.
-    if (hint == NULL || strcmp(ret_error->sqlstate, "42883") == 0)
-        for (size_t i = 0; i < sizeof(remedies) / sizeof(*remedies); i++)
-            if (strcmp(ret_error->sqlstate, remedies[i].sqlstate) == 0)
+    if (!hint || strcmp(ret_error->sqlstate, "42883") == 0) {
+        for (size_t i = 0; i < sizeof remedies / sizeof *remedies; i++) {
+            if (strcmp(ret_error->sqlstate, remedies[i].sqlstate) == 0) {
                 hint = remedies[i].text;
+            }
+        }
+    }
     struct error plain = *ret_error;
-    error_set(ret_error, plain.code, "%s%s%s", without_prefix(plain.text), hint != NULL ? ": " : "",
-              hint != NULL ? hint : "");
-    memcpy(ret_error->sqlstate, plain.sqlstate, sizeof(plain.sqlstate));
+    error_set(ret_error, plain.code, "%s%s%s", without_prefix(plain.text), hint ? ": " : "", hint ? hint : "");
+    memcpy(ret_error->sqlstate, plain.sqlstate, sizeof plain.sqlstate);
 }

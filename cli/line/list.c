@@ -9,8 +9,9 @@ bool list_rows(struct cli *cli, const struct db_statement *statement, int value_
                struct error *ret_error) {
     PGresult *rows;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, statement, value_count, values, &rows, ret_error))
+        !cli_query(cli, statement, value_count, values, &rows, ret_error)) {
         return false;
+    }
     output_rows(rows, cli->json);
     PQclear(rows);
     return true;
@@ -21,9 +22,10 @@ bool list_some(struct cli *cli, const struct db_statement *statement, const char
     int64_t limit = 50;
     char limit_text[24];
     if (!option_integer(cli, "limit", 1, 100000, &limit, ret_error) ||
-        !option_choice(cli, choice_flag, choices, ret_error))
+        !option_choice(cli, choice_flag, choices, ret_error)) {
         return false;
-    snprintf(limit_text, sizeof(limit_text), "%" PRId64, limit);
+    }
+    snprintf(limit_text, sizeof limit_text, "%" PRId64, limit);
     const char *values[] = {limit_text, option_value(cli, choice_flag), option_value(cli, other_flag)};
     return list_rows(cli, statement, 3, values, ret_error);
 }

@@ -44,14 +44,16 @@ static void each_element(const char *array, void (*each)(void *arg, const char *
         bool quoted = *at == '"';
         if (quoted) {
             for (at++; *at != 0 && *at != '"'; at++) {
-                if (*at == '\\' && at[1] != 0)
+                if (*at == '\\' && at[1] != 0) {
                     at++;
+                }
                 buffer_char(&element, *at);
             }
             at += *at == '"';
         } else {
-            for (; *at != 0 && *at != ',' && *at != '}'; at++)
+            for (; *at != 0 && *at != ',' && *at != '}'; at++) {
                 buffer_char(&element, *at);
+            }
         }
         each(arg, !quoted && strcmp(buffer_cstr(&element), "NULL") == 0 ? NULL : buffer_cstr(&element));
         at += *at == ',';
@@ -66,20 +68,22 @@ struct joined {
 
 static void join_element(void *arg, const char *element) {
     struct joined *joined = arg;
-    if (joined->count++ > 0)
+    if (joined->count++ > 0) {
         buffer_text(joined->cell, ", ");
-    buffer_text(joined->cell, element != NULL ? element : "-");
+    }
+    buffer_text(joined->cell, element ? element : "-");
 }
 
 static void append_printable(struct buffer *to, const char *text) {
     for (const unsigned char *at = (const unsigned char *)text; *at != 0; at++) {
         // C0, DEL, and C1 in UTF-8 (C2 80 to C2 9F).
-        if (*at < 0x20 || *at == 0x7f)
+        if (*at < 0x20 || *at == 0x7f) {
             buffer_format(to, "\\x%02x", *at);
-        else if (*at == 0xc2 && at[1] >= 0x80 && at[1] <= 0x9f)
+        } else if (*at == 0xc2 && at[1] >= 0x80 && at[1] <= 0x9f) {
             buffer_format(to, "\\x%02x", *++at);
-        else
+        } else {
             buffer_char(to, (char)*at);
+        }
     }
 }
 
@@ -96,8 +100,9 @@ static void append_time(struct buffer *to, const char *text, bool json) {
     bool in_fraction = false;
     for (const char *at = text; *at != 0 && *at != '+'; at++) {
         in_fraction |= *at == '.';
-        if (!in_fraction || json)
+        if (!in_fraction || json) {
             buffer_char(to, *at == ' ' ? separator : *at);
+        }
     }
     buffer_char(to, 'Z');
 }
@@ -123,8 +128,9 @@ static void append_cell(struct buffer *to, const PGresult *result, int row, int 
 
 static size_t code_points(const char *text) {
     size_t count = 0;
-    for (; *text != 0; text++)
+    for (; *text != 0; text++) {
         count += ((unsigned char)*text & 0xc0) != 0x80;
+    }
     return count;
 }
 
@@ -141,32 +147,37 @@ static size_t code_points_bytes(const char *text, size_t count) {
 // 0 when stdout is not a terminal: nothing is cut.
 static size_t terminal_width(void) {
     struct winsize size;
-    if (!isatty(STDOUT_FILENO) || ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0)
+    if (!isatty(STDOUT_FILENO) || ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0) {
         return 0;
+    }
     return size.ws_col;
 }
 
 static void append_padded(struct buffer *line, const char *cell, size_t width, bool right, bool last) {
     size_t padding = width - code_points(cell);
-    if (right)
+    if (right) {
         buffer_format(line, "%*s%s", (int)padding, "", cell);
-    else
+    } else {
         buffer_format(line, "%s%*s", cell, last ? 0 : (int)padding, "");
-    if (!last)
+    }
+    if (!last) {
         buffer_text(line, "  ");
+    }
 }
 
 static void print_line(const struct buffer *line, size_t width, bool bold) {
     const char *text = buffer_cstr(line);
     size_t bytes = width > 0 ? code_points_bytes(text, width) : line->length;
-    while (bytes > 0 && text[bytes - 1] == ' ')
+    while (bytes > 0 && text[bytes - 1] == ' ') {
         bytes--;
+    }
     printf("%s%.*s%s\n", bold ? "\033[1m" : "", (int)bytes, text, bold ? "\033[0m" : "");
 }
 
 static void append_title(struct buffer *to, const PGresult *result, int column) {
-    for (const char *at = PQfname(result, column); *at != 0; at++)
+    for (const char *at = PQfname(result, column); *at != 0; at++) {
         buffer_char(to, *at == '_' ? ' ' : *at);
+    }
 }
 
 void output_table(const PGresult *result) {
@@ -176,40 +187,47 @@ void output_table(const PGresult *result) {
         return;
     }
     // Row 0 of the cells is the header.
-    struct buffer *cells = memory_alloc((size_t)(rows + 1) * (size_t)columns * sizeof(*cells));
-    size_t *widths = memory_alloc((size_t)columns * sizeof(*widths));
-    for (int row = 0; row <= rows; row++)
+    struct buffer *cells = memory_alloc((size_t)(rows + 1) * (size_t)columns * sizeof *cells);
+    size_t *widths = memory_alloc((size_t)columns * sizeof *widths);
+    for (int row = 0; row <= rows; row++) {
         for (int column = 0; column < columns; column++) {
             struct buffer *cell = &cells[row * columns + column];
-            if (row == 0)
+            if (row == 0) {
                 append_title(cell, result, column);
-            else
+            } else {
                 append_cell(cell, result, row - 1, column);
+            }
             size_t width = code_points(buffer_cstr(cell));
-            if (width > widths[column])
+            if (width > widths[column]) {
                 widths[column] = width;
+            }
         }
+    }
     size_t width = terminal_width();
     struct buffer line = {0};
     for (int row = 0; row <= rows; row++) {
         buffer_clear(&line);
-        for (int column = 0; column < columns; column++)
+        for (int column = 0; column < columns; column++) {
             append_padded(&line, buffer_cstr(&cells[row * columns + column]), widths[column],
                           is_number(PQftype(result, column)), column == columns - 1);
+        }
         print_line(&line, width, row == 0 && isatty(STDOUT_FILENO));
     }
     buffer_free(&line);
-    for (int i = 0; i < (rows + 1) * columns; i++)
+    for (int i = 0; i < (rows + 1) * columns; i++) {
         buffer_free(&cells[i]);
+    }
     free(cells);
     free(widths);
 }
 
 void output_record(const PGresult *result, int row) {
     size_t width = 0;
-    for (int column = 0; column < PQnfields(result); column++)
-        if (strlen(PQfname(result, column)) > width)
+    for (int column = 0; column < PQnfields(result); column++) {
+        if (strlen(PQfname(result, column)) > width) {
             width = strlen(PQfname(result, column));
+        }
+    }
     struct buffer line = {0};
     for (int column = 0; column < PQnfields(result); column++) {
         struct buffer title = {0};
@@ -243,28 +261,33 @@ struct json_elements {
 static void add_element(void *arg, const char *element) {
     struct json_elements *elements = arg;
     json_object *json = NULL;
-    if (element != NULL)
+    if (element) {
         json = elements->numbers ? verbatim(element) : json_object_new_string(element);
+    }
     json_object_array_add(elements->array, json);
 }
 
 static json_object *json_cell(const PGresult *result, int row, int column) {
     const char *value = PQgetvalue(result, row, column);
     Oid type = PQftype(result, column);
-    if (PQgetisnull(result, row, column))
+    if (PQgetisnull(result, row, column)) {
         return NULL;
-    if (type == OID_BOOL)
+    }
+    if (type == OID_BOOL) {
         return json_object_new_boolean(value[0] == 't');
+    }
     // NaN and Infinity are numbers to PostgreSQL and not to JSON.
-    if (type == OID_JSON || type == OID_JSONB || (is_number(type) && !isalpha((unsigned char)value[value[0] == '-'])))
+    if (type == OID_JSON || type == OID_JSONB || (is_number(type) && !isalpha((unsigned char)value[value[0] == '-']))) {
         return verbatim(value);
+    }
     if (is_array(type)) {
         struct json_elements elements = {json_object_new_array(), type == OID_INT4_ARRAY || type == OID_INT8_ARRAY};
         each_element(value, add_element, &elements);
         return elements.array;
     }
-    if (type != OID_TIMESTAMPTZ)
+    if (type != OID_TIMESTAMPTZ) {
         return json_object_new_string(value);
+    }
     struct buffer time = {0};
     append_time(&time, value, true);
     json_object *json = json_object_new_string(buffer_cstr(&time));
@@ -274,15 +297,17 @@ static json_object *json_cell(const PGresult *result, int row, int column) {
 
 json_object *output_json_row(const PGresult *result, int row) {
     json_object *object = json_object_new_object();
-    for (int column = 0; column < PQnfields(result); column++)
+    for (int column = 0; column < PQnfields(result); column++) {
         json_object_object_add(object, PQfname(result, column), json_cell(result, row, column));
+    }
     return object;
 }
 
 json_object *output_json_rows(const PGresult *result) {
     json_object *array = json_object_new_array();
-    for (int row = 0; row < PQntuples(result); row++)
+    for (int row = 0; row < PQntuples(result); row++) {
         json_object_array_add(array, output_json_row(result, row));
+    }
     return array;
 }
 
@@ -292,8 +317,9 @@ void output_json(json_object *json) {
 }
 
 void output_rows(const PGresult *result, bool json) {
-    if (json)
+    if (json) {
         output_json(output_json_rows(result));
-    else
+    } else {
         output_table(result);
+    }
 }

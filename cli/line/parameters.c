@@ -10,8 +10,9 @@
 void parameter_array_add(struct buffer *buffer, const char *element) {
     buffer_text(buffer, buffer->length > 0 ? ",\"" : "{\"");
     for (const char *at = element; *at != 0; at++) {
-        if (*at == '"' || *at == '\\')
+        if (*at == '"' || *at == '\\') {
             buffer_char(buffer, '\\');
+        }
         buffer_char(buffer, *at);
     }
     buffer_char(buffer, '"');
@@ -23,8 +24,9 @@ static bool add_value(void *arg, const char *value) {
 }
 
 const char *parameter_array(const struct cli *cli, const char *flag, char separator, struct buffer *buffer) {
-    if (!option_given(cli, flag))
+    if (!option_given(cli, flag)) {
         return NULL;
+    }
     option_each(cli, flag, separator, add_value, buffer);
     buffer_char(buffer, '}');
     return buffer->bytes;
@@ -38,8 +40,9 @@ static bool is_seq(const char *text) {
 static bool is_uuid(const char *text) {
     for (int i = 0; i < 36; i++) {
         bool dash = i == 8 || i == 13 || i == 18 || i == 23;
-        if (dash ? text[i] != '-' : !isxdigit((unsigned char)text[i]))
+        if (dash ? text[i] != '-' : !isxdigit((unsigned char)text[i])) {
             return false;
+        }
     }
     return text[36] == 0;
 }
@@ -66,8 +69,9 @@ static bool check_event(void *arg, const char *value) {
 }
 
 bool parameter_events(const struct cli *cli, struct buffer *buffer, const char **ret_array, struct error *ret_error) {
-    if (!option_each(cli, "id", ',', check_event, &(struct event_check){ret_error}))
+    if (!option_each(cli, "id", ',', check_event, &(struct event_check){ret_error})) {
         return false;
+    }
     *ret_array = parameter_array(cli, "id", ',', buffer);
     return true;
 }
@@ -75,22 +79,24 @@ bool parameter_events(const struct cli *cli, struct buffer *buffer, const char *
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error) {
     const char *text = option_value(cli, flag);
     *ret_time = NULL;
-    if (text == NULL)
+    if (!text) {
         return true;
+    }
     long age_ms;
     char age[32];
     const char *values[] = {NULL, text};
     if (config_parse_duration_ms(text, &age_ms, NULL)) {
-        snprintf(age, sizeof(age), "%ld", age_ms);
+        snprintf(age, sizeof age, "%ld", age_ms);
         values[0] = age;
         values[1] = NULL;
     }
     PGresult *result;
     if (!cli_query(cli, &sql_time_parse, 2, values, &result, ret_error)) {
         // Class 22: what PostgreSQL cannot read as a time.
-        if (strncmp(ret_error->sqlstate, "22", 2) == 0)
+        if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
             error_set(ret_error, ERROR_USAGE, "--%s %s: expected a time (2026-11-29T20:00Z) or an age (2h)", flag,
                       text);
+        }
         return false;
     }
     *ret_time = memory_copy_text(PQgetvalue(result, 0, 0));

@@ -24,20 +24,23 @@ static void field_event(struct sse_parser *parser, const char *value, size_t len
 }
 
 static void field_data(struct sse_parser *parser, const char *value, size_t length) {
-    if (parser->has_data)
+    if (parser->has_data) {
         buffer_char(&parser->data, '\n');
+    }
     buffer_append(&parser->data, value, length);
     parser->has_data = true;
 }
 
 static void field_id(struct sse_parser *parser, const char *value, size_t length) {
-    if (memchr(value, 0, length) == NULL)
+    if (!memchr(value, 0, length)) {
         buffer_assign(&parser->pending_id, value, length);
+    }
 }
 
 static void field_retry(struct sse_parser *parser, const char *value, size_t length) {
-    if (length > 0 && length <= RETRY_MAX_DIGITS && strspn(value, "0123456789") == length)
+    if (length > 0 && length <= RETRY_MAX_DIGITS && strspn(value, "0123456789") == length) {
         parser->retry_ms = atol(value);
+    }
 }
 
 static const struct {
@@ -66,14 +69,17 @@ static void line_end(struct sse_parser *parser) {
         return;
     }
     const char *colon = memchr(line, ':', length);
-    size_t name_length = colon != NULL ? (size_t)(colon - line) : length;
-    const char *value = colon != NULL ? colon + 1 : line + length;
-    if (value < line + length && *value == ' ')
+    size_t name_length = colon ? (size_t)(colon - line) : length;
+    const char *value = colon ? colon + 1 : line + length;
+    if (value < line + length && *value == ' ') {
         value++;
+    }
     // A comment has an empty name, and so fits none.
-    for (size_t i = 0; i < sizeof(fields) / sizeof(*fields); i++)
-        if (strlen(fields[i].name) == name_length && memcmp(fields[i].name, line, name_length) == 0)
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        if (strlen(fields[i].name) == name_length && memcmp(fields[i].name, line, name_length) == 0) {
             fields[i].read(parser, value, (size_t)(line + length - value));
+        }
+    }
     buffer_clear(&parser->line);
 }
 
@@ -82,20 +88,23 @@ bool sse_parser_feed(struct sse_parser *parser, const char *bytes, size_t length
     for (size_t i = 0; i < length; i++) {
         bool lf_of_crlf = parser->after_cr && bytes[i] == '\n';
         parser->after_cr = bytes[i] == '\r';
-        if (lf_of_crlf)
+        if (lf_of_crlf) {
             continue;
+        }
         if (bytes[i] == '\r' || bytes[i] == '\n') {
             parser->begun = true;
             line_end(parser);
             continue;
         }
-        if (parser->line.length + parser->data.length >= SSE_EVENT_MAX_BYTES)
+        if (parser->line.length + parser->data.length >= SSE_EVENT_MAX_BYTES) {
             return false;
+        }
         buffer_char(&parser->line, bytes[i]);
         if (!parser->begun && parser->line.length == 3) {
             parser->begun = true;
-            if (memcmp(buffer_cstr(&parser->line), byte_order_mark, 3) == 0)
+            if (memcmp(buffer_cstr(&parser->line), byte_order_mark, 3) == 0) {
                 buffer_clear(&parser->line);
+            }
         }
     }
     return true;

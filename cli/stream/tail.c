@@ -41,14 +41,16 @@ static void print_text(const struct sse_event *event) {
     printf("%s  %-6s  ", event->id, event->type);
     static const char *const names[] = {"op", "table", "key", "reason"};
     bool any = false;
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
         if (json_object_object_get_ex(data, names[i], &field)) {
             printf("%s", any ? " " : "");
-            output_text(field != NULL ? json_object_get_string(field) : "(all)");
+            output_text(field ? json_object_get_string(field) : "(all)");
             any = true;
         }
-    if (!any)
+    }
+    if (!any) {
         output_text(event->data);
+    }
     puts("");
     json_object_put(data);
 }
@@ -58,19 +60,21 @@ static void print_json(const struct sse_event *event) {
     json_object_object_add(line, "event", json_object_new_string(event->type));
     json_object_object_add(line, "id", json_object_new_string(event->id));
     json_object *data = json_tokener_parse(event->data);
-    json_object_object_add(line, "data", data != NULL ? data : json_object_new_string(event->data));
+    json_object_object_add(line, "data", data ? data : json_object_new_string(event->data));
     output_json(line);
 }
 
 static void on_event(void *arg, const struct sse_event *event) {
     struct tail *tail = arg;
-    if (tail->wanted > 0 && tail->seen >= tail->wanted)
+    if (tail->wanted > 0 && tail->seen >= tail->wanted) {
         return;
+    }
     tail->seen++;
-    if (tail->cli->json)
+    if (tail->cli->json) {
         print_json(event);
-    else
+    } else {
         print_text(event);
+    }
     fflush(stdout);
 }
 
@@ -87,7 +91,7 @@ static long status_of(const struct tail *tail) {
 static bool is_event_stream(const struct tail *tail) {
     const char *type = NULL;
     curl_easy_getinfo(tail->curl, CURLINFO_CONTENT_TYPE, &type);
-    return status_of(tail) == 200 && type != NULL && strncasecmp(type, "text/event-stream", 17) == 0;
+    return status_of(tail) == 200 && type && strncasecmp(type, "text/event-stream", 17) == 0;
 }
 
 // Less than was given ends the transfer.
@@ -126,8 +130,9 @@ static CURLcode follow(struct tail *tail) {
     curl_slist_free_all(tail->headers);
     tail->headers = curl_slist_append(NULL, "Accept: text/event-stream");
     option_each(tail->cli, "header", 0, add_header, &tail->headers);
-    if (tail->parser.last_id.length > 0)
+    if (tail->parser.last_id.length > 0) {
         tail->headers = with_last_id(tail, tail->headers);
+    }
     buffer_clear(&tail->refusal);
     sse_parser_reconnect(&tail->parser);
     curl_easy_setopt(tail->curl, CURLOPT_HTTPHEADER, tail->headers);
@@ -137,29 +142,34 @@ static CURLcode follow(struct tail *tail) {
 // After a connection has ended: true to try again, else the error says why not.
 static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_error) {
     long status = status_of(tail);
-    const char *url = option_value(tail->cli, "url") != NULL ? option_value(tail->cli, "url") : buffer_cstr(&tail->url);
-    if (tail->broken)
+    const char *url = option_value(tail->cli, "url") ? option_value(tail->cli, "url") : buffer_cstr(&tail->url);
+    if (tail->broken) {
         return error_set(ret_error, ERROR_PROTOCOL, "%s sent an event of more than %d bytes", url, SSE_EVENT_MAX_BYTES);
-    if (is_event_stream(tail) && (tail->opened || code == CURLE_OK))
+    }
+    if (is_event_stream(tail) && (tail->opened || code == CURLE_OK)) {
         return true;
-    if (status == 401 || status == 403)
+    }
+    if (status == 401 || status == 403) {
         return error_set(ret_error, ERROR_REFUSED, "%s answered %ld: give credentials with --header", url, status);
+    }
     // A proxy's 502 during a deploy must not end a stream that was open.
-    if (status != 0 && (!tail->opened || (status >= 400 && status < 500 && status != 429)))
+    if (status != 0 && (!tail->opened || (status >= 400 && status < 500 && status != 429))) {
         return error_set(ret_error, ERROR_PROTOCOL,
                          "%s answered %ld and no event stream (%.*s): is it a gateway's /events?", url, status,
                          (int)strcspn(buffer_cstr(&tail->refusal), "\r\n"), buffer_cstr(&tail->refusal));
-    if (status == 0 && !tail->opened)
+    }
+    if (status == 0 && !tail->opened) {
         return error_set(ret_error, ERROR_CONNECT,
                          "cannot reach %s: %s: is rowbell-gateway running, and is --url right?", url,
                          curl_easy_strerror(code));
+    }
     return true;
 }
 
 static bool add_table(void *arg, const char *value) {
     struct tail *tail = arg;
     char *escaped = curl_easy_escape(tail->curl, value, 0);
-    buffer_format(&tail->url, "%ctable=%s", strchr(buffer_cstr(&tail->url), '?') != NULL ? '&' : '?', escaped);
+    buffer_format(&tail->url, "%ctable=%s", strchr(buffer_cstr(&tail->url), '?') ? '&' : '?', escaped);
     curl_free(escaped);
     return true;
 }
@@ -167,18 +177,23 @@ static bool add_table(void *arg, const char *value) {
 static bool tail_set_up(struct tail *tail, struct error *ret_error) {
     const char *url = option_value(tail->cli, "url");
     const char *last_id = option_value(tail->cli, "last-event-id");
-    if (url == NULL)
+    if (!url) {
         url = "http://127.0.0.1:8080/events";
+    }
     struct error refused = {0};
-    if (!http_url_check(url, true, &refused))
+    if (!http_url_check(url, true, &refused)) {
         return error_set(ret_error, refused.code, "%s: expected http://host:8080/events", refused.text);
-    if (!option_integer(tail->cli, "count", 1, INT64_MAX, &tail->wanted, ret_error))
+    }
+    if (!option_integer(tail->cli, "count", 1, INT64_MAX, &tail->wanted, ret_error)) {
         return false;
-    if (last_id != NULL && strpbrk(last_id, "\r\n") != NULL)
+    }
+    if (last_id && strpbrk(last_id, "\r\n")) {
         return error_set(ret_error, ERROR_USAGE, "--last-event-id: a line break cannot be in an id");
+    }
     sse_parser_init(&tail->parser, on_event, tail);
-    if (last_id != NULL)
+    if (last_id) {
         buffer_text(&tail->parser.last_id, last_id);
+    }
     tail->curl = curl_easy_init();
     buffer_text(&tail->url, url);
     option_each(tail->cli, "table", 0, add_table, tail);
@@ -198,13 +213,15 @@ bool run_tail(struct cli *cli, struct error *ret_error) {
     bool ok = tail_set_up(&tail, ret_error);
     while (ok) {
         CURLcode code = follow(&tail);
-        if (is_finished(&tail))
+        if (is_finished(&tail)) {
             break;
+        }
         ok = may_reconnect(&tail, code, ret_error);
         if (ok) {
             long wait_ms = tail.parser.retry_ms >= 0 ? tail.parser.retry_ms : DEFAULT_RETRY_MS;
-            if (wait_ms < LEAST_RETRY_MS)
+            if (wait_ms < LEAST_RETRY_MS) {
                 wait_ms = LEAST_RETRY_MS;
+            }
             fprintf(stderr, "rowbell: the stream ended (%s): reconnecting in %ld ms\n", curl_easy_strerror(code),
                     wait_ms);
             poll(NULL, 0, (int)wait_ms);

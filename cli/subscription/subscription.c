@@ -20,13 +20,15 @@ static bool no_such_subscription(const struct cli *cli, struct error *ret_error)
 bool run_subscription_show(struct cli *cli, struct error *ret_error) {
     PGresult *row;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_subscription_show, 1, cli->arguments, &row, ret_error))
+        !cli_query(cli, &sql_subscription_show, 1, cli->arguments, &row, ret_error)) {
         return false;
+    }
     bool found = PQntuples(row) == 1 || no_such_subscription(cli, ret_error);
-    if (found && cli->json)
+    if (found && cli->json) {
         output_json(output_json_row(row, 0));
-    else if (found)
+    } else if (found) {
         output_record(row, 0);
+    }
     PQclear(row);
     return found;
 }
@@ -37,14 +39,15 @@ static bool change(struct cli *cli, const struct db_statement *statement, const 
     const char *values[] = {cli->arguments[0], state};
     PGresult *result;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, statement, state != NULL ? 2 : 1, values, &result, ret_error))
+        !cli_query(cli, statement, state ? 2 : 1, values, &result, ret_error)) {
         return false;
+    }
     bool found = PQgetvalue(result, 0, 0)[0] == 't' || no_such_subscription(cli, ret_error);
     PQclear(result);
     if (found && cli->json) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
-        json_object_object_add(json, "state", json_object_new_string(state != NULL ? state : "removed"));
+        json_object_object_add(json, "state", json_object_new_string(state ? state : "removed"));
         output_json(json);
     } else if (found) {
         printf("subscription %s %s\n", cli->arguments[0], done);
@@ -55,8 +58,9 @@ static bool change(struct cli *cli, const struct db_statement *statement, const 
 bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
     PGresult *result;
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_subscription_set_owner, 2, cli->arguments, &result, ret_error))
+        !cli_query(cli, &sql_subscription_set_owner, 2, cli->arguments, &result, ret_error)) {
         return false;
+    }
     bool found = PQgetvalue(result, 0, 0)[0] == 't' || no_such_subscription(cli, ret_error);
     PQclear(result);
     if (found && cli->json) {

@@ -11,9 +11,9 @@
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "common/base/clock.h"
-#include "common/net/egress.h"
-#include "common/http/http_target.h"
 #include "common/base/memory.h"
+#include "common/http/http_target.h"
+#include "common/net/egress.h"
 #include "common/net/resolver.h"
 #include "common/webhook/webhook_endpoint.h"
 #include <arpa/inet.h>
@@ -48,10 +48,10 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
     char text[2000];
     va_list arguments;
     va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
+    vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     test->passed = passed;
-    if (test->steps != NULL) {
+    if (test->steps) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "step", json_object_new_string(name));
         json_object_object_add(json, "passed", json_object_new_boolean(passed));
@@ -70,15 +70,17 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 
 static bool read_endpoint(struct test *test, const PGresult *row) {
     struct error error = {0};
-    if (strcmp(PQgetvalue(row, 0, 0), "webhook") != 0)
+    if (strcmp(PQgetvalue(row, 0, 0), "webhook") != 0) {
         return step(test, false, "settings", "it is no webhook but of kind %s", PQgetvalue(row, 0, 0));
-    if (PQgetvalue(row, 0, 5)[0] != 't')
+    }
+    if (PQgetvalue(row, 0, 5)[0] != 't') {
         return step(test, false, "settings",
                     "its headers or its client key may be credentials, which this login may not read: connect as the "
                     "schema's owner");
+    }
     json_object *secrets = json_tokener_parse(PQgetvalue(row, 0, 2));
     int count = json_object_is_type(secrets, json_type_array) ? (int)json_object_array_length(secrets) : 0;
-    char **stored = memory_alloc((size_t)(count + 1) * sizeof(*stored));
+    char **stored = memory_alloc((size_t)(count + 1) * sizeof *stored);
     bool readable = true;
     for (int i = 0; i < count; i++) {
         stored[i] = (char *)json_object_get_string(json_object_array_get_idx(secrets, (size_t)i));
@@ -92,8 +94,9 @@ static bool read_endpoint(struct test *test, const PGresult *row) {
     free(stored);
     json_object_put(secrets);
     ok = ok && http_target_parse(test->endpoint.url, test->endpoint.allow_http, &test->target, &error);
-    if (!ok)
+    if (!ok) {
         return step(test, false, "settings", "%s", error.text);
+    }
     test->https = strncasecmp(test->endpoint.url, "https:", 6) == 0;
     return step(test, true, "settings", "%s, signed in %s by %d secret%s", test->endpoint.url,
                 webhook_signer_header(test->endpoint.signer), count, count == 1 ? "" : "s");
@@ -113,7 +116,7 @@ static void list_addresses(struct test *test, const struct resolver_answer *answ
     for (size_t i = 0; i < answer->count; i++) {
         char text[INET6_ADDRSTRLEN];
         const char *range = NULL;
-        address_text(&answer->addresses[i], text, sizeof(text));
+        address_text(&answer->addresses[i], text, sizeof text);
         bool may = egress_allows(&test->egress, &answer->addresses[i].any, &range);
         allowed += may;
         buffer_format(&all, "%s%s", i > 0 ? ", " : "", text);
@@ -129,10 +132,11 @@ static void list_addresses(struct test *test, const struct resolver_answer *answ
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct test *test = arg;
     test->done = true;
-    if (answer != NULL)
+    if (answer) {
         list_addresses(test, answer);
-    else
+    } else {
         step(test, false, "dns", "%s; is the name right, and known where the dispatchers run?", error->text);
+    }
 }
 
 static bool resolve(struct test *test) {
@@ -140,8 +144,9 @@ static bool resolve(struct test *test) {
     test->done = false;
     test->began_ns = clock_ns();
     resolver_lookup(resolver, test->target.host, false, on_resolved, test);
-    while (!test->done)
+    while (!test->done) {
         uv_run(&test->loop, UV_RUN_ONCE);
+    }
     resolver_release(resolver);
     uv_run(&test->loop, UV_RUN_DEFAULT);
     return test->passed;
@@ -163,9 +168,11 @@ static const struct advice {
 };
 
 static const char *advice_for(int status) {
-    for (size_t i = 0; i < sizeof(advices) / sizeof(*advices); i++)
-        if (status >= advices[i].from && status <= advices[i].to)
+    for (size_t i = 0; i < sizeof advices / sizeof *advices; i++) {
+        if (status >= advices[i].from && status <= advices[i].to) {
             return advices[i].text;
+        }
+    }
     return "";
 }
 
@@ -174,9 +181,10 @@ static void explain_answer(struct test *test, const struct http_outcome *http) {
     bool good = fate == STATUS_DELIVERED || (fate == STATUS_USUAL && http->status >= 200 && http->status <= 299);
     step(test, good, "http", "%d after %.0f ms%s%s%s", http->status, http->first_byte_ms,
          fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "", good ? "" : advice_for(http->status),
-         http->delivery_control != NULL ? "; it sent webhook-delivery, by which it steers us" : "");
-    if (http->response_head != NULL && *http->response_head != 0)
+         http->delivery_control ? "; it sent webhook-delivery, by which it steers us" : "");
+    if (http->response_head && *http->response_head != 0) {
         step(test, good, "answer", "%.300s", http->response_head);
+    }
 }
 
 static void on_answer(void *arg, const struct http_outcome *http) {
@@ -193,18 +201,19 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     step(test, true, "connect", "%s in %.0f ms", http->peer, http->connect_ms);
     if (test->https && http->tls_ms < 0) {
         step(test, false, "tls", "%s%s", http->error,
-             test->endpoint.ca != NULL ? ""
-                                       : "; if its authority is your own, give it: rowbell subscription set --ca FILE");
+             test->endpoint.ca ? "" : "; if its authority is your own, give it: rowbell subscription set --ca FILE");
         return;
     }
-    if (test->https)
+    if (test->https) {
         step(test, true, "tls", "verified against %s in %.0f ms%s",
-             test->endpoint.ca != NULL ? "its own authorities" : "the system's authorities", http->tls_ms,
-             test->endpoint.client_certificate != NULL ? ", with a client certificate" : "");
-    if (http->status == 0)
+             test->endpoint.ca ? "its own authorities" : "the system's authorities", http->tls_ms,
+             test->endpoint.client_certificate ? ", with a client certificate" : "");
+    }
+    if (http->status == 0) {
         step(test, false, "http", "%s", http->error);
-    else
+    } else {
         explain_answer(test, http);
+    }
 }
 
 static void send_event(struct test *test, const PGresult *row) {
@@ -225,8 +234,9 @@ static void send_event(struct test *test, const PGresult *row) {
         webhook_endpoint_call(&test->endpoint, id, strtoll(PQgetvalue(row, 0, 7), NULL, 10), &body, &headers, list);
     test->done = false;
     http_client_send(client, &call, on_answer, test);
-    while (!test->done)
+    while (!test->done) {
         uv_run(&test->loop, UV_RUN_ONCE);
+    }
     http_client_close(client, NULL, NULL);
     uv_run(&test->loop, UV_RUN_DEFAULT);
     buffer_free(&body);
@@ -244,8 +254,9 @@ struct ranges {
 
 static bool add_range(void *arg, const char *value) {
     struct ranges *ranges = arg;
-    if (ranges->count < sizeof(ranges->items) / sizeof(*ranges->items))
+    if (ranges->count < sizeof ranges->items / sizeof *ranges->items) {
         ranges->items[ranges->count++] = memory_copy_text(value);
+    }
     return true;
 }
 
@@ -255,21 +266,23 @@ static bool read_egress(struct test *test, struct error *ret_error) {
     const char *variable = getenv("ROWBELL_ALLOW_EGRESS");
     if (option_given(test->cli, "allow-egress")) {
         option_each(test->cli, "allow-egress", ',', add_range, &ranges);
-    } else if (variable != NULL) {
+    } else if (variable) {
         ranges.copy = memory_copy_text(variable);
-        for (char *rest = ranges.copy, *item; (item = strsep(&rest, ",")) != NULL;)
+        for (char *rest = ranges.copy, *item; (item = strsep(&rest, ","));) {
             add_range(&ranges, item);
+        }
     }
     bool ok = egress_policy_init(&test->egress, &(struct config_list){ranges.items, ranges.count}, ret_error) ||
               error_wrap(ret_error, "--allow-egress");
-    for (size_t i = 0; i < ranges.count; i++)
+    for (size_t i = 0; i < ranges.count; i++) {
         free((char *)ranges.items[i]);
+    }
     free(ranges.copy);
     return ok;
 }
 
 static bool verdict(struct test *test, struct error *ret_error) {
-    if (test->steps != NULL) {
+    if (test->steps) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "name", json_object_new_string(test->cli->arguments[0]));
         json_object_object_add(json, "passed", json_object_new_boolean(test->passed));
@@ -287,14 +300,16 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
               read_egress(&test, ret_error) && secrets_keys(&test.keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_test, 1, cli->arguments, &row, ret_error);
-    if (ok && PQntuples(row) == 0)
+    if (ok && PQntuples(row) == 0) {
         ok = error_set(ret_error, ERROR_SQL, "there is no subscription %s: see rowbell subscription list",
                        cli->arguments[0]);
+    }
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;
         uv_loop_init(&test.loop);
-        if (read_endpoint(&test, row) && resolve(&test))
+        if (read_endpoint(&test, row) && resolve(&test)) {
             send_event(&test, row);
+        }
         uv_loop_close(&test.loop);
         ok = verdict(&test, ret_error);
         webhook_endpoint_close(&test.endpoint);

@@ -12,12 +12,15 @@ uint64_t jitter_ms(uint64_t value_ms, double share, double unit) {
 uint64_t backoff_next_ms(struct backoff *backoff, double unit) {
     assert(backoff->first_ms <= backoff->most_ms);
     uint64_t wait_ms = backoff->first_ms;
-    for (uint32_t i = 0; i < backoff->failures && wait_ms < backoff->most_ms; i++)
+    for (uint32_t i = 0; i < backoff->failures && wait_ms < backoff->most_ms; i++) {
         wait_ms *= 2;
-    if (wait_ms > backoff->most_ms)
+    }
+    if (wait_ms > backoff->most_ms) {
         wait_ms = backoff->most_ms;
-    if (backoff->failures < UINT32_MAX)
+    }
+    if (backoff->failures < UINT32_MAX) {
         backoff->failures++;
+    }
     return jitter_ms(wait_ms, backoff_share, unit);
 }
 

@@ -11,19 +11,22 @@
 static void reserve(struct buffer *buffer, size_t length) {
     assert(length < SIZE_MAX / 4 && buffer->length < SIZE_MAX / 4);
     size_t needed = buffer->length + length + 1;
-    if (needed <= buffer->capacity)
+    if (needed <= buffer->capacity) {
         return;
+    }
     size_t capacity = buffer->capacity < 64 ? 64 : buffer->capacity * 2;
-    if (capacity < needed)
+    if (capacity < needed) {
         capacity = needed;
+    }
     buffer->bytes = memory_resize(buffer->bytes, capacity, 1);
     buffer->capacity = capacity;
 }
 
 void buffer_append(struct buffer *buffer, const void *bytes, size_t length) {
     reserve(buffer, length);
-    if (length > 0)
+    if (length > 0) {
         memcpy(buffer->bytes + buffer->length, bytes, length);
+    }
     buffer->length += length;
     buffer->bytes[buffer->length] = '\0';
 }
@@ -42,11 +45,12 @@ void buffer_int(struct buffer *buffer, int64_t value) {
     char digits[21]; // of the lowest number, with its sign
     char *first = digits + sizeof digits;
     uint64_t left = value < 0 ? -(uint64_t)value : (uint64_t)value;
-    do
+    do {
         *--first = (char)('0' + left % 10);
-    while ((left /= 10) > 0);
-    if (value < 0)
+    } while ((left /= 10) > 0);
+    if (value < 0) {
         *--first = '-';
+    }
     buffer_append(buffer, first, (size_t)(digits + sizeof digits - first));
 }
 
@@ -84,13 +88,15 @@ static size_t utf8_next(const unsigned char *bytes, size_t length, bool *ret_val
     *ret_valid = false;
     for (size_t row = 0; row < sizeof utf8_rows / sizeof utf8_rows[0]; row++) {
         const struct utf8_row *r = &utf8_rows[row];
-        if (bytes[0] < r->first_low || bytes[0] > r->first_high)
+        if (bytes[0] < r->first_low || bytes[0] > r->first_high) {
             continue;
+        }
         for (size_t i = 1; i < r->length; i++) {
             unsigned char low = i == 1 ? r->second_low : 0x80;
             unsigned char high = i == 1 ? r->second_high : 0xBF;
-            if (i >= length || bytes[i] < low || bytes[i] > high)
+            if (i >= length || bytes[i] < low || bytes[i] > high) {
                 return i;
+            }
         }
         *ret_valid = true;
         return r->length;
@@ -100,8 +106,9 @@ static size_t utf8_next(const unsigned char *bytes, size_t length, bool *ret_val
 
 bool utf8_is_valid(const char *text, size_t length) {
     bool valid = true;
-    for (size_t i = 0; i < length && valid;)
+    for (size_t i = 0; i < length && valid;) {
         i += utf8_next((const unsigned char *)text + i, length - i, &valid);
+    }
     return valid;
 }
 
@@ -125,8 +132,9 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length) 
     buffer_char(buffer, '"');
     for (size_t i = 0; i < length;) {
         size_t run = i;
-        while (run < length && json_plain(bytes[run]))
+        while (run < length && json_plain(bytes[run])) {
             run++;
+        }
         if (run > i) {
             buffer_append(buffer, bytes + i, run - i);
             i = run;
@@ -138,10 +146,11 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length) 
         }
         bool valid;
         size_t step = utf8_next(bytes + i, length - i, &valid);
-        if (valid)
+        if (valid) {
             buffer_append(buffer, bytes + i, step);
-        else
+        } else {
             buffer_text(buffer, "\xEF\xBF\xBD");
+        }
         i += step;
     }
     buffer_char(buffer, '"');
@@ -149,16 +158,18 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length) 
 
 void buffer_consume(struct buffer *buffer, size_t length) {
     assert(length <= buffer->length);
-    if (length == 0)
+    if (length == 0) {
         return;
+    }
     buffer->length -= length;
     memmove(buffer->bytes, buffer->bytes + length, buffer->length + 1);
 }
 
 void buffer_clear(struct buffer *buffer) {
     buffer->length = 0;
-    if (buffer->bytes != NULL)
+    if (buffer->bytes) {
         buffer->bytes[0] = '\0';
+    }
 }
 
 void buffer_free(struct buffer *buffer) {
@@ -167,5 +178,5 @@ void buffer_free(struct buffer *buffer) {
 }
 
 const char *buffer_cstr(const struct buffer *buffer) {
-    return buffer->bytes != NULL ? buffer->bytes : "";
+    return buffer->bytes ? buffer->bytes : "";
 }

@@ -33,11 +33,14 @@ struct closing *closing_add(struct closing *closing) {
 
 void closing_done(void *arg) {
     struct closing *closing = arg;
-    if (--closing->open_parts > 0)
+    if (--closing->open_parts > 0) {
         return;
-    if (closing->release)
+    }
+    if (closing->release) {
         closing->release(closing->object);
-    if (closing->on_closed)
+    }
+    if (closing->on_closed) {
         closing->on_closed(closing->arg);
+    }
     free(closing);
 }

@@ -35,8 +35,9 @@ static size_t option_total(const struct config_program *program) {
 static const struct config_option *option_find(const struct config_program *program, const char *flag, size_t length) {
     for (size_t i = 0; i < option_total(program); i++) {
         const struct config_option *option = option_at(program, i);
-        if (strlen(option->flag) == length && memcmp(option->flag, flag, length) == 0)
+        if (strlen(option->flag) == length && memcmp(option->flag, flag, length) == 0) {
             return option;
+        }
     }
     return NULL;
 }
@@ -46,14 +47,17 @@ enum { VARIABLE_SIZE = 80 };
 static void variable_name(const struct config_option *option, const char *prefix, char ret_name[VARIABLE_SIZE]) {
     int length = snprintf(ret_name, VARIABLE_SIZE, "%s%s", prefix, option->flag);
     assert(length > 0 && length < VARIABLE_SIZE);
-    for (char *c = ret_name; *c != '\0'; c++)
+    for (char *c = ret_name; *c != '\0'; c++) {
         *c = *c == '-' ? '_' : (char)toupper((unsigned char)*c);
+    }
 }
 
 static bool has_plain_variable(const struct config_option *option) {
-    for (size_t i = 0; i < sizeof plain_variables / sizeof plain_variables[0]; i++)
-        if (strcmp(plain_variables[i], option->flag) == 0)
+    for (size_t i = 0; i < sizeof plain_variables / sizeof plain_variables[0]; i++) {
+        if (strcmp(plain_variables[i], option->flag) == 0) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -63,8 +67,9 @@ static const char *variable_value(const struct config_option *option, char ret_n
     for (size_t i = 0; i < (has_plain_variable(option) ? 2 : 1); i++) {
         variable_name(option, prefixes[i], ret_name);
         const char *value = getenv(ret_name);
-        if (value != NULL && value[0] != '\0')
+        if (value && value[0] != '\0') {
             return value;
+        }
     }
     return NULL;
 }
@@ -73,11 +78,14 @@ static const char *variable_value(const struct config_option *option, char ret_n
 // wrong flag by mistake: only a short word without the marks of either is repeated.
 static const char *shown(const char *value, char *ret_shown, size_t size) {
     static const char *const marks[] = {"@", "://", "pass", "secret", "key", "token", "whsec"};
-    if (strlen(value) > 40)
+    if (strlen(value) > 40) {
         return "the value given";
-    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++)
-        if (strcasestr(value, marks[i]) != NULL)
+    }
+    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
+        if (strcasestr(value, marks[i])) {
             return "the value given";
+        }
+    }
     snprintf(ret_shown, size, "\"%s\"", value);
     return ret_shown;
 }
@@ -87,12 +95,14 @@ static bool parse_int(const char *text, long *ret_value, struct error *ret_error
     char *end = NULL;
     errno = 0;
     long value = isdigit((unsigned char)text[0]) ? strtol(text, &end, 10) : -1;
-    if (value < 0 || *end != '\0')
+    if (value < 0 || *end != '\0') {
         return error_set(ret_error, ERROR_USAGE, "%s is not a whole number",
                          shown(text, text_shown, sizeof text_shown));
-    if (errno == ERANGE || value > INT32_MAX)
+    }
+    if (errno == ERANGE || value > INT32_MAX) {
         return error_set(ret_error, ERROR_USAGE, "%s is more than %d", shown(text, text_shown, sizeof text_shown),
                          INT32_MAX);
+    }
     *ret_value = value;
     return true;
 }
@@ -125,11 +135,13 @@ bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_
     errno = 0;
     long value = isdigit((unsigned char)text[0]) ? strtol(text, &end, 10) : -1;
     for (size_t i = 0; value >= 0 && i < sizeof units / sizeof units[0]; i++) {
-        if (strcmp(units[i].unit, end) != 0)
+        if (strcmp(units[i].unit, end) != 0) {
             continue;
-        if (errno == ERANGE || value > most_ms / units[i].ms)
+        }
+        if (errno == ERANGE || value > most_ms / units[i].ms) {
             return error_set(ret_error, ERROR_USAGE, "%s is more than 3650d",
                              shown(text, text_shown, sizeof text_shown));
+        }
         *ret_ms = value * units[i].ms;
         return true;
     }
@@ -142,12 +154,13 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
     const char *colon = strrchr(text, ':');
     bool bracketed = text[0] == '[';
     const char *host = bracketed ? text + 1 : text;
-    size_t length = colon == NULL ? 0 : (size_t)(colon - host);
-    if (bracketed)
+    size_t length = !colon ? 0 : (size_t)(colon - host);
+    if (bracketed) {
         length = length > 0 && colon[-1] == ']' ? length - 1 : 0;
+    }
     char copy[64];
     unsigned char address[16];
-    if (colon != NULL && length > 0 && length < sizeof copy && length < host_size) {
+    if (colon && length > 0 && length < sizeof copy && length < host_size) {
         memcpy(copy, host, length);
         copy[length] = '\0';
         // Digits and an end: "+80", " 80" and "80x" are mistakes.
@@ -166,15 +179,17 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
 
 // "logfmt|json": the argument itself says which values there are.
 static bool is_choice(const struct config_option *option) {
-    return option->kind == CONFIG_STRING && strchr(option->argument, '|') != NULL &&
+    return option->kind == CONFIG_STRING && strchr(option->argument, '|') &&
            strspn(option->argument, "abcdefghijklmnopqrstuvwxyz|-") == strlen(option->argument);
 }
 
 static bool choice_has(const char *choices, const char *value) {
     size_t length = strlen(value);
-    for (const char *at = choices; at != NULL; at = strchr(at, '|'), at = at == NULL ? NULL : at + 1)
-        if (strcspn(at, "|") == length && memcmp(at, value, length) == 0)
+    for (const char *at = choices; at; at = strchr(at, '|'), at = !at ? NULL : at + 1) {
+        if (strcspn(at, "|") == length && memcmp(at, value, length) == 0) {
             return length > 0;
+        }
+    }
     return false;
 }
 
@@ -190,19 +205,22 @@ static void list_free(struct config_list *list) {
 // One block: the pointers, then the text that they point into.
 static void list_split(struct config_list *list, const char *text) {
     size_t most = 1;
-    for (const char *c = text; *c != '\0'; c++)
+    for (const char *c = text; *c != '\0'; c++) {
         most += *c == ',';
+    }
     size_t length = strlen(text) + 1;
     list->items = memory_alloc(most * sizeof list->items[0] + length);
     char *copy = (char *)(list->items + most);
     memcpy(copy, text, length);
     char *rest = NULL;
-    for (char *item = strtok_r(copy, ",", &rest); item != NULL; item = strtok_r(NULL, ",", &rest)) {
+    for (char *item = strtok_r(copy, ",", &rest); item; item = strtok_r(NULL, ",", &rest)) {
         item += strspn(item, " ");
-        for (size_t end = strlen(item); end > 0 && item[end - 1] == ' ';)
+        for (size_t end = strlen(item); end > 0 && item[end - 1] == ' ';) {
             item[--end] = '\0';
-        if (item[0] != '\0')
+        }
+        if (item[0] != '\0') {
             list->items[list->count++] = item;
+        }
     }
 }
 
@@ -217,9 +235,10 @@ static bool set_scalar(void *config, const struct config_option *option, const c
     char value_shown[64];
     switch (option->kind) {
     case CONFIG_STRING:
-        if (is_choice(option) && !choice_has(option->argument, value))
+        if (is_choice(option) && !choice_has(option->argument, value)) {
             return error_set(ret_error, ERROR_USAGE, "%s is none of %s", shown(value, value_shown, sizeof value_shown),
                              option->argument);
+        }
         *(const char **)field = value;
         return true;
     case CONFIG_INT:
@@ -247,11 +266,13 @@ static void set_zero(void *config, const struct config_option *option) {
 static bool set_from_variable(void *config, const struct config_option *option, struct error *ret_error) {
     char name[VARIABLE_SIZE];
     const char *value = variable_value(option, name);
-    const char *source = value != NULL ? name : "default";
-    if (value == NULL)
+    const char *source = value ? name : "default";
+    if (!value) {
         value = option->fallback;
-    if (value == NULL)
+    }
+    if (!value) {
         return true;
+    }
     if (option->kind == CONFIG_LIST) {
         list_split(field_of(config, option), value);
         return true;
@@ -274,28 +295,32 @@ static bool set_from_flags(const struct config_program *program, int argc, char 
         flag += 2;
         size_t length = strcspn(flag, "=");
         const struct config_option *option = option_find(program, flag, length);
-        if (option == NULL) {
+        if (!option) {
             bool is_word = strspn(flag, "abcdefghijklmnopqrstuvwxyz0123456789-") == length && length <= 40;
             error_set(ret_error, ERROR_USAGE, "unknown flag --%.*s; see %s --help", is_word ? (int)length : 0, flag,
                       program->name);
             goto done;
         }
         const char *value = flag[length] == '=' ? flag + length + 1 : NULL;
-        if (value == NULL && option->kind == CONFIG_FLAG)
+        if (!value && option->kind == CONFIG_FLAG) {
             value = "true";
-        if (value == NULL && i + 1 < argc && strncmp(argv[i + 1], "--", 2) != 0)
+        }
+        if (!value && i + 1 < argc && strncmp(argv[i + 1], "--", 2) != 0) {
             value = argv[++i];
-        if (value == NULL) {
+        }
+        if (!value) {
             error_set(ret_error, ERROR_USAGE, "--%s needs a value: %s", option->flag, option->argument);
             goto done;
         }
         if (option->kind == CONFIG_LIST) {
             size_t index = 0;
-            while (option_at(program, index) != option)
+            while (option_at(program, index) != option) {
                 index++;
+            }
             // A flag wins over the variable and the default; only flags add up.
-            if (!seen[index])
+            if (!seen[index]) {
                 list_free(field_of(config, option));
+            }
             seen[index] = true;
             list_add(field_of(config, option), value);
         } else if (!set_scalar(config, option, value, ret_error)) {
@@ -336,8 +361,9 @@ static void help_wrap(struct buffer *out, const char *text, int column, int inde
 
 static void help_flag(const struct config_option *option, struct buffer *ret_text) {
     buffer_format(ret_text, "  --%s", option->flag);
-    if (option->kind != CONFIG_FLAG)
+    if (option->kind != CONFIG_FLAG) {
         buffer_format(ret_text, " %s", option->argument);
+    }
 }
 
 static void help_option(struct buffer *out, const struct config_option *option, int indent) {
@@ -352,11 +378,13 @@ static void help_option(struct buffer *out, const struct config_option *option, 
     buffer_format(out, "%*s", indent - width, "");
     buffer_clear(&text);
     buffer_text(&text, option->help);
-    if (option->kind == CONFIG_LIST)
+    if (option->kind == CONFIG_LIST) {
         buffer_text(&text, " (may be repeated; separated by commas in the variable)");
+    }
     buffer_text(&text, " [");
-    if (option->fallback != NULL && option->kind != CONFIG_FLAG)
+    if (option->fallback && option->kind != CONFIG_FLAG) {
         buffer_format(&text, "default %s; ", option->fallback);
+    }
     char name[VARIABLE_SIZE];
     variable_name(option, "ROWBELL_", name);
     buffer_text(&text, name);
@@ -376,8 +404,9 @@ static void help_write(const struct config_program *program, struct buffer *out)
         struct buffer text = {0};
         help_flag(option_at(program, i), &text);
         int width = (int)text.length + 2;
-        if (width > indent && width <= WIDEST)
+        if (width > indent && width <= WIDEST) {
             indent = width;
+        }
         buffer_free(&text);
     }
     struct buffer summary = {0};
@@ -385,8 +414,9 @@ static void help_write(const struct config_program *program, struct buffer *out)
     help_wrap(out, summary.bytes, 0, 0);
     buffer_free(&summary);
     buffer_format(out, "\nUsage: %s [--flag VALUE | --flag=VALUE]...\n\n", program->name);
-    for (size_t i = 0; i < option_total(program); i++)
+    for (size_t i = 0; i < option_total(program); i++) {
         help_option(out, option_at(program, i), indent);
+    }
     buffer_format(out, "%-*sthis text\n%-*sthe version\n\n", indent, "  --help", indent, "  --version");
     help_wrap(
         out,
@@ -405,17 +435,20 @@ static void help_write(const struct config_program *program, struct buffer *out)
 
 // --help and --version are answered whatever else is wrong.
 static bool wants(int argc, char **argv, const char *flag) {
-    for (int i = 1; i < argc; i++)
-        if (strcmp(argv[i], flag) == 0)
+    for (int i = 1; i < argc; i++) {
+        if (strcmp(argv[i], flag) == 0) {
             return true;
+        }
+    }
     return false;
 }
 
 bool config_parse(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
                   struct error *ret_error) {
     *ret_exit = false;
-    for (size_t i = 0; i < option_total(program); i++)
+    for (size_t i = 0; i < option_total(program); i++) {
         set_zero(config, option_at(program, i));
+    }
     if (wants(argc, argv, "--help")) {
         struct buffer help = {0};
         help_write(program, &help);
@@ -431,11 +464,14 @@ bool config_parse(const struct config_program *program, int argc, char **argv, v
         *ret_exit = true;
         return true;
     }
-    for (size_t i = 0; i < option_total(program); i++)
-        if (!set_from_variable(config, option_at(program, i), ret_error))
+    for (size_t i = 0; i < option_total(program); i++) {
+        if (!set_from_variable(config, option_at(program, i), ret_error)) {
             goto failed;
-    if (!set_from_flags(program, argc, argv, config, ret_error))
+        }
+    }
+    if (!set_from_flags(program, argc, argv, config, ret_error)) {
         goto failed;
+    }
     return true;
 failed:
     config_free(program, config);
@@ -443,7 +479,9 @@ failed:
 }
 
 void config_free(const struct config_program *program, void *config) {
-    for (size_t i = 0; i < option_total(program); i++)
-        if (option_at(program, i)->kind == CONFIG_LIST)
+    for (size_t i = 0; i < option_total(program); i++) {
+        if (option_at(program, i)->kind == CONFIG_LIST) {
             list_free(field_of(config, option_at(program, i)));
+        }
+    }
 }

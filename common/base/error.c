@@ -29,21 +29,26 @@ static void flatten(char *text) {
     // What vsnprintf cut in the middle of a UTF-8 character loses all of that character.
     if (length == sizeof(((struct error *)NULL)->text) - 1 && (text[length - 1] & 0x80)) {
         size_t start = length - 1;
-        while (start > 0 && ((unsigned char)text[start] & 0xC0) == 0x80)
+        while (start > 0 && ((unsigned char)text[start] & 0xC0) == 0x80) {
             start--;
+        }
         text[start] = '\0';
         length = start;
     }
-    for (size_t i = 0; i < length; i++)
-        if ((unsigned char)text[i] < ' ' || text[i] == 0x7F)
+    for (size_t i = 0; i < length; i++) {
+        if ((unsigned char)text[i] < ' ' || text[i] == 0x7F) {
             text[i] = ' ';
-    while (length > 0 && text[length - 1] == ' ')
+        }
+    }
+    while (length > 0 && text[length - 1] == ' ') {
         text[--length] = '\0';
+    }
 }
 
 bool error_set(struct error *ret_error, enum error_code code, const char *format, ...) {
-    if (ret_error == NULL)
+    if (!ret_error) {
         return false;
+    }
     struct error error = {.code = code}; // apart, since an argument may be the old text
     va_list arguments;
     va_start(arguments, format);
@@ -55,8 +60,9 @@ bool error_set(struct error *ret_error, enum error_code code, const char *format
 }
 
 bool error_wrap(struct error *error, const char *format, ...) {
-    if (error == NULL)
+    if (!error) {
         return false;
+    }
     char inner[sizeof error->text];
     memcpy(inner, error->text, sizeof inner);
     char context[sizeof error->text];

@@ -29,19 +29,23 @@ bool log_enabled(enum log_level level) {
 
 // Readers of logfmt split at spaces and at the first `=`: anything beyond plain ASCII words is quoted, as JSON would.
 static bool logfmt_plain(const char *text) {
-    for (const char *c = text; *c != '\0'; c++)
-        if (*c <= ' ' || *c >= 0x7F || *c == '=' || *c == '"' || *c == '\\')
+    for (const char *c = text; *c != '\0'; c++) {
+        if (*c <= ' ' || *c >= 0x7F || *c == '=' || *c == '"' || *c == '\\') {
             return false;
+        }
+    }
     return true;
 }
 
 static void write_text(struct buffer *line, const char *text) {
-    if (text == NULL)
+    if (!text) {
         text = "";
-    if (settings.format == LOG_LOGFMT && logfmt_plain(text))
+    }
+    if (settings.format == LOG_LOGFMT && logfmt_plain(text)) {
         buffer_text(line, text);
-    else
+    } else {
         buffer_json_string(line, text, strlen(text));
+    }
 }
 
 static void write_key(struct buffer *line, const char *key) {
@@ -50,8 +54,9 @@ static void write_key(struct buffer *line, const char *key) {
         buffer_json_string(line, key, strlen(key));
         buffer_char(line, ':');
     } else {
-        if (line->length > 0)
+        if (line->length > 0) {
             buffer_char(line, ' ');
+        }
         buffer_text(line, key);
         buffer_char(line, '=');
     }
@@ -63,10 +68,11 @@ static void write_text_field(struct buffer *line, const char *key, const char *t
 }
 
 static void write_number(struct buffer *line, double number) {
-    if (isfinite(number))
+    if (isfinite(number)) {
         buffer_format(line, "%.10g", number);
-    else
+    } else {
         buffer_text(line, "null"); // JSON has no NaN and no infinity
+    }
 }
 
 static void write_field(struct buffer *line, const struct log_field *field) {
@@ -100,25 +106,29 @@ static void write_time(struct buffer *line) {
 }
 
 void log_write(enum log_level level, const char *event, const struct log_field *fields) {
-    if (!log_enabled(level))
+    if (!log_enabled(level)) {
         return;
+    }
     int saved_errno = errno;
     struct buffer line = {0};
     write_time(&line);
     write_text_field(&line, "level", level_names[level]);
     write_text_field(&line, "event", event);
     write_text_field(&line, "process", settings.process_name);
-    for (const struct log_field *field = fields; field->key != NULL; field++)
+    for (const struct log_field *field = fields; field->key; field++) {
         write_field(&line, field);
+    }
     buffer_text(&line, settings.format == LOG_JSON ? "}\n" : "\n");
     // One write a line, so that processes which share a stderr do not cut each other's lines. What cannot be written is
     // dropped: there is nobody to tell.
     for (size_t done = 0; done < line.length;) {
         ssize_t written = write(STDERR_FILENO, line.bytes + done, line.length - done);
-        if (written < 0 && errno == EINTR)
+        if (written < 0 && errno == EINTR) {
             continue;
-        if (written <= 0)
+        }
+        if (written <= 0) {
             break;
+        }
         done += (size_t)written;
     }
     buffer_free(&line);

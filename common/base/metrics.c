@@ -34,24 +34,27 @@ void metrics_init(const struct metric *table, int count) {
     registry.series = memory_alloc((size_t)count * sizeof registry.series[0]);
     // A metric without labels is there from the start: rate() and alerts then see it leave 0.
     for (int id = 0; id < count; id++) {
-        if (table[id].labels[0] != '\0')
+        if (table[id].labels[0] != '\0') {
             continue;
-        if (table[id].kind == METRIC_COUNTER)
+        }
+        if (table[id].kind == METRIC_COUNTER) {
             metric_add(id, NULL, NULL, 0);
-        else if (table[id].kind == METRIC_GAUGE)
+        } else if (table[id].kind == METRIC_GAUGE) {
             metric_set(id, NULL, NULL, 0);
+        }
     }
 }
 
 // Prometheus exposition format 0.0.4: in label values \, " and newline are escaped.
 static void append_label_value(struct buffer *buffer, const char *value) {
     for (const char *c = value; *c != '\0'; c++) {
-        if (*c == '\n')
+        if (*c == '\n') {
             buffer_text(buffer, "\\n");
-        else if (*c == '"' || *c == '\\')
+        } else if (*c == '"' || *c == '\\') {
             buffer_format(buffer, "\\%c", *c);
-        else
+        } else {
             buffer_char(buffer, *c);
+        }
     }
 }
 
@@ -60,11 +63,13 @@ static void append_labels(struct buffer *key, const struct metric *metric, const
     for (int i = 0; i < MAX_LABELS; i++) {
         // As many values as the table names labels: anything else is a mistake in the caller.
         assert((names[0] != '\0') == (values[i] != NULL));
-        if (values[i] == NULL)
+        if (!values[i]) {
             continue;
+        }
         size_t length = strcspn(names, ",");
-        if (i > 0)
+        if (i > 0) {
             buffer_char(key, ',');
+        }
         buffer_append(key, names, length);
         buffer_text(key, "=\"");
         append_label_value(key, values[i]);
@@ -86,11 +91,12 @@ static struct series *series_find(int id, enum metric_kind kind, const char *lab
     append_labels(&key, metric, (const char *const[]){label_1, label_2});
     struct series *series = NULL;
     HASH_FIND(hh, registry.series[id], buffer_cstr(&key), key.length, series);
-    if (series == NULL && create) {
+    if (!series && create) {
         series = memory_alloc(sizeof *series + key.length + 1);
         memcpy(series->key, buffer_cstr(&key), key.length + 1);
-        if (kind == METRIC_HISTOGRAM)
+        if (kind == METRIC_HISTOGRAM) {
             series->buckets = memory_alloc(BUCKETS * sizeof series->buckets[0]);
+        }
         HASH_ADD_KEYPTR(hh, registry.series[id], series->key, key.length, series);
     }
     return series;
@@ -108,32 +114,35 @@ void metric_set(int id, const char *label_1, const char *label_2, double value) 
 void metric_observe(int id, const char *label_1, double seconds) {
     struct series *series = series_find(id, METRIC_HISTOGRAM, label_1, NULL, true);
     size_t bucket = 0;
-    while (bucket < BUCKETS - 1 && seconds > bounds[bucket])
+    while (bucket < BUCKETS - 1 && seconds > bounds[bucket]) {
         bucket++;
+    }
     series->buckets[bucket]++;
     series->value += seconds;
 }
 
 double metric_value(int id, const char *label_1, const char *label_2) {
     const struct series *series = series_find(id, registry.table[id].kind, label_1, label_2, false);
-    return series == NULL ? 0 : series->value;
+    return !series ? 0 : series->value;
 }
 
 static void write_number(struct buffer *out, double value) {
-    if (isnan(value))
+    if (isnan(value)) {
         buffer_text(out, "NaN");
-    else if (isinf(value))
+    } else if (isinf(value)) {
         buffer_text(out, value > 0 ? "+Inf" : "-Inf");
-    else if (value == floor(value) && fabs(value) < 9e15)
+    } else if (value == floor(value) && fabs(value) < 9e15) {
         buffer_format(out, "%" PRId64, (int64_t)value); // counters and positions stay readable
-    else
+    } else {
         buffer_format(out, "%.10g", value);
+    }
 }
 
 static void write_line(struct buffer *out, const char *name, const char *suffix, const char *labels, double value) {
     buffer_format(out, "%s%s", name, suffix);
-    if (labels[0] != '\0')
+    if (labels[0] != '\0') {
         buffer_format(out, "{%s}", labels);
+    }
     buffer_char(out, ' ');
     write_number(out, value);
     buffer_char(out, '\n');
@@ -155,12 +164,13 @@ static void write_head(struct buffer *out, const struct metric *metric) {
     static const char *const kinds[] = {"counter", "gauge", "histogram"};
     buffer_format(out, "# HELP %s ", metric->name);
     for (const char *c = metric->help; *c != '\0'; c++) {
-        if (*c == '\n')
+        if (*c == '\n') {
             buffer_text(out, "\\n");
-        else if (*c == '\\')
+        } else if (*c == '\\') {
             buffer_text(out, "\\\\");
-        else
+        } else {
             buffer_char(out, *c);
+        }
     }
     buffer_format(out, "\n# TYPE %s %s\n", metric->name, kinds[metric->kind]);
 }
@@ -169,11 +179,12 @@ void metrics_write(struct buffer *out) {
     for (int id = 0; id < registry.count; id++) {
         const struct metric *metric = &registry.table[id];
         write_head(out, metric);
-        for (const struct series *series = registry.series[id]; series != NULL; series = series->hh.next) {
-            if (metric->kind == METRIC_HISTOGRAM)
+        for (const struct series *series = registry.series[id]; series; series = series->hh.next) {
+            if (metric->kind == METRIC_HISTOGRAM) {
                 write_histogram(out, metric->name, series);
-            else
+            } else {
                 write_line(out, metric->name, "", series->key, series->value);
+            }
         }
     }
     write_head(out,

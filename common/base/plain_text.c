@@ -9,11 +9,14 @@ static size_t utf8_length(const unsigned char *text, size_t left) {
                     : (text[0] & 0xf0) == 0xe0          ? 3
                     : text[0] >= 0xf0 && text[0] < 0xf5 ? 4
                                                         : 0;
-    if (length == 0 || length > left)
+    if (length == 0 || length > left) {
         return 0;
-    for (size_t i = 1; i < length; i++)
-        if ((text[i] & 0xc0) != 0x80)
+    }
+    for (size_t i = 1; i < length; i++) {
+        if ((text[i] & 0xc0) != 0x80) {
             return 0;
+        }
+    }
     bool out_of_range = (text[0] == 0xe0 && text[1] < 0xa0) || (text[0] == 0xed && text[1] > 0x9f) ||
                         (text[0] == 0xf0 && text[1] < 0x90) || (text[0] == 0xf4 && text[1] > 0x8f);
     return out_of_range ? 0 : length;

@@ -12,8 +12,9 @@ double random_next(struct random *random) {
 
 struct random *random_of_process(void) {
     static struct random random;
-    if (random.state == 0 && getrandom(&random.state, sizeof random.state, GRND_NONBLOCK) != sizeof random.state)
+    if (random.state == 0 && getrandom(&random.state, sizeof random.state, GRND_NONBLOCK) != sizeof random.state) {
         random.state = clock_ns(); // early at boot the system may have no entropy yet
+    }
     return &random;
 }
 

@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "common/base/buffer.h"
-#include "common/http/http_server.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/http/http_server.h"
 
 enum { ADMIN_MAX_CONNECTIONS = 64 };
 
@@ -33,14 +33,15 @@ static void handle_health(struct admin_endpoint *admin, struct http_exchange *ex
 }
 
 static void handle_ready(struct admin_endpoint *admin, struct http_exchange *exchange) {
-    bool ready = admin->not_ready == NULL;
+    bool ready = !admin->not_ready;
     respond_text(exchange, ready ? 200 : 503, ready ? "ready" : admin->not_ready);
 }
 
 static void handle_metrics(struct admin_endpoint *admin, struct http_exchange *exchange) {
     struct buffer body = {0};
-    if (admin->on_scrape != NULL)
+    if (admin->on_scrape) {
         admin->on_scrape(admin->scrape_arg);
+    }
     metrics_write(&body);
     http_exchange_respond(exchange, 200, "text/plain; version=0.0.4; charset=utf-8", no_store, buffer_cstr(&body),
                           body.length);
@@ -58,12 +59,14 @@ static const struct {
 
 static void handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
-        if (strcmp(routes[i].path, request->path) != 0)
+        if (strcmp(routes[i].path, request->path) != 0) {
             continue;
-        if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0)
+        }
+        if (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0) {
             routes[i].handle(arg, exchange);
-        else
+        } else {
             http_exchange_respond(exchange, 405, text_type, "Allow: GET, HEAD\r\n", "method not allowed\n", 19);
+        }
         return;
     }
     respond_text(exchange, 404, "not found; here are /healthz, /readyz and /metrics");
@@ -79,7 +82,7 @@ struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, s
     };
     admin->not_ready = "starting";
     admin->server = http_server_new(loop, &options, ret_error);
-    if (admin->server == NULL) {
+    if (!admin->server) {
         free(admin);
         return NULL;
     }
@@ -87,22 +90,25 @@ struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, s
 }
 
 const char *admin_endpoint_address(const struct admin_endpoint *admin) {
-    return admin == NULL ? "" : http_server_address(admin->server);
+    return !admin ? "" : http_server_address(admin->server);
 }
 
 void admin_endpoint_set_ready(struct admin_endpoint *admin, const char *reason) {
-    if (admin != NULL)
+    if (admin) {
         admin->not_ready = reason;
+    }
 }
 
 void admin_endpoint_on_scrape(struct admin_endpoint *admin, void (*on_scrape)(void *arg), void *arg) {
-    if (admin == NULL)
+    if (!admin) {
         return;
+    }
     admin->on_scrape = on_scrape;
     admin->scrape_arg = arg;
 }
 
 void admin_endpoint_close(struct admin_endpoint *admin) {
-    if (admin != NULL)
+    if (admin) {
         http_server_close(admin->server, free, admin);
+    }
 }

@@ -1,7 +1,7 @@
 #include "common/daemon/process.h"
+#include "common/base/log.h"
 #include "common/daemon/admin_endpoint.h"
 #include "common/db/db_url.h"
-#include "common/base/log.h"
 #include "common/net/resolver.h"
 #include <assert.h>
 #include <signal.h>
@@ -27,9 +27,11 @@ static const char *const levels[] = {
 
 static void start_log(const struct process *process) {
     enum log_level level = LOG_INFO;
-    for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++)
-        if (strcmp(levels[i], process->config->log_level) == 0)
+    for (size_t i = 0; i < sizeof levels / sizeof levels[0]; i++) {
+        if (strcmp(levels[i], process->config->log_level) == 0) {
             level = (enum log_level)i;
+        }
+    }
     bool json = strcmp(process->config->log_format, "json") == 0;
     log_init(process->program->name, level, json ? LOG_JSON : LOG_LOGFMT);
 }
@@ -37,8 +39,9 @@ static void start_log(const struct process *process) {
 // Each subscriber and each delivery is a descriptor; the soft limit of 1,024 is for programs that use select().
 static void raise_descriptor_limit(void) {
     struct rlimit limit;
-    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max)
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur == limit.rlim_max) {
         return;
+    }
     limit.rlim_cur = limit.rlim_max;
     setrlimit(RLIMIT_NOFILE, &limit);
 }
@@ -48,8 +51,9 @@ static void raise_descriptor_limit(void) {
 void process_keep_memory_private(void) {
 #ifndef SANITIZED
     const char *allowed = getenv("ROWBELL_ALLOW_CORE_DUMPS");
-    if (allowed != NULL && strcmp(allowed, "1") == 0)
+    if (allowed && strcmp(allowed, "1") == 0) {
         return;
+    }
     setrlimit(RLIMIT_CORE, &(struct rlimit){0});
     prctl(PR_SET_DUMPABLE, 0, 0, 0, 0);
 #endif
@@ -67,24 +71,28 @@ static void on_drain_over(uv_timer_t *timer) {
 }
 
 void process_stop(struct process *process) {
-    if (process->stopping)
+    if (process->stopping) {
         return;
+    }
     process->stopping = true;
     // A failed start is one line on stderr, for the person who just typed the command.
-    if (process->exit_status == 0)
+    if (process->exit_status == 0) {
         log_info("process_stopping", LOG_INT("drain_ms", process->config->drain_ms));
+    }
     uv_timer_start(&process->drain_timer, on_drain_over, (uint64_t)process->config->drain_ms + drain_grace_ms, 0);
     // Closed at once, since a scraper's idle connection would keep the loop alive: "not ready" is then "refused".
     admin_endpoint_close(process->admin);
     process->admin = NULL;
-    if (process->on_stop != NULL)
+    if (process->on_stop) {
         process->on_stop(process->stop_arg);
+    }
 }
 
 static void on_signal(uv_signal_t *handle, int number) {
     struct process *process = handle->data;
-    if (process->stopping)
+    if (process->stopping) {
         end_by_force("second signal");
+    }
     log_info("signal_received", LOG_TEXT("signal", number == SIGTERM ? "SIGTERM" : "SIGINT"));
     process_stop(process);
 }
@@ -116,8 +124,9 @@ static void start_signals(struct process *process) {
 }
 
 static void close_loop(struct process *process) {
-    for (size_t i = 0; i < sizeof process->signals / sizeof process->signals[0]; i++)
+    for (size_t i = 0; i < sizeof process->signals / sizeof process->signals[0]; i++) {
         uv_close((uv_handle_t *)&process->signals[i], NULL);
+    }
     uv_close((uv_handle_t *)&process->drain_timer, NULL);
     uv_run(&process->loop, UV_RUN_DEFAULT);
     uv_loop_close(&process->loop);
@@ -128,11 +137,13 @@ bool process_init(struct process *process, const struct config_program *program,
     process_keep_memory_private();
     struct error error;
     bool exit_now = false;
-    if (!config_parse(program, argc, argv, config, &exit_now, &error))
+    if (!config_parse(program, argc, argv, config, &exit_now, &error)) {
         goto failed;
-    if (exit_now)
+    }
+    if (exit_now) {
         return false;
-    if (process->config->database_url == NULL) {
+    }
+    if (!process->config->database_url) {
         error_set(&error, ERROR_USAGE, "no database: give --database-url or set DATABASE_URL");
         goto failed;
     }
@@ -159,7 +170,7 @@ bool process_init(struct process *process, const struct config_program *program,
     }
     start_signals(process);
     process->admin = admin_endpoint_new(&process->loop, process->config->admin_listen, &error);
-    if (process->admin == NULL) {
+    if (!process->admin) {
         error_wrap(&error, "--admin-listen");
         close_loop(process);
         goto failed;

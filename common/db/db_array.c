@@ -9,8 +9,9 @@ void db_array_begin(struct buffer *array) {
 }
 
 static void separate(struct buffer *array) {
-    if (array->length > 1)
+    if (array->length > 1) {
         buffer_char(array, ',');
+    }
 }
 
 void db_array_int(struct buffer *array, int64_t value) {
@@ -43,8 +44,9 @@ void db_array_text(struct buffer *array, const char *text) {
         size_t plain = strcspn(text, "\"\\");
         buffer_append(array, text, plain);
         text += plain;
-        if (*text == '\0')
+        if (*text == '\0') {
             break;
+        }
         buffer_char(array, '\\');
         buffer_char(array, *text++);
     }
@@ -65,8 +67,9 @@ void db_array_each_int(const char *text, void (*each)(void *arg, int value), voi
     while (*text == '{' || *text == ',') {
         char *end;
         long value = strtol(text + 1, &end, 10);
-        if (end == text + 1)
+        if (end == text + 1) {
             return;
+        }
         each(arg, (int)value);
         text = end;
     }

@@ -8,13 +8,13 @@
 // callbacks and on_down are delivered by `soon` in the loop's next turn. So no owner is ever called from inside its own
 // call.
 #include "common/db/db_conn.h"
-#include "common/base/random.h"
 #include "common/base/clock.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/random.h"
 #include "common/db/db_conn_inside.h"
 #include "common/db/db_error.h"
 #include "common/db/db_target.h"
-#include "common/base/log.h"
-#include "common/base/memory.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -63,10 +63,12 @@ static void conn_move(struct db_conn *conn, enum conn_state state) {
 
 static void on_poll(uv_poll_t *poll, int status, int events) {
     struct watch *watch = (struct watch *)poll;
-    if (status < 0)
+    if (status < 0) {
         watch->events = 0; // libuv has stopped it; libpq will find out what is wrong
-    if (watch->conn)
+    }
+    if (watch->conn) {
         conn_event(watch->conn);
+    }
 }
 
 static void on_watch_closed(uv_handle_t *handle) {
@@ -77,8 +79,9 @@ static void on_watch_closed(uv_handle_t *handle) {
 // descriptor that is somebody else's by then.
 static void watch_close(struct db_conn *conn) {
     struct watch *watch = conn->watch;
-    if (!watch)
+    if (!watch) {
         return;
+    }
     conn->watch = NULL;
     watch->conn = NULL;
     uv_poll_stop(&watch->poll);
@@ -87,12 +90,14 @@ static void watch_close(struct db_conn *conn) {
 
 static void watch_set(struct db_conn *conn, int events) {
     int fd = PQsocket(conn->pg);
-    if (conn->watch && conn->watch->fd != fd)
+    if (conn->watch && conn->watch->fd != fd) {
         watch_close(conn);
-    if (fd < 0)
+    }
+    if (fd < 0) {
         return;
+    }
     if (!conn->watch) {
-        struct watch *watch = memory_alloc(sizeof(*watch));
+        struct watch *watch = memory_alloc(sizeof *watch);
         int status = uv_poll_init(conn->loop, &watch->poll, fd);
         if (status < 0) {
             free(watch);
@@ -130,8 +135,9 @@ static void on_timer(uv_timer_t *timer) {
     // A process that was stopped finds its deadlines passed and the answers waiting: those count first.
     conn->timer_due_ms = NEVER;
     conn_event(conn);
-    if (conn->state != STATE_UP)
+    if (conn->state != STATE_UP) {
         return;
+    }
     uint64_t now = clock_ms(), next = NEVER;
     for (const struct db_batch *batch = conn->in_flight.first; batch; batch = batch->next) {
         if (batch->due_ms <= now) {
@@ -139,16 +145,18 @@ static void on_timer(uv_timer_t *timer) {
             db_conn_drop(conn, &error);
             return;
         }
-        if (batch->due_ms < next)
+        if (batch->due_ms < next) {
             next = batch->due_ms;
+        }
     }
     timer_set(conn, next);
 }
 
 // The timer is only ever moved forward here; it finds out itself, when it fires, what is due next.
 static void timer_set(struct db_conn *conn, uint64_t due_ms) {
-    if (due_ms >= conn->timer_due_ms)
+    if (due_ms >= conn->timer_due_ms) {
         return;
+    }
     conn->timer_due_ms = due_ms;
     uint64_t now = clock_ms();
     uv_timer_start(&conn->timer, on_timer, due_ms > now ? due_ms - now : 0, 0);
@@ -160,8 +168,9 @@ static void timer_set(struct db_conn *conn, uint64_t due_ms) {
 static void prepared_drop_all(struct db_conn *conn) {
     static const struct db_statement deallocate = {NULL, "deallocate all"};
     conn->prepared.epoch++;
-    for (size_t i = 0; i < conn->prepared.count; i++)
+    for (size_t i = 0; i < conn->prepared.count; i++) {
         conn->prepared.items[i].ready = false;
+    }
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
     db_batch_add(batch, &deallocate, 0, NULL);
@@ -173,18 +182,20 @@ static void prepared_drop_all(struct db_conn *conn) {
 // What did not fit the socket waits for it to be writable. libpq may read while it writes, and so find the peer gone.
 static bool conn_flush(struct db_conn *conn) {
     int left = PQflush(conn->pg);
-    if (left < 0 || PQstatus(conn->pg) == CONNECTION_BAD)
+    if (left < 0 || PQstatus(conn->pg) == CONNECTION_BAD) {
         return false;
+    }
     watch_set(conn, left ? UV_READABLE | UV_WRITABLE : UV_READABLE);
     return true;
 }
 
 static void conn_drop_broken(struct db_conn *conn) {
     struct error error;
-    if (conn->farewell.code != ERROR_NONE)
+    if (conn->farewell.code != ERROR_NONE) {
         error = conn->farewell;
-    else
+    } else {
         db_error_from_conn(conn->pg, &error);
+    }
     db_conn_drop(conn, &error);
 }
 
@@ -198,10 +209,11 @@ void db_batch_send(struct db_batch *batch, unsigned deadline_ms, db_done *done, 
     batch->arg = arg;
     batch->deadline_ms = deadline_ms ? deadline_ms : conn->options.statement_timeout_ms + DEADLINE_MARGIN_MS;
     if (!conn_accepts(conn, batch)) {
-        if (conn->state == STATE_CLOSING)
+        if (conn->state == STATE_CLOSING) {
             error_set(&batch->error, ERROR_CANCELLED, "the database connection is closing");
-        else
+        } else {
             error_set(&batch->error, ERROR_CONNECT, "the database is not connected");
+        }
         db_batch_free_values(batch);
         db_batch_list_append(&conn->failed, batch);
         uv_idle_start(&conn->soon, on_soon);
@@ -216,8 +228,9 @@ void db_batch_send(struct db_batch *batch, unsigned deadline_ms, db_done *done, 
         conn_drop_broken(conn);
         return;
     }
-    if (conn->state == STATE_UP)
+    if (conn->state == STATE_UP) {
         timer_set(conn, batch->due_ms);
+    }
 }
 
 void db_query(struct db_conn *conn, const struct db_statement *statement, int value_count, const char *const *values,
@@ -236,34 +249,41 @@ static bool result_is_good(const PGresult *result) {
 
 static void prepare_answered(struct db_conn *conn, struct db_batch *batch, const PGresult *result) {
     const struct db_statement *statement = batch->prepares[batch->prepares_answered++];
-    if (result_is_good(result))
+    if (result_is_good(result)) {
         return;
+    }
     struct db_prepared *prepared = db_prepared_find(&conn->prepared, statement);
-    if (batch->prepared_epoch == conn->prepared.epoch)
+    if (batch->prepared_epoch == conn->prepared.epoch) {
         prepared->ready = false;
-    if (PQresultStatus(result) == PGRES_PIPELINE_ABORTED)
+    }
+    if (PQresultStatus(result) == PGRES_PIPELINE_ABORTED) {
         return; // one before it failed
+    }
     db_error_from_result(result, &prepared->error);
     error_wrap(&prepared->error, "prepare %s", statement->name);
-    if (batch->error.code == ERROR_NONE)
+    if (batch->error.code == ERROR_NONE) {
         batch->error = prepared->error;
+    }
 }
 
 // For a reason that stays. Said once; where a new connection may find a server that takes writes, or the process should
 // end, the connection ends with the batch.
 static void statement_refused(struct db_conn *conn, const struct db_statement *statement, const struct error *error) {
-    if (strcmp(conn->refusal_told.text, error->text) != 0)
+    if (strcmp(conn->refusal_told.text, error->text) != 0) {
         log_warn("statement_refused", LOG_TEXT("application", conn->options.application_name),
                  LOG_TEXT("statement", statement->name), LOG_TEXT("error", error->text),
                  LOG_TEXT("sqlstate", error->sqlstate));
+    }
     conn->refusal_told = *error;
     bool read_only = conn->options.writes && strcmp(error->sqlstate, "25006") == 0;
-    if (!read_only && !conn->options.strict)
+    if (!read_only && !conn->options.strict) {
         return;
+    }
     conn->refused = *error;
     error_wrap(&conn->refused, "%s was refused", statement->name);
-    if (read_only)
+    if (read_only) {
         conn->refused.code = ERROR_CONNECT; // why, and whether it lasts, is found out by the next set-up
+    }
 }
 
 // The first failure of a batch. Two SQLSTATEs say nothing about the batch, only that the server's prepared statements
@@ -275,10 +295,12 @@ static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGre
     bool stale = strcmp(error->sqlstate, "0A000") == 0 && function && strcmp(function, "RevalidateCachedQuery") == 0;
     bool unknown = strcmp(error->sqlstate, "26000") == 0;
     const struct db_statement *statement = index >= 0 && !batch->internal ? batch->steps[index].statement : NULL;
-    if (statement && db_error_is_lasting(error))
+    if (statement && db_error_is_lasting(error)) {
         statement_refused(conn, statement, error);
-    if (!stale && !unknown)
+    }
+    if (!stale && !unknown) {
         return;
+    }
     const struct db_prepared *prepared = statement ? db_prepared_find(&conn->prepared, statement) : NULL;
     if (unknown && prepared && prepared->error.code != ERROR_NONE) {
         *error = prepared->error; // a batch ahead of this one has tried, in the same pipeline
@@ -286,8 +308,9 @@ static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGre
     }
     *error->sqlstate = '\0';
     error_wrap(error, "a prepared statement is out of date");
-    if (!conn->pooled && batch->prepared_epoch == conn->prepared.epoch)
+    if (!conn->pooled && batch->prepared_epoch == conn->prepared.epoch) {
         prepared_drop_all(conn);
+    }
 }
 
 static void conn_out_of_step(struct db_conn *conn, const char *what) {
@@ -312,15 +335,17 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
         }
         db_batch_list_take_first(&conn->in_flight);
         db_batch_finish(batch);
-        if (conn->refused.code != ERROR_NONE)
+        if (conn->refused.code != ERROR_NONE) {
             db_conn_drop(conn, &conn->refused);
+        }
         return;
     }
     if (batch->preparing) {
-        if (batch->prepares_answered < batch->prepare_count)
+        if (batch->prepares_answered < batch->prepare_count) {
             prepare_answered(conn, batch, result);
-        else
+        } else {
             conn_out_of_step(conn, "too many results");
+        }
         PQclear(result);
         return;
     }
@@ -332,8 +357,9 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
         conn_out_of_step(conn, PQresStatus(status));
         return;
     }
-    if (!good && batch->error.code == ERROR_NONE)
+    if (!good && batch->error.code == ERROR_NONE) {
         step_failed(conn, batch, result, index);
+    }
     if (batch->settings_awaited) {
         batch->settings_awaited = false;
         PQclear(result);
@@ -342,8 +368,9 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
     } else {
         // After the last result only a FATAL may come; it is in batch->error, and the loss follows.
         PQclear(result);
-        if (good)
+        if (good) {
             conn_out_of_step(conn, "too many results");
+        }
     }
 }
 
@@ -353,10 +380,11 @@ static void results_read(struct db_conn *conn) {
     bool ended = false;
     while (conn->pg == pg && conn->in_flight.first && !PQisBusy(pg)) {
         PGresult *result = PQgetResult(pg);
-        if (result)
+        if (result) {
             result_arrived(conn, conn->in_flight.first, result);
-        else if (ended)
+        } else if (ended) {
             break; // nothing left to parse, although something is in flight: the deadline or the loss will tell
+        }
         ended = !result;
     }
 }
@@ -365,8 +393,9 @@ static void notifies_read(struct db_conn *conn) {
     PGconn *pg = conn->pg;
     PGnotify *notify;
     while (conn->pg == pg && (notify = PQnotifies(pg))) {
-        if (conn->state == STATE_UP && conn->options.on_notify)
+        if (conn->state == STATE_UP && conn->options.on_notify) {
             conn->options.on_notify(conn->options.arg, notify->relname, notify->extra);
+        }
         PQfreemem(notify);
     }
 }
@@ -375,16 +404,20 @@ static void notifies_read(struct db_conn *conn) {
 static void session_event(struct db_conn *conn) {
     PGconn *pg = conn->pg;
     bool alive = PQconsumeInput(pg) && PQstatus(pg) != CONNECTION_BAD && conn_flush(conn);
-    if (conn->pg != pg)
+    if (conn->pg != pg) {
         return;
-    if (!alive)
+    }
+    if (!alive) {
         watch_close(conn); // libpq may have closed it
+    }
     // What had arrived before the loss still counts.
     results_read(conn);
-    if (conn->pg == pg)
+    if (conn->pg == pg) {
         notifies_read(conn);
-    if (conn->pg == pg && !alive)
+    }
+    if (conn->pg == pg && !alive) {
         conn_drop_broken(conn);
+    }
 }
 
 // ---- connecting and setting up
@@ -393,11 +426,13 @@ static void on_notice(void *arg, const PGresult *result) {
     struct db_conn *conn = arg;
     struct error notice;
     const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
-    if (!severity)
+    if (!severity) {
         return; // libpq's own remarks
+    }
     db_error_from_result(result, &notice);
-    if (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0)
+    if (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0) {
         conn->farewell = notice;
+    }
     log_debug("db_notice", LOG_TEXT("severity", severity), LOG_TEXT("sqlstate", notice.sqlstate),
               LOG_TEXT("text", notice.text));
 }
@@ -405,8 +440,9 @@ static void on_notice(void *arg, const PGresult *result) {
 static void on_keepalive(uv_timer_t *timer);
 
 static void keepalive_set(struct db_conn *conn, uint64_t in_ms) {
-    if (conn->options.keepalive_ms)
+    if (conn->options.keepalive_ms) {
         uv_timer_start(&conn->keepalive, on_keepalive, in_ms, 0);
+    }
 }
 
 static void on_keepalive(uv_timer_t *timer) {
@@ -418,8 +454,9 @@ static void on_keepalive(uv_timer_t *timer) {
         return;
     }
     keepalive_set(conn, conn->options.keepalive_ms);
-    if (conn->in_flight.first)
+    if (conn->in_flight.first) {
         return; // the server is at work for us
+    }
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
     db_batch_add(batch, &trivial, 0, NULL);
@@ -438,8 +475,9 @@ void db_conn_is_set_up(struct db_conn *conn) {
     keepalive_set(conn, conn->options.keepalive_ms);
     log_info("db_connected", LOG_TEXT("application", conn->options.application_name),
              LOG_INT("backend_pid", PQbackendPID(conn->pg)), LOG_INT("server_version", PQserverVersion(conn->pg)));
-    if (conn->options.on_up)
+    if (conn->options.on_up) {
         conn->options.on_up(conn->options.arg, conn);
+    }
 }
 
 static void session_set_up(struct db_conn *conn) {
@@ -480,10 +518,11 @@ static void handshake_event(struct db_conn *conn) {
 }
 
 static void conn_event(struct db_conn *conn) {
-    if (conn->state == STATE_CONNECTING)
+    if (conn->state == STATE_CONNECTING) {
         handshake_event(conn);
-    else
+    } else {
         session_event(conn);
+    }
 }
 
 static void on_target_started(void *arg, PGconn *pg, const struct error *error) {
@@ -509,8 +548,9 @@ static void conn_start(struct db_conn *conn) {
 
 static void on_timer_closed(uv_handle_t *handle) {
     struct db_conn *conn = handle->data;
-    if (--conn->open_handles > 0)
+    if (--conn->open_handles > 0) {
         return;
+    }
     void (*on_closed)(void *) = conn->on_closed;
     void *arg = conn->closed_arg;
     db_target_free(conn->target);
@@ -519,16 +559,19 @@ static void on_timer_closed(uv_handle_t *handle) {
     free(conn->settings_sql);
     free(conn->prepared.items);
     free(conn);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void down_deliver(struct db_conn *conn) {
-    if (!conn->down_owed || conn->state == STATE_CLOSING)
+    if (!conn->down_owed || conn->state == STATE_CLOSING) {
         return;
+    }
     conn->down_owed = false;
-    if (conn->options.on_down)
+    if (conn->options.on_down) {
         conn->options.on_down(conn->options.arg, conn, &conn->down_error, !conn->ever_up);
+    }
 }
 
 static void on_soon(uv_idle_t *soon) {
@@ -538,11 +581,13 @@ static void on_soon(uv_idle_t *soon) {
     struct db_batch_list failed = conn->failed;
     conn->failed = (struct db_batch_list){0};
     struct db_batch *batch;
-    while ((batch = db_batch_list_take_first(&failed)))
+    while ((batch = db_batch_list_take_first(&failed))) {
         db_batch_finish(batch);
+    }
     down_deliver(conn);
-    if (conn->state != STATE_CLOSING || conn->failed.first || conn->open_handles != 3)
+    if (conn->state != STATE_CLOSING || conn->failed.first || conn->open_handles != 3) {
         return;
+    }
     uv_close((uv_handle_t *)&conn->timer, on_timer_closed);
     uv_close((uv_handle_t *)&conn->keepalive, on_timer_closed);
     uv_close((uv_handle_t *)&conn->soon, on_timer_closed);
@@ -569,10 +614,11 @@ static void conn_disconnect(struct db_conn *conn, const struct error *error) {
             continue;
         }
         // One that had failed before the loss keeps its own error: nothing of it was committed.
-        if (batch->error.code == ERROR_NONE && error->code == ERROR_TIMEOUT && batch->due_ms > now)
+        if (batch->error.code == ERROR_NONE && error->code == ERROR_TIMEOUT && batch->due_ms > now) {
             error_set(&batch->error, ERROR_CONNECT, "the connection was dropped: %s", error->text);
-        else if (batch->error.code == ERROR_NONE)
+        } else if (batch->error.code == ERROR_NONE) {
             batch->error = *error;
+        }
         db_batch_list_append(&conn->failed, batch);
     }
     uv_idle_start(&conn->soon, on_soon);
@@ -580,8 +626,9 @@ static void conn_disconnect(struct db_conn *conn, const struct error *error) {
 
 // Once an outage; again when it turns out that a person has to do something about it.
 static bool down_is_news(const struct db_conn *conn, const struct error *error) {
-    if (!conn->down_told)
+    if (!conn->down_told) {
         return true;
+    }
     return error->code != conn->down_error.code && (error->code == ERROR_AUTH || error->code == ERROR_SCHEMA ||
                                                     error->code == ERROR_READ_ONLY || error->code == ERROR_USAGE);
 }
@@ -593,8 +640,9 @@ static void remedy_add(struct error *error) {
                          : error->code == ERROR_AUTH ? "check user, password and database of --database-url"
                                                      : NULL;
     size_t length = strlen(error->text);
-    if (remedy)
-        snprintf(error->text + length, sizeof(error->text) - length, " (%s)", remedy);
+    if (remedy) {
+        snprintf(error->text + length, sizeof error->text - length, " (%s)", remedy);
+    }
 }
 
 void db_conn_drop(struct db_conn *conn, const struct error *why) {
@@ -605,14 +653,18 @@ void db_conn_drop(struct db_conn *conn, const struct error *why) {
         [STATE_UP] = "the connection to the database was lost",
     };
     struct error error = *why; // may live in what is freed below
-    if (conn->state == STATE_WAITING || conn->state == STATE_CLOSING)
+    if (conn->state == STATE_WAITING || conn->state == STATE_CLOSING) {
         return;
-    if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS)
+    }
+    if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS) {
         backoff_reset(&conn->backoff);
-    if (error.code != ERROR_USAGE && error.code != ERROR_SCHEMA && error.code != conn->refused.code)
+    }
+    if (error.code != ERROR_USAGE && error.code != ERROR_SCHEMA && error.code != conn->refused.code) {
         error_wrap(&error, "%s", doing[conn->state]);
-    if (!conn->ever_up)
+    }
+    if (!conn->ever_up) {
         remedy_add(&error);
+    }
     conn_move(conn, STATE_WAITING);
     conn_disconnect(conn, &error);
     uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
@@ -637,8 +689,9 @@ void db_conn_reset(struct db_conn *conn, const char *reason) {
 
 void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg) {
     if (!conn) {
-        if (on_closed)
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     struct error error;
@@ -652,7 +705,7 @@ void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg
 // ---- a new one
 
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options) {
-    struct db_conn *conn = memory_alloc(sizeof(*conn));
+    struct db_conn *conn = memory_alloc(sizeof *conn);
     const char *direct_url = options->direct_url, *name = options->application_name;
     conn->loop = loop;
     conn->options = *options;
@@ -662,8 +715,9 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
     const char *url = direct_url && conn->options.session ? direct_url : options->url;
     conn->options.url = memory_copy_text(url);
     conn->options.application_name = memory_copy_text(name ? name : "rowbell");
-    if (!options->statement_timeout_ms)
+    if (!options->statement_timeout_ms) {
         conn->options.statement_timeout_ms = STATEMENT_TIMEOUT_MS;
+    }
     conn->target = db_target_new(loop, url);
     conn->backoff = (struct backoff){.first_ms = BACKOFF_FIRST_MS, .most_ms = BACKOFF_MOST_MS};
     conn->timer_due_ms = NEVER;

@@ -85,7 +85,8 @@ void db_conn_reset(struct db_conn *conn, const char *reason);
 #define DB_INT(value) db_format_int((char[24]){0}, (int64_t)(value))
 const char *db_format_int(char text[static 24], int64_t value);
 // Stands for the two arguments value_count and values: db_batch_add(batch, &sql_x, DB_VALUES(name, DB_INT(seq))).
-#define DB_VALUES(...) (int)(sizeof (const char *[]){__VA_ARGS__} / sizeof(const char *)), ((const char *[]){__VA_ARGS__})
+#define DB_VALUES(...)                                                                                                 \
+    (int)(sizeof(const char *[]){__VA_ARGS__} / sizeof(const char *)), ((const char *[]){__VA_ARGS__})
 
 // A batch is begun, filled and sent in one go, without returning to the loop. On a conn that is down the callback
 // gets ERROR_CONNECT in a later turn. values are text format, copied; NULL is SQL NULL. A statement is prepared ahead

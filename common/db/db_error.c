@@ -32,16 +32,18 @@ static bool has_prefix(const char *text, const char *prefix) {
 
 // What an SQLSTATE means; fatal: the session has ended with it.
 static enum error_code sqlstate_code(const char *sqlstate, bool fatal) {
-    for (size_t i = 0; i < sizeof(codes) / sizeof(*codes); i++) {
-        if (has_prefix(sqlstate, codes[i].prefix))
+    for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
+        if (has_prefix(sqlstate, codes[i].prefix)) {
             return codes[i].code;
+        }
     }
     return fatal ? ERROR_CONNECT : ERROR_SQL;
 }
 
 static void sqlstate_set(struct error *error, const char *sqlstate) {
-    if (error)
-        memcpy(error->sqlstate, sqlstate, sizeof(error->sqlstate));
+    if (error) {
+        memcpy(error->sqlstate, sqlstate, sizeof error->sqlstate);
+    }
 }
 
 void db_error_from_result(const PGresult *result, struct error *ret_error) {
@@ -52,10 +54,11 @@ void db_error_from_result(const PGresult *result, struct error *ret_error) {
         // Made by libpq itself: the connection is gone or out of step. Its first line says what; the rest is advice.
         const char *message = PQresultErrorMessage(result);
         int length = message ? (int)strcspn(message, "\n") : 0;
-        if (length)
+        if (length) {
             error_set(ret_error, ERROR_CONNECT, "%.*s", length, message);
-        else
+        } else {
             error_set(ret_error, ERROR_CONNECT, "the connection was lost");
+        }
         return;
     }
     bool fatal = severity && (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0);
@@ -65,8 +68,9 @@ void db_error_from_result(const PGresult *result, struct error *ret_error) {
 
 static bool is_sqlstate(const char *text) {
     for (int i = 0; i < 5; i++) {
-        if (!((text[i] >= '0' && text[i] <= '9') || (text[i] >= 'A' && text[i] <= 'Z')))
+        if (!((text[i] >= '0' && text[i] <= '9') || (text[i] >= 'A' && text[i] <= 'Z'))) {
             return false;
+        }
     }
     return true;
 }
@@ -74,8 +78,9 @@ static bool is_sqlstate(const char *text) {
 // "...: FATAL:  28P01: text" -> at "28P01", or NULL. The severity may be in the server's language.
 static const char *sqlstate_find(const char *line, const char *end) {
     for (const char *c = line; c + 10 <= end; c++) {
-        if (has_prefix(c, ":  ") && is_sqlstate(c + 3) && has_prefix(c + 8, ": "))
+        if (has_prefix(c, ":  ") && is_sqlstate(c + 3) && has_prefix(c + 8, ": ")) {
             return c + 3;
+        }
     }
     return NULL;
 }
@@ -116,11 +121,13 @@ void db_error_from_conn(const PGconn *conn, struct error *ret_error) {
 }
 
 bool db_error_is_system(const struct error *error) {
-    if (!*error->sqlstate)
+    if (!*error->sqlstate) {
         return true;
-    for (size_t i = 0; i < sizeof(system_classes) / sizeof(*system_classes); i++) {
-        if (has_prefix(error->sqlstate, system_classes[i]))
+    }
+    for (size_t i = 0; i < sizeof system_classes / sizeof *system_classes; i++) {
+        if (has_prefix(error->sqlstate, system_classes[i])) {
             return true;
+        }
     }
     return false;
 }
@@ -129,9 +136,11 @@ bool db_error_is_system(const struct error *error) {
 static const char *const lasting_states[] = {"25006", "3F000", "42501", "42703", "42883", "42P01"};
 
 bool db_error_is_lasting(const struct error *error) {
-    for (size_t i = 0; i < sizeof(lasting_states) / sizeof(*lasting_states); i++)
-        if (strcmp(error->sqlstate, lasting_states[i]) == 0)
+    for (size_t i = 0; i < sizeof lasting_states / sizeof *lasting_states; i++) {
+        if (strcmp(error->sqlstate, lasting_states[i]) == 0) {
             return true;
+        }
+    }
     return false;
 }
 

@@ -27,16 +27,18 @@ int db_server_pid(const PGresult *result) {
 }
 
 bool db_server_gives(const PGresult *result, enum db_need need, struct error *ret_error) {
-    if (need != DB_READS && PQgetvalue(result, 0, IN_RECOVERY)[0] == 't')
+    if (need != DB_READS && PQgetvalue(result, 0, IN_RECOVERY)[0] == 't') {
         return error_set(ret_error, ERROR_READ_ONLY,
                          "the server is a hot standby (it is in recovery) and takes no %s: give the address of the "
                          "primary, or of all servers with target_session_attrs=read-write",
                          need == DB_WRITES ? "writes" : "LISTEN");
-    if (need == DB_WRITES && PQgetvalue(result, 0, READ_ONLY)[0] == 't')
+    }
+    if (need == DB_WRITES && PQgetvalue(result, 0, READ_ONLY)[0] == 't') {
         return error_set(ret_error, ERROR_READ_ONLY,
                          "transactions of this login are read-only (default_transaction_read_only is on), and Rowbell "
                          "has to write: %s",
                          PQgetvalue(result, 0, REMEDY));
+    }
     return true;
 }
 

@@ -33,22 +33,24 @@ static const struct {
 
 // False: the options have none.
 static bool append_value(struct buffer *sql, const struct db_conn_options *options, const char *name) {
-    if (strcmp(name, "application_name") != 0)
+    if (strcmp(name, "application_name") != 0) {
         buffer_format(sql, "%u",
                       strcmp(name, "statement_timeout") == 0 ? options->statement_timeout_ms
                                                              : options->idle_session_timeout_ms);
-    else if (options->application_name)
+    } else if (options->application_name) {
         buffer_text(sql, options->application_name); // one of ours: nothing to quote
+    }
     return strcmp(name, "application_name") != 0 || options->application_name;
 }
 
 char *db_session_settings_sql(const struct db_conn_options *options, bool pooled) {
     struct buffer sql = {0}, value = {0};
-    for (size_t i = 0; i < sizeof(settings) / sizeof(*settings); i++) {
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         const char *name = pooled ? settings[i].pooled_name : settings[i].name;
         buffer_clear(&value);
-        if (!name || (!settings[i].value && !append_value(&value, options, name)))
+        if (!name || (!settings[i].value && !append_value(&value, options, name))) {
             continue;
+        }
         buffer_format(&sql, "%s pg_catalog.set_config('%s', '%s', %s)", sql.length ? "," : "select", name,
                       settings[i].value ? settings[i].value : buffer_cstr(&value), pooled ? "true" : "false");
     }

@@ -9,11 +9,11 @@
 // serves as well: a second connection and this one ask in turn which process they have. If it ever is the same one, or
 // another one than before, transactions share processes.
 #include "common/base/buffer.h"
+#include "common/base/memory.h"
 #include "common/db/db_conn_inside.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"
 #include "common/db/db_url.h"
-#include "common/base/memory.h"
 #include "common/db/schema_version.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -34,8 +34,9 @@ static struct db_batch *batch_begin(struct db_conn *conn) {
 
 static void on_session_set(void *arg, const struct db_reply *reply, const struct error *error) {
     struct error wrapped;
-    if (!error)
+    if (!error) {
         return;
+    }
     wrapped = *error;
     error_wrap(&wrapped, "set the session up");
     db_conn_drop(arg, &wrapped);
@@ -54,8 +55,9 @@ static void on_listening(void *arg, const struct db_reply *reply, const struct e
 
 static void settings_make(struct db_conn *conn) {
     struct db_conn_options options = conn->options;
-    if (db_url_named(conn->pg))
+    if (db_url_named(conn->pg)) {
         options.application_name = NULL;
+    }
     free(conn->settings_sql);
     conn->settings_sql = db_session_settings_sql(&options, conn->pooled);
 }
@@ -66,8 +68,9 @@ static void session_begin(struct db_conn *conn) {
     const struct db_statement settings = {NULL, conn->settings_sql};
     db_batch_add(batch, &settings, 0, NULL);
     db_batch_send(batch, SETUP_DEADLINE_MS, on_session_set, conn);
-    if (conn->state != STATE_SETTING_UP)
+    if (conn->state != STATE_SETTING_UP) {
         return; // that found the connection broken
+    }
     batch = batch_begin(conn);
     struct db_statement statements[MAX_CHANNELS];
     struct buffer texts[MAX_CHANNELS] = {0};
@@ -81,8 +84,9 @@ static void session_begin(struct db_conn *conn) {
         db_batch_add(batch, &statements[count], 0, NULL);
     }
     db_batch_send(batch, SETUP_DEADLINE_MS, on_listening, conn);
-    while (count > 0)
+    while (count > 0) {
         buffer_free(&texts[--count]);
+    }
 }
 
 // ---- the witness
@@ -103,8 +107,9 @@ static void witness_closed(void *arg) {
 void db_setup_stop(struct db_conn *conn) {
     struct db_witness *witness = conn->witness;
     conn->witness = NULL;
-    if (!witness)
+    if (!witness) {
         return;
+    }
     witness->of = NULL;
     db_conn_close(witness->conn, witness_closed, witness);
 }
@@ -130,20 +135,22 @@ static void witness_ask(struct db_witness *witness);
 
 static void on_own_pid(void *arg, const struct db_reply *reply, const struct error *error) {
     struct db_conn *conn = arg;
-    if (error)
+    if (error) {
         db_conn_drop(conn, error);
-    else if (pid_of(reply) != conn->server_pid || ++conn->witness->rounds == WITNESS_ROUNDS)
+    } else if (pid_of(reply) != conn->server_pid || ++conn->witness->rounds == WITNESS_ROUNDS) {
         witness_says(conn, pid_of(reply) != conn->server_pid);
-    else
+    } else {
         witness_ask(conn->witness);
+    }
 }
 
 // No answer is no proof: a pooler in session mode with one server process gives it to this connection alone.
 static void on_witness_pid(void *arg, const struct db_reply *reply, const struct error *error) {
     const struct db_witness *witness = arg;
     struct db_conn *conn = witness->of;
-    if (!conn || conn->state != STATE_SETTING_UP)
+    if (!conn || conn->state != STATE_SETTING_UP) {
         return;
+    }
     if (error || pid_of(reply) == conn->server_pid) {
         witness_says(conn, !error);
         return;
@@ -160,14 +167,16 @@ static void witness_ask(struct db_witness *witness) {
 static void witness_up(void *arg, struct db_conn *conn) {
     struct db_witness *witness = arg;
     witness->conn = conn;
-    if (witness->rounds == 0)
+    if (witness->rounds == 0) {
         witness_ask(witness);
+    }
 }
 
 static void witness_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
     struct db_witness *witness = arg;
-    if (first)
+    if (first) {
         witness_says(witness->of, false);
+    }
 }
 
 static void witness_call(struct db_conn *conn) {
@@ -196,10 +205,11 @@ static void session_choose(struct db_conn *conn, const PGresult *server) {
     conn->pooled = conn->options.pooled || (!direct && !conn->options.session);
     if (conn->pooled) {
         settings_make(conn);
-        if (db_server_reads_committed(server, &error))
+        if (db_server_reads_committed(server, &error)) {
             db_conn_is_set_up(conn);
-        else
+        } else {
             db_conn_drop(conn, &error);
+        }
     } else if (direct) {
         session_begin(conn);
     } else if (conn->options.direct_url) {
@@ -221,16 +231,19 @@ static void on_looked(void *arg, const struct db_reply *reply, const struct erro
     struct db_conn *conn = arg;
     struct error error;
     bool checks = !conn->options.skip_schema_check;
-    if (sql_error)
+    if (sql_error) {
         error = *sql_error;
+    }
     bool good = reply ? db_server_gives(reply->results[LOOK_SERVER], need_of(conn), &error)
                       : checks || error_wrap(&error, "look at the server");
-    if (good && checks)
+    if (good && checks) {
         good = schema_version_check(reply ? reply->results[LOOK_VERSION] : NULL, sql_error, &error);
-    if (good)
+    }
+    if (good) {
         session_choose(conn, reply->results[LOOK_SERVER]);
-    else
+    } else {
         db_conn_drop(conn, &error);
+    }
 }
 
 void db_setup_start(struct db_conn *conn) {
@@ -240,7 +253,8 @@ void db_setup_start(struct db_conn *conn) {
                                               [LOOK_OWNER] = {NULL, schema_owner_sql},
                                               [LOOK_VERSION] = {NULL, schema_version_sql}};
     int count = conn->options.skip_schema_check ? LOOK_OWNER : LOOK_VERSION + 1;
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         db_batch_add(batch, &statements[i], 0, NULL);
+    }
     db_batch_send(batch, SETUP_DEADLINE_MS, on_looked, conn);
 }

@@ -1,7 +1,7 @@
 #include "common/db/db_target.h"
 #include "common/base/buffer.h"
-#include "common/db/db_url.h"
 #include "common/base/memory.h"
+#include "common/db/db_url.h"
 #include "common/net/resolver.h"
 #include <arpa/inet.h>
 #include <assert.h>
@@ -30,7 +30,7 @@ struct db_target {
 };
 
 struct db_target *db_target_new(uv_loop_t *loop, const char *url) {
-    struct db_target *target = memory_alloc(sizeof(*target));
+    struct db_target *target = memory_alloc(sizeof *target);
     target->loop = loop;
     target->resolver = resolver_get(loop);
     target->options = db_url_read(url, &target->url_error);
@@ -41,13 +41,15 @@ struct db_target *db_target_new(uv_loop_t *loop, const char *url) {
 static PQconninfoOption *defaults_read(const struct db_target *target) {
     const char *service = db_url_value(target->options, "service");
     char *before = memory_copy_text(getenv("PGSERVICE"));
-    if (service)
+    if (service) {
         setenv("PGSERVICE", service, 1);
+    }
     PQconninfoOption *defaults = PQconndefaults();
-    if (service && before)
+    if (service && before) {
         setenv("PGSERVICE", before, 1);
-    else if (service)
+    } else if (service) {
         unsetenv("PGSERVICE");
+    }
     free(before);
     return defaults;
 }
@@ -100,7 +102,7 @@ static void handshake_start(struct db_target *target) {
         {"hostaddr", addresses},
         {"port", ports},
     };
-    for (size_t i = 0; i < sizeof(ours) / sizeof(*ours); i++) {
+    for (size_t i = 0; i < sizeof ours / sizeof *ours; i++) {
         if (ours[i][1]) {
             keywords[count] = ours[i][0];
             values[count++] = ours[i][1];
@@ -136,15 +138,17 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
     char host[NI_MAXHOST];
     target->wait = NULL;
     list_item(target->host_list, target->index, host, sizeof host);
-    if (error)
+    if (error) {
         target->error = *error;
+    }
     // Each try starts with another address: a black-holed first one must not hide the second behind our timer for ever.
     for (size_t i = 0; answer && i < answer->count; i++) {
         const union resolver_address *address = &answer->addresses[(i + target->attempts) % answer->count];
         char text[MAX_ADDRESS_BYTES];
         socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
-        if (getnameinfo(&address->any, size, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0)
+        if (getnameinfo(&address->any, size, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0) {
             place_add(target, host, text);
+        }
     }
     target->index++;
     hosts_look_up(target);
@@ -152,8 +156,9 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
 
 static int list_count(const char *list) {
     int count = 1;
-    for (; *list; list++)
+    for (; *list; list++) {
         count += *list == ',';
+    }
     return count;
 }
 
@@ -190,8 +195,9 @@ static bool any_name(const struct db_target *target) {
         char host[NI_MAXHOST], address[MAX_ADDRESS_BYTES];
         list_item(target->host_list, i, host, sizeof host);
         list_item(target->address_list, i, address, sizeof address);
-        if (!*address && is_name(host))
+        if (!*address && is_name(host)) {
             return true;
+        }
     }
     return false;
 }
@@ -210,10 +216,11 @@ void db_target_connect(struct db_target *target, db_target_started *started, voi
     target->port_list = list_copy(target, defaults, "port");
     PQconninfoFree(defaults);
     target->index = target->places = 0;
-    if (any_name(target))
+    if (any_name(target)) {
         hosts_look_up(target);
-    else
+    } else {
         handshake_start(target);
+    }
 }
 
 void db_target_cancel(struct db_target *target) {
@@ -223,8 +230,9 @@ void db_target_cancel(struct db_target *target) {
 }
 
 void db_target_free(struct db_target *target) {
-    if (!target)
+    if (!target) {
         return;
+    }
     db_target_cancel(target);
     resolver_release(target->resolver);
     PQconninfoFree(target->options);

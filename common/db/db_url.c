@@ -37,10 +37,12 @@ void url_strange_parameters(const char *url, bool (*is_known)(void *arg, const c
         size_t length = strcspn(at, "&"), name_length = strcspn(at, "=&");
         char name[NAME_BYTES], value[NAME_BYTES] = "";
         bool shown = word_copy(at, name_length, name);
-        if (name_length < length)
+        if (name_length < length) {
             word_copy(at + name_length + 1, length - name_length - 1, value);
-        if (shown && !(is_known && is_known(arg, name, value)) && used + strlen(name) + 3 < size)
+        }
+        if (shown && !(is_known && is_known(arg, name, value)) && used + strlen(name) + 3 < size) {
             used += (size_t)snprintf(ret_names + used, size - used, "%s%s", used ? ", " : "", name);
+        }
         at += length + (at[length] == '&');
     }
 }
@@ -48,18 +50,23 @@ void url_strange_parameters(const char *url, bool (*is_known)(void *arg, const c
 // ---- PostgreSQL's
 
 const char *db_url_value(const PQconninfoOption *options, const char *keyword) {
-    for (const PQconninfoOption *option = options; option && option->keyword; option++)
-        if (strcmp(option->keyword, keyword) == 0)
+    for (const PQconninfoOption *option = options; option && option->keyword; option++) {
+        if (strcmp(option->keyword, keyword) == 0) {
             return option->val && *option->val ? option->val : NULL;
+        }
+    }
     return NULL;
 }
 
 static bool is_libpqs(void *arg, const char *name, const char *value) {
-    if (strcmp(name, "ssl") == 0)
+    if (strcmp(name, "ssl") == 0) {
         return strcmp(value, "true") == 0; // libpq takes this one for the sake of JDBC
-    for (const PQconninfoOption *option = arg; option && option->keyword; option++)
-        if (strcmp(option->keyword, name) == 0)
+    }
+    for (const PQconninfoOption *option = arg; option && option->keyword; option++) {
+        if (strcmp(option->keyword, name) == 0) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -69,8 +76,9 @@ static bool unreadable(const char *url, struct error *ret_error) {
     PQconninfoOption *known = PQconndefaults();
     url_strange_parameters(url, is_libpqs, known, names, sizeof names);
     PQconninfoFree(known);
-    if (!*names)
+    if (!*names) {
         return error_set(ret_error, ERROR_USAGE, "%s", malformed);
+    }
     bool many = strchr(names, ',') != NULL;
     return error_set(ret_error, ERROR_USAGE,
                      "the database URL has %s that PostgreSQL's client library does not know: %s. %s of another tool: "
@@ -83,19 +91,23 @@ static bool ports_are_good(const char *ports) {
     for (const char *at = ports; at && *at; at += strcspn(at, ","), at += *at == ',') {
         char *end;
         long port = strtol(at, &end, 10);
-        if (*at != ',' && ((*end && *end != ',') || port < 1 || port > 65535 || *at < '0' || *at > '9'))
+        if (*at != ',' && ((*end && *end != ',') || port < 1 || port > 65535 || *at < '0' || *at > '9')) {
             return false;
+        }
     }
     return true;
 }
 
 static bool sslmode_is_good(const char *mode, struct error *ret_error) {
     static const char *const modes[] = {"disable", "allow", "prefer", "require", "verify-ca", "verify-full"};
-    for (size_t i = 0; mode && i < sizeof modes / sizeof *modes; i++)
-        if (strcmp(modes[i], mode) == 0)
+    for (size_t i = 0; mode && i < sizeof modes / sizeof *modes; i++) {
+        if (strcmp(modes[i], mode) == 0) {
             return true;
-    if (!mode)
+        }
+    }
+    if (!mode) {
         return true;
+    }
     char word[NAME_BYTES];
     word_copy(mode, strlen(mode), word);
     return error_set(ret_error, ERROR_USAGE,
@@ -112,8 +124,9 @@ PQconninfoOption *db_url_read(const char *url, struct error *ret_error) {
     }
     bool good = ports_are_good(db_url_value(options, "port")) ||
                 error_set(ret_error, ERROR_USAGE, "%s; the port is 1 to 65535", malformed);
-    if (good && sslmode_is_good(db_url_value(options, "sslmode"), ret_error))
+    if (good && sslmode_is_good(db_url_value(options, "sslmode"), ret_error)) {
         return options;
+    }
     PQconninfoFree(options);
     return NULL;
 }

@@ -69,32 +69,39 @@ static const char no_right[] =
 
 bool schema_version_check(const PGresult *result, const struct error *sql_error, struct error *ret_error) {
     if (!result) {
-        if (strcmp(sql_error->sqlstate, "42P15") == 0)
+        if (strcmp(sql_error->sqlstate, "42P15") == 0) {
             return error_set(ret_error, ERROR_SCHEMA,
                              "%s: if it was not made by `rowbell migrate`, drop it; else connect as a login of its own",
                              sql_error->text);
-        if (strcmp(sql_error->sqlstate, SCHEMA_IS_DISTURBED) == 0)
+        }
+        if (strcmp(sql_error->sqlstate, SCHEMA_IS_DISTURBED) == 0) {
             return error_set(ret_error, ERROR_SCHEMA,
                              "the schema rowbell was changed by somebody: %s (`rowbell doctor`)", sql_error->text);
-        if (strcmp(sql_error->sqlstate, "42501") == 0)
-            return error_set(ret_error, ERROR_SCHEMA, no_right, sql_error->text);
-        for (size_t i = 0; i < sizeof(unreadable) / sizeof(*unreadable); i++) {
-            if (strcmp(sql_error->sqlstate, unreadable[i].sqlstate) == 0)
-                return error_set(ret_error, ERROR_SCHEMA, "%s", unreadable[i].text);
         }
-        if (ret_error)
+        if (strcmp(sql_error->sqlstate, "42501") == 0) {
+            return error_set(ret_error, ERROR_SCHEMA, no_right, sql_error->text);
+        }
+        for (size_t i = 0; i < sizeof unreadable / sizeof *unreadable; i++) {
+            if (strcmp(sql_error->sqlstate, unreadable[i].sqlstate) == 0) {
+                return error_set(ret_error, ERROR_SCHEMA, "%s", unreadable[i].text);
+            }
+        }
+        if (ret_error) {
             *ret_error = *sql_error;
+        }
         return error_wrap(ret_error, "read the version of the schema");
     }
-    if (PQntuples(result) != 1 || PQgetisnull(result, 0, 0))
+    if (PQntuples(result) != 1 || PQgetisnull(result, 0, 0)) {
         return error_set(ret_error, ERROR_SCHEMA,
                          "rowbell.migrations is empty, as after a dump without data was loaded: run `rowbell migrate`");
+    }
     int version = atoi(PQgetvalue(result, 0, 0));
     int compatible_from = atoi(PQgetvalue(result, 0, 1)); // "" (NULL) is 0: any program
-    if (compatible_from > SCHEMA_VERSION)
+    if (compatible_from > SCHEMA_VERSION) {
         return error_set(ret_error, ERROR_SCHEMA,
                          "the schema is at version %d, which needs a program of version >= %d (this one knows %d): "
                          "upgrade rowbell",
                          version, compatible_from, SCHEMA_VERSION);
+    }
     return true;
 }

@@ -39,8 +39,9 @@ struct curl_loop {
 };
 
 static void on_handle_closed(struct curl_loop *self) {
-    if (--self->handles > 0)
+    if (--self->handles > 0) {
         return;
+    }
     assert(self->on_closed); // the timer is one of them, and curl_loop_close closes it
     void (*on_closed)(void *) = self->on_closed;
     void *arg = self->on_closed_arg;
@@ -65,8 +66,9 @@ static void wake(CURL *easy) {
 static void on_watch_closed(uv_handle_t *handle) {
     struct curl_watch *watch = handle->data;
     struct curl_loop *self = watch->owner;
-    if (watch->connected && !self->on_closed) // TCP never stood
+    if (watch->connected && !self->on_closed) { // TCP never stood
         wake(watch->easy);
+    }
     free(watch);
     on_handle_closed(self);
 }
@@ -83,8 +85,9 @@ static struct curl_watch *watch_new(struct curl_loop *self, curl_socket_t fd, bo
         memset(self->watches + self->watch_slots, 0, (slots - self->watch_slots) * sizeof *self->watches);
         self->watch_slots = slots;
     }
-    if (self->watches[fd]) // of a descriptor that is no more
+    if (self->watches[fd]) { // of a descriptor that is no more
         watch_close(self->watches[fd]);
+    }
     struct curl_watch *watch = memory_alloc(sizeof *watch);
     if (uv_poll_init_socket(self->loop, &watch->poll, fd) != 0) {
         free(watch);
@@ -102,15 +105,17 @@ static struct curl_watch *watch_new(struct curl_loop *self, curl_socket_t fd, bo
 static void watch_connected(struct curl_watch *watch) {
     void (*connected)(void *) = watch->connected;
     watch->connected = NULL;
-    if (connected)
+    if (connected) {
         connected(watch->connected_arg);
+    }
 }
 
 static void drain_messages(struct curl_loop *self) {
     int left;
     for (CURLMsg *message; (message = curl_multi_info_read(self->multi, &left));) {
-        if (message->msg != CURLMSG_DONE)
+        if (message->msg != CURLMSG_DONE) {
             continue;
+        }
         CURLcode code = message->data.result; // the message goes with the handle
         void *easy_private = NULL;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&easy_private);
@@ -123,13 +128,15 @@ static void watch_arm(struct curl_watch *watch, int events);
 static void on_poll(uv_poll_t *poll, int status, int events) {
     struct curl_watch *watch = poll->data;
     struct curl_loop *self = watch->owner;
-    if (status < 0)
+    if (status < 0) {
         watch->armed = 0; // libuv has stopped the handle
+    }
     if (watch->on_event) {
         watch->on_event(watch->event_arg, status < 0 ? UV_READABLE | UV_WRITABLE : events);
     } else {
-        if (status == 0)
+        if (status == 0) {
             watch_connected(watch);
+        }
         int flags = status < 0 ? CURL_CSELECT_ERR : 0;
         flags |= events & UV_READABLE ? CURL_CSELECT_IN : 0;
         flags |= events & UV_WRITABLE ? CURL_CSELECT_OUT : 0;
@@ -137,18 +144,21 @@ static void on_poll(uv_poll_t *poll, int status, int events) {
         curl_multi_socket_action(self->multi, watch->fd, flags, &running);
         drain_messages(self);
     }
-    if (!uv_is_closing((uv_handle_t *)poll))
+    if (!uv_is_closing((uv_handle_t *)poll)) {
         watch_arm(watch, watch->wanted);
+    }
 }
 
 static void watch_arm(struct curl_watch *watch, int events) {
     watch->wanted = events;
-    if (events == watch->armed)
+    if (events == watch->armed) {
         return;
-    if (events != 0)
+    }
+    if (events != 0) {
         uv_poll_start(&watch->poll, events, on_poll);
-    else
+    } else {
         uv_poll_stop(&watch->poll);
+    }
     watch->armed = events;
 }
 
@@ -158,22 +168,27 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *so
     struct curl_loop *self = arg;
     (void)easy, (void)socket_arg;
     struct curl_watch *watch = watch_at(self, fd);
-    if (watch && watch->on_event)
-        return 0;
-    if (what == CURL_POLL_REMOVE) {
-        // It stands, and will be taken; or libcurl closed it without a word, as it does with one that did not connect.
-        if (watch && watch->ours && fcntl(fd, F_GETFD) >= 0)
-            watch_arm(watch, 0);
-        else if (watch)
-            watch_close(watch);
+    if (watch && watch->on_event) {
         return 0;
     }
-    if (!watch)
-        watch = watch_new(self, fd, false);
-    if (!watch)
+    if (what == CURL_POLL_REMOVE) {
+        // It stands, and will be taken; or libcurl closed it without a word, as it does with one that did not connect.
+        if (watch && watch->ours && fcntl(fd, F_GETFD) >= 0) {
+            watch_arm(watch, 0);
+        } else if (watch) {
+            watch_close(watch);
+        }
         return 0;
-    if (what & CURL_POLL_IN) // while TCP connects, only writing is waited for
+    }
+    if (!watch) {
+        watch = watch_new(self, fd, false);
+    }
+    if (!watch) {
+        return 0;
+    }
+    if (what & CURL_POLL_IN) { // while TCP connects, only writing is waited for
         watch_connected(watch);
+    }
     watch_arm(watch, (what & CURL_POLL_IN ? UV_READABLE : 0) | (what & CURL_POLL_OUT ? UV_WRITABLE : 0));
     return 0;
 }
@@ -188,18 +203,20 @@ static void on_timer(uv_timer_t *timer) {
 static int on_set_timer(CURLM *multi, long timeout_ms, void *arg) {
     struct curl_loop *self = arg;
     (void)multi;
-    if (timeout_ms < 0)
+    if (timeout_ms < 0) {
         uv_timer_stop(&self->timer);
-    else
+    } else {
         uv_timer_start(&self->timer, on_timer, (uint64_t)timeout_ms, 0);
+    }
     return 0;
 }
 
 curl_socket_t curl_loop_open_socket(struct curl_loop *self, CURL *easy, const struct curl_sockaddr *address,
                                     void (*connected)(void *arg), void *arg) {
     int fd = socket(address->family, address->socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, address->protocol);
-    if (fd < 0)
+    if (fd < 0) {
         return CURL_SOCKET_BAD;
+    }
     struct curl_watch *watch = watch_new(self, fd, true);
     if (!watch) {
         close(fd);
@@ -215,10 +232,12 @@ curl_socket_t curl_loop_open_socket(struct curl_loop *self, CURL *easy, const st
 // The poll handle goes before the descriptor does: libuv would else watch whatever gets that number next.
 int curl_loop_close_socket(void *self, curl_socket_t fd) {
     struct curl_watch *watch = watch_at(self, fd);
-    if (watch && watch->on_event)
+    if (watch && watch->on_event) {
         return 0;
-    if (watch)
+    }
+    if (watch) {
         watch_close(watch);
+    }
     return close(fd);
 }
 
@@ -287,8 +306,10 @@ void curl_loop_close(struct curl_loop *self, void (*on_closed)(void *arg), void 
     self->on_closed = on_closed;
     self->on_closed_arg = arg;
     curl_multi_cleanup(self->multi); // closes the idle connections, and with them their watches
-    for (size_t fd = 0; fd < self->watch_slots; fd++)
-        if (self->watches[fd])
+    for (size_t fd = 0; fd < self->watch_slots; fd++) {
+        if (self->watches[fd]) {
             watch_close(self->watches[fd]);
+        }
+    }
     uv_close((uv_handle_t *)&self->timer, on_timer_closed);
 }

@@ -11,11 +11,11 @@
 #include "common/http/http_client.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/memory.h"
+#include "common/base/plain_text.h"
 #include "common/http/http_answer.h"
 #include "common/http/http_connection.h"
 #include "common/http/http_target.h"
-#include "common/base/memory.h"
-#include "common/base/plain_text.h"
 #include "common/net/resolver.h"
 #include <assert.h>
 #include <curl/curl.h>
@@ -101,8 +101,9 @@ static void free_pem(char **text) {
 
 static void call_release(struct call *call) {
     struct http_client *client = call->client;
-    if (call->url)
+    if (call->url) {
         call->url->calls--;
+    }
     call->url = NULL;
     free_pem(&call->ca_pem);
     free_pem(&call->certificate_pem);
@@ -110,8 +111,9 @@ static void call_release(struct call *call) {
     DL_DELETE(client->active, call);
     call->next_free = client->free_calls;
     client->free_calls = call;
-    if (client->closing)
+    if (client->closing) {
         wake_deferred(client);
+    }
 }
 
 static void call_finish(struct call *call) {
@@ -139,8 +141,9 @@ static void call_finish(struct call *call) {
 // Where the body is not asked for, the status is the answer: what goes wrong after it changes nothing.
 __attribute__((format(printf, 3, 4))) static void set_failure(struct call *call, enum http_failure failure,
                                                               const char *format, ...) {
-    if (call->answer.status != 0 && call->answer.whole_max_bytes == 0)
+    if (call->answer.status != 0 && call->answer.whole_max_bytes == 0) {
         return;
+    }
     call->outcome.failure = failure;
     va_list arguments;
     va_start(arguments, format);
@@ -158,8 +161,9 @@ static void finish_later(struct call *call) {
 static void let_go(struct call *call, bool keep) {
     struct http_connection *connection = call->connection;
     call->connection = NULL;
-    if (connection)
+    if (connection) {
         http_connection_release(connection, keep);
+    }
 }
 
 // ---- the exchange
@@ -176,8 +180,9 @@ static void send_more(struct call *call) {
     const char *error;
     size_t left = call->request.length - call->sent;
     ptrdiff_t count = http_connection_send(call->connection, call->request.bytes + call->sent, left, &error);
-    if (count > 0)
+    if (count > 0) {
         call->sent += (size_t)count;
+    }
     call->sending_failed = count < 0;
     http_connection_want_write(call->connection, count >= 0 && (size_t)count < left);
 }
@@ -192,10 +197,11 @@ static void exchange_begin(struct call *call) {
 // The peer closed the connection, or it broke.
 static void broke_off(struct call *call, const char *text) {
     struct http_answer *answer = &call->answer;
-    if (answer->header_bytes == 0)
+    if (answer->header_bytes == 0) {
         set_failure(call, HTTP_CONNECT, "%s", *text ? text : "the connection was closed before an answer");
-    else if (*text || http_answer_end(answer) == HTTP_ANSWER_BAD)
+    } else if (*text || http_answer_end(answer) == HTTP_ANSWER_BAD) {
         set_failure(call, HTTP_BAD_ANSWER, "%s", *text ? text : answer->reason);
+    }
 }
 
 // False: there is nothing more to read now.
@@ -203,19 +209,23 @@ static bool read_more(struct call *call) {
     struct http_client *client = call->client;
     const char *text;
     ptrdiff_t count = http_connection_read(call->connection, client->bytes, sizeof client->bytes, &text);
-    if (count == 0)
+    if (count == 0) {
         return false;
+    }
     bool keep = false;
     if (count < 0) {
         broke_off(call, text);
     } else {
-        if (call->outcome.first_byte_ms < 0)
+        if (call->outcome.first_byte_ms < 0) {
             call->outcome.first_byte_ms = ms_since(call->started_ns);
+        }
         enum http_answer_state state = http_answer_read(&call->answer, client->bytes, (size_t)count);
-        if (state == HTTP_ANSWER_MORE)
+        if (state == HTTP_ANSWER_MORE) {
             return true;
-        if (state == HTTP_ANSWER_BAD)
+        }
+        if (state == HTTP_ANSWER_BAD) {
             set_failure(call, HTTP_BAD_ANSWER, "%s", call->answer.reason);
+        }
         keep = state == HTTP_ANSWER_DONE && call->answer.keep_alive && call->sent == call->request.length;
     }
     let_go(call, keep);
@@ -225,11 +235,13 @@ static bool read_more(struct call *call) {
 
 static void on_ready(void *user, int events) {
     struct call *call = user;
-    if (!call->sending_failed && call->sent < call->request.length)
+    if (!call->sending_failed && call->sent < call->request.length) {
         send_more(call);
-    if (events & UV_READABLE || call->sending_failed)
+    }
+    if (events & UV_READABLE || call->sending_failed) {
         while (read_more(call))
             ;
+    }
 }
 
 static void on_opened(void *user) {
@@ -240,10 +252,11 @@ static void on_opened(void *user) {
         return;
     }
     copy_facts(call);
-    if (facts->failure == HTTP_EGRESS_DENIED)
+    if (facts->failure == HTTP_EGRESS_DENIED) {
         set_failure(call, facts->failure, "%.100s: %.120s", call->url->target.host, facts->error);
-    else
+    } else {
         set_failure(call, facts->failure, "%s", facts->error);
+    }
     let_go(call, false);
     call_finish(call);
 }
@@ -279,10 +292,11 @@ static struct call *call_new(struct http_client *client) {
 
 static struct call *call_take(struct http_client *client) {
     struct call *call = client->free_calls;
-    if (call)
+    if (call) {
         client->free_calls = call->next_free;
-    else
+    } else {
         call = call_new(client);
+    }
     DL_APPEND(client->active, call);
     client->in_flight++;
     call->outcome.failure = HTTP_OK;
@@ -295,8 +309,9 @@ static void forget_oldest_url(struct http_client *client) {
     struct known_url *url;
     struct known_url *next;
     HASH_ITER(hh, client->known_urls, url, next) {
-        if (url->calls > 0)
+        if (url->calls > 0) {
             continue;
+        }
         HASH_DEL(client->known_urls, url);
         free(url);
         return;
@@ -309,10 +324,12 @@ static bool call_set_url(struct call *call, const struct http_call *spec, struct
     HASH_FIND_STR(client->known_urls, spec->url, url);
     if (!url || (!url->target.secure && !spec->allow_http)) {
         struct http_target target;
-        if (!http_target_parse(spec->url, spec->allow_http, &target, ret_error))
+        if (!http_target_parse(spec->url, spec->allow_http, &target, ret_error)) {
             return false;
-        if (HASH_COUNT(client->known_urls) >= MAX_KNOWN_URLS)
+        }
+        if (HASH_COUNT(client->known_urls) >= MAX_KNOWN_URLS) {
             forget_oldest_url(client);
+        }
         url = memory_alloc(sizeof *url + strlen(spec->url) + 1);
         url->target = target;
         memcpy(url->text, spec->url, strlen(spec->url) + 1);
@@ -336,10 +353,12 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
     bool has_accept = false;
     for (size_t i = 0; spec->headers && spec->headers[i]; i++) {
         const char *header = spec->headers[i];
-        if (i == HTTP_CALL_MAX_HEADERS)
+        if (i == HTTP_CALL_MAX_HEADERS) {
             return error_set(ret_error, ERROR_USAGE, "more than %d headers", HTTP_CALL_MAX_HEADERS);
-        if (header[strcspn(header, "\r\n")] != '\0')
+        }
+        if (header[strcspn(header, "\r\n")] != '\0') {
             return error_set(ret_error, ERROR_USAGE, "a header with a line break");
+        }
         has_agent = has_agent || is_header(header, "user-agent");
         has_accept = has_accept || is_header(header, "accept");
     }
@@ -352,8 +371,9 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
         buffer_text(out, "\r\nUser-Agent: ");
         buffer_text(out, call->client->user_agent);
     }
-    if (!has_accept)
+    if (!has_accept) {
         buffer_text(out, "\r\nAccept: */*");
+    }
     for (size_t i = 0; spec->headers && spec->headers[i]; i++) {
         buffer_text(out, "\r\n");
         buffer_text(out, spec->headers[i]);
@@ -363,8 +383,9 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
         buffer_int(out, (int64_t)spec->body_length);
     }
     buffer_text(out, "\r\n\r\n");
-    if (!spec->get)
+    if (!spec->get) {
         buffer_append(out, spec->body, spec->body_length);
+    }
     return true;
 }
 
@@ -373,9 +394,11 @@ static void call_begin(struct call *call, struct resolver_answer *answer) {
     struct http_client *client = call->client;
     const char *rule = NULL;
     size_t allowed = 0;
-    for (size_t i = 0; i < answer->count; i++)
-        if (egress_allows(client->egress, &answer->addresses[i].any, &rule))
+    for (size_t i = 0; i < answer->count; i++) {
+        if (egress_allows(client->egress, &answer->addresses[i].any, &rule)) {
             answer->addresses[allowed++] = answer->addresses[i];
+        }
+    }
     answer->count = allowed;
     if (allowed == 0) {
         set_failure(call, HTTP_EGRESS_DENIED, "%.100s: its address is %s, which deliveries may not reach",
@@ -392,10 +415,11 @@ static void call_begin(struct call *call, struct resolver_answer *answer) {
         .connect_ms = call->connect_ms,
     };
     call->connection = http_pool_take(client->pool, &to, call);
-    if (call->connection)
+    if (call->connection) {
         exchange_begin(call);
-    else
+    } else {
         call->connection = http_pool_connect(client->pool, &to, call);
+    }
 }
 
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
@@ -444,8 +468,9 @@ unsigned http_client_wait_ms(struct http_client *client, const char *url) {
     struct http_target target;
     struct known_url *known;
     HASH_FIND_STR(client->known_urls, url, known);
-    if (!known && !http_target_parse(url, true, &target, NULL))
+    if (!known && !http_target_parse(url, true, &target, NULL)) {
         return 0; // the call says why
+    }
     return resolver_wait_ms(client->resolver, known ? known->target.host : target.host);
 }
 
@@ -461,8 +486,9 @@ uint64_t http_client_connections_opened(const struct http_client *client) {
 
 static void on_handle_closed(void *arg) {
     struct http_client *client = arg;
-    if (--client->handles > 0 || !client->torn_down)
+    if (--client->handles > 0 || !client->torn_down) {
         return;
+    }
     void (*on_closed)(void *) = client->on_closed;
     void *on_closed_arg = client->on_closed_arg;
     while (client->free_calls) {
@@ -480,8 +506,9 @@ static void on_handle_closed(void *arg) {
     }
     free(client->user_agent);
     free(client);
-    if (on_closed)
+    if (on_closed) {
         on_closed(on_closed_arg);
+    }
 }
 
 static void on_call_timer_closed(uv_handle_t *handle) {
@@ -506,8 +533,9 @@ static void cancel_calls(struct http_client *client) {
 
 static void tear_down(struct http_client *client) {
     client->torn_down = true;
-    for (struct call *call = client->free_calls; call; call = call->next_free)
+    for (struct call *call = client->free_calls; call; call = call->next_free) {
         uv_close((uv_handle_t *)&call->deadline, on_call_timer_closed);
+    }
     http_pool_close(client->pool, on_handle_closed, client);
     resolver_release(client->resolver);
     uv_close((uv_handle_t *)&client->deferred, on_client_timer_closed);
@@ -522,16 +550,19 @@ static void on_deferred(uv_timer_t *timer) {
         next = call->next_failed;
         call_finish(call);
     }
-    if (client->closing && !client->cancelled)
+    if (client->closing && !client->cancelled) {
         cancel_calls(client);
-    if (client->closing && !client->active && !client->torn_down)
+    }
+    if (client->closing && !client->active && !client->torn_down) {
         tear_down(client);
+    }
 }
 
 struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_options *options) {
     static bool curl_ready;
-    if (!curl_ready)
+    if (!curl_ready) {
         curl_ready = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
+    }
     assert(curl_ready);
 
     struct http_client *client = memory_alloc(sizeof *client);

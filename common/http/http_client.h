@@ -5,8 +5,8 @@
 // request on the wire at the most. TLS is always verified. At most 16 KiB of headers and 64 KiB of body (or what a call
 // asks for) are read; nothing is decompressed, since nothing compressed is asked for.
 #pragma once
-#include "common/net/egress.h"
 #include "common/base/error.h"
+#include "common/net/egress.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -83,6 +83,6 @@ uint64_t http_client_connections_opened(const struct http_client *client); // si
 void http_client_close(struct http_client *client, void (*on_closed)(void *arg),
                        void *arg); // calls in flight: HTTP_CANCELLED
 
-// https (or http when allowed), a host that every reader reads alike (common/http/http_target.h), no user, no fragment, at
-// most 2,048 bytes: else ERROR_USAGE saying what and why.
+// https (or http when allowed), a host that every reader reads alike (common/http/http_target.h), no user, no fragment,
+// at most 2,048 bytes: else ERROR_USAGE saying what and why.
 bool http_url_check(const char *url, bool allow_http, struct error *ret_error);

@@ -10,8 +10,8 @@
 #include "common/http/http_connection.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/http/curl_loop.h"
 #include "common/base/memory.h"
+#include "common/http/curl_loop.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <curl/curl.h>
@@ -106,11 +106,13 @@ static CURL *easy_new(struct http_pool *pool) {
     curl_easy_setopt(easy, CURLOPT_SSL_VERIFYHOST, 2L);
     curl_easy_setopt(easy, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
     curl_easy_setopt(easy, CURLOPT_SSL_CTX_FUNCTION, set_end_of_stream);
-    if (pool->ca_file)
+    if (pool->ca_file) {
         curl_easy_setopt(easy, CURLOPT_CAINFO, pool->ca_file);
+    }
     char *ca_path = NULL;
-    if (!pool->ca_path && curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK)
+    if (!pool->ca_path && curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK) {
         pool->ca_path = memory_copy_text(ca_path);
+    }
     curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, (long)PIN_LIFETIME_S);
     curl_easy_setopt(easy, CURLOPT_CLOSESOCKETFUNCTION, curl_loop_close_socket);
     curl_easy_setopt(easy, CURLOPT_CLOSESOCKETDATA, pool->curl);
@@ -125,8 +127,9 @@ static CURL *easy_take(struct http_pool *pool) {
 // Ends what libcurl has of the connection.
 static void easy_release(struct http_connection *connection) {
     struct http_pool *pool = connection->pool;
-    if (!connection->easy)
+    if (!connection->easy) {
         return;
+    }
     curl_loop_remove(pool->curl, connection->easy);
     curl_easy_setopt(connection->easy, CURLOPT_ERRORBUFFER, (char *)NULL);
     pool->free_easies[pool->free_easy_count++] = connection->easy;
@@ -138,19 +141,22 @@ static void easy_release(struct http_connection *connection) {
 // Those who show or trust other certificates have connections of their own.
 static void origin_key(const struct http_connect *to, char *ret_key, size_t size) {
     int length = snprintf(ret_key, size, "%s", to->target->origin);
-    if (!to->ca_pem && !to->certificate_pem && !to->key_pem)
+    if (!to->ca_pem && !to->certificate_pem && !to->key_pem) {
         return;
+    }
     const char *const texts[] = {to->ca_pem, to->certificate_pem, to->key_pem};
     unsigned char digest[EVP_MAX_MD_SIZE];
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     bool good = context && EVP_DigestInit_ex(context, EVP_sha256(), NULL) == 1;
-    for (size_t i = 0; i < 3; i++) // each with its NUL, so that none runs into the next
+    for (size_t i = 0; i < 3; i++) { // each with its NUL, so that none runs into the next
         good = good && EVP_DigestUpdate(context, texts[i] ? texts[i] : "", (texts[i] ? strlen(texts[i]) : 0) + 1) == 1;
+    }
     good = good && EVP_DigestFinal_ex(context, digest, NULL) == 1;
     assert(good); // else connections would be shared that must not be
     EVP_MD_CTX_free(context);
-    for (size_t i = 0; i < 32; i++)
+    for (size_t i = 0; i < 32; i++) {
         length += snprintf(ret_key + length, size - (size_t)length, i == 0 ? " %02x" : "%02x", digest[i]);
+    }
 }
 
 static struct origin *origin_find(struct http_pool *pool, const struct http_connect *to, bool make) {
@@ -177,8 +183,9 @@ static void connection_close(struct http_connection *connection) {
     struct http_pool *pool = connection->pool;
     struct origin *origin = connection->origin;
     easy_release(connection);
-    if (connection->watch)
+    if (connection->watch) {
         curl_watch_close(connection->watch);
+    }
     buffer_free(&connection->pin);
     free(connection);
     pool->connections--;
@@ -196,8 +203,9 @@ static void on_idle_timer(uv_timer_t *timer) {
         leave_idle(connection);
         connection_close(connection);
     }
-    if (pool->idle)
+    if (pool->idle) {
         uv_timer_start(timer, on_idle_timer, pool->idle->idle_since_ms + IDLE_MAX_MS - now, 0);
+    }
 }
 
 void http_connection_release(struct http_connection *connection, bool keep) {
@@ -211,43 +219,50 @@ void http_connection_release(struct http_connection *connection, bool keep) {
     connection->idle_since_ms = now;
     DL_PREPEND2(connection->origin->idle, connection, prev_idle, next_idle);
     DL_APPEND2(pool->idle, connection, prev_newer, next_newer);
-    if (!uv_is_active((uv_handle_t *)&pool->idle_timer))
+    if (!uv_is_active((uv_handle_t *)&pool->idle_timer)) {
         uv_timer_start(&pool->idle_timer, on_idle_timer, IDLE_MAX_MS, 0);
+    }
 }
 
 // ---- reading and writing
 
 // What libcurl says of a send or a read.
 static ptrdiff_t judge_curl(struct http_connection *connection, CURLcode code, size_t count, const char **ret_error) {
-    if (code == CURLE_AGAIN)
+    if (code == CURLE_AGAIN) {
         return 0;
-    if (code == CURLE_OK && count > 0)
+    }
+    if (code == CURLE_OK && count > 0) {
         return (ptrdiff_t)count;
+    }
     *ret_error = code == CURLE_OK ? "" : connection->curl_error[0] ? connection->curl_error : curl_easy_strerror(code);
     return -1;
 }
 
 static ptrdiff_t judge_socket(ssize_t count, const char **ret_error) {
-    if (count > 0)
+    if (count > 0) {
         return count;
-    if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR))
+    }
+    if (count < 0 && (errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR)) {
         return 0;
+    }
     *ret_error = count == 0 || errno == ECONNRESET || errno == EPIPE ? "" : strerror(errno);
     return -1;
 }
 
 ptrdiff_t http_connection_send(struct http_connection *connection, const void *bytes, size_t length,
                                const char **ret_error) {
-    if (!connection->easy)
+    if (!connection->easy) {
         return judge_socket(send(curl_watch_socket(connection->watch), bytes, length, MSG_NOSIGNAL), ret_error);
+    }
     size_t count = 0;
     CURLcode code = curl_easy_send(connection->easy, bytes, length, &count);
     return judge_curl(connection, code, count, ret_error);
 }
 
 ptrdiff_t http_connection_read(struct http_connection *connection, void *bytes, size_t length, const char **ret_error) {
-    if (!connection->easy)
+    if (!connection->easy) {
         return judge_socket(recv(curl_watch_socket(connection->watch), bytes, length, 0), ret_error);
+    }
     size_t count = 0;
     CURLcode code = curl_easy_recv(connection->easy, bytes, length, &count);
     return judge_curl(connection, code, count, ret_error);
@@ -269,8 +284,9 @@ void http_connection_want_write(struct http_connection *connection, bool want) {
 static bool is_quiet(struct http_connection *connection) {
     char byte;
     const char *error;
-    if (recv(curl_watch_socket(connection->watch), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN)
+    if (recv(curl_watch_socket(connection->watch), &byte, 1, MSG_PEEK | MSG_DONTWAIT) < 0 && errno == EAGAIN) {
         return true;
+    }
     return connection->secure && http_connection_read(connection, &byte, 1, &error) == 0;
 }
 
@@ -306,9 +322,11 @@ static const struct curl_failure {
 };
 
 static enum http_failure curl_failure_of(CURLcode code) {
-    for (size_t i = 0; i < sizeof curl_failures / sizeof *curl_failures; i++)
-        if (curl_failures[i].code == code)
+    for (size_t i = 0; i < sizeof curl_failures / sizeof *curl_failures; i++) {
+        if (curl_failures[i].code == code) {
             return curl_failures[i].failure;
+        }
+    }
     return HTTP_CONNECT;
 }
 
@@ -334,9 +352,10 @@ static void read_peer(struct http_connection *connection) {
     long port = 0;
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_IP, &address);
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_PORT, &port);
-    if (address && *address)
+    if (address && *address) {
         snprintf(connection->facts.peer, sizeof connection->facts.peer, strchr(address, ':') ? "[%s]:%ld" : "%s:%ld",
                  address, port);
+    }
 }
 
 static void on_connected(void *easy_private, CURLcode code) {
@@ -345,20 +364,24 @@ static void on_connected(void *easy_private, CURLcode code) {
     double took_ms = ms_since(connection->began_ns);
     read_peer(connection);
     facts->failure = curl_failure_of(code);
-    if (code == CURLE_OK && !facts->tcp_stands)
+    if (code == CURLE_OK && !facts->tcp_stands) {
         on_tcp(connection);
+    }
     curl_socket_t fd = CURL_SOCKET_BAD;
-    if (code == CURLE_OK)
+    if (code == CURLE_OK) {
         curl_easy_getinfo(connection->easy, CURLINFO_ACTIVESOCKET, &fd);
+    }
     if (fd != CURL_SOCKET_BAD) {
-        if (connection->secure)
+        if (connection->secure) {
             facts->tls_ms = took_ms - facts->connect_ms;
+        }
         connection->watch = curl_loop_take(connection->pool->curl, fd, on_event, connection);
         curl_watch_want(connection->watch, UV_READABLE);
         connection->opened_ms = clock_ms();
         facts->open = true;
-        if (!connection->secure)
+        if (!connection->secure) {
             easy_release(connection);
+        }
     } else if (code == CURLE_OK) { // another handle's start, in the same entry of libcurl, found that its peer is gone
         facts->failure = HTTP_CONNECT;
         snprintf(facts->error, sizeof facts->error, "the connection was closed as soon as it stood");
@@ -447,8 +470,9 @@ struct http_connection *http_pool_take(struct http_pool *pool, const struct http
             connection->facts.connect_ms = connection->facts.tls_ms = 0;
             return connection;
         }
-        if (origin->connections == 1)
+        if (origin->connections == 1) {
             origin = NULL; // it goes with its last connection
+        }
         connection_close(connection);
     }
     return NULL;
@@ -477,8 +501,9 @@ struct http_pool *http_pool_new(uv_loop_t *loop, const struct http_pool_options 
 
 static void on_handle_closed(void *arg) {
     struct http_pool *pool = arg;
-    if (--pool->handles > 0)
+    if (--pool->handles > 0) {
         return;
+    }
     void (*on_closed)(void *) = pool->on_closed;
     void *on_closed_arg = pool->on_closed_arg;
     free(pool->free_easies);
@@ -501,8 +526,9 @@ void http_pool_close(struct http_pool *pool, void (*on_closed)(void *arg), void 
         connection_close(connection);
     }
     assert(pool->connections == 0);
-    for (size_t i = 0; i < pool->free_easy_count; i++)
+    for (size_t i = 0; i < pool->free_easy_count; i++) {
         curl_easy_cleanup(pool->free_easies[i]);
+    }
     curl_loop_close(pool->curl, on_handle_closed, pool);
     uv_close((uv_handle_t *)&pool->idle_timer, on_timer_closed);
 }

@@ -45,8 +45,9 @@ static void key_of(const struct sockaddr *address, unsigned char ret_key[PEER_KE
         const struct in6_addr *ipv6 = &((const struct sockaddr_in6 *)address)->sin6_addr;
         bool mapped = IN6_IS_ADDR_V4MAPPED(ipv6); // of a dual-stack listener
         memcpy(ret_key, mapped ? ipv4 : ipv6->s6_addr, mapped ? 4 : PEER_KEY_BYTES);
-        if (mapped)
+        if (mapped) {
             memcpy(ret_key + 4, ipv6->s6_addr + 12, 4);
+        }
     }
 }
 
@@ -55,16 +56,19 @@ static size_t rank_of(const struct http_peers *peers, const struct http_peer *pe
 }
 
 static void hold(struct http_peers *peers, struct http_peer *peer, int change) {
-    if (peer->held > 0)
+    if (peer->held > 0) {
         DL_DELETE(peers->rank[rank_of(peers, peer)], peer);
+    }
     peer->held = change > 0 ? peer->held + 1 : peer->held - 1;
     if (peer->held > 0) {
         DL_APPEND(peers->rank[rank_of(peers, peer)], peer);
-        if (rank_of(peers, peer) > peers->highest)
+        if (rank_of(peers, peer) > peers->highest) {
             peers->highest = rank_of(peers, peer);
+        }
     }
-    while (peers->highest > 0 && !peers->rank[peers->highest])
+    while (peers->highest > 0 && !peers->rank[peers->highest]) {
         peers->highest--;
+    }
 }
 
 void http_peers_add(struct http_peers *peers, struct http_peer_link *link, const struct sockaddr *address) {
@@ -84,8 +88,9 @@ void http_peers_add(struct http_peers *peers, struct http_peer_link *link, const
 
 void http_peers_remove(struct http_peers *peers, struct http_peer_link *link) {
     struct http_peer *peer = link->peer;
-    if (!peer)
+    if (!peer) {
         return;
+    }
     link->peer = NULL;
     DL_DELETE(peer->links, link);
     hold(peers, peer, -1);
@@ -103,8 +108,9 @@ static struct http_peer_link *oldest_of(const struct http_peer *peer,
                                         bool (*may_close)(const struct http_peer_link *link)) {
     struct http_peer_link *link;
     DL_FOREACH(peer->links, link) {
-        if (may_close(link))
+        if (may_close(link)) {
             return link;
+        }
     }
     return NULL;
 }
@@ -120,8 +126,9 @@ struct http_peer_link *http_peers_victim(const struct http_peers *peers,
         struct http_peer *peer;
         DL_FOREACH(peers->rank[rank], peer) {
             struct http_peer_link *link = oldest_of(peer, may_close);
-            if (link)
+            if (link) {
                 return link;
+            }
         }
     }
     return NULL;

@@ -85,7 +85,7 @@ static bool is_alphanumeric(unsigned char c) {
 }
 
 static bool is_token_char(unsigned char c) {
-    return is_alphanumeric(c) || (c != 0 && strchr("!#$%&'*+-.^_`|~", c) != NULL);
+    return is_alphanumeric(c) || (c != 0 && strchr("!#$%&'*+-.^_`|~", c));
 }
 
 static bool is_text_char(unsigned char c) {
@@ -93,12 +93,15 @@ static bool is_text_char(unsigned char c) {
 }
 
 static int hex_digit(char c) {
-    if (c >= '0' && c <= '9')
+    if (c >= '0' && c <= '9') {
         return c - '0';
-    if (c >= 'a' && c <= 'f')
+    }
+    if (c >= 'a' && c <= 'f') {
         return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
+    }
+    if (c >= 'A' && c <= 'F') {
         return c - 'A' + 10;
+    }
     return -1;
 }
 
@@ -135,13 +138,16 @@ static const llhttp_settings_t llhttp_callbacks = {
 
 // True when llhttp takes exactly these bytes: all of them, and no end of the message before the last.
 static bool llhttp_takes(struct http_parser *parser, const char *bytes, size_t length) {
-    if (length == 0)
+    if (length == 0) {
         return true;
-    if (parser->complete)
+    }
+    if (parser->complete) {
         return false;
+    }
     llhttp_errno_t got = llhttp_execute(&parser->llhttp, bytes, length);
-    if (got == HPE_OK)
+    if (got == HPE_OK) {
         return true;
+    }
     return got == HPE_PAUSED && parser->complete && llhttp_get_error_pos(&parser->llhttp) == bytes + length;
 }
 
@@ -151,13 +157,15 @@ static bool llhttp_takes(struct http_parser *parser, const char *bytes, size_t l
 static int scan_method(struct http_parser *parser, char c) {
     const char *method = parser->head + (parser->head_length - 1 - parser->token_length);
     if (c != ' ') {
-        if (!is_token_char((unsigned char)c))
+        if (!is_token_char((unsigned char)c)) {
             return 400;
+        }
         return ++parser->token_length > METHOD_MAX_BYTES ? 501 : 0;
     }
     size_t length = parser->token_length;
-    if (length == 0)
+    if (length == 0) {
         return 400;
+    }
     for (size_t i = 0; i < sizeof known_methods / sizeof *known_methods; i++) {
         if (strlen(known_methods[i]) == length && memcmp(known_methods[i], method, length) == 0) {
             parser->token_length = 0;
@@ -170,25 +178,29 @@ static int scan_method(struct http_parser *parser, char c) {
 
 static int scan_target(struct http_parser *parser, char c) {
     if (c == ' ') {
-        if (parser->token_length == 0)
+        if (parser->token_length == 0) {
             return 400;
+        }
         parser->token_length = 0;
         parser->scan = SCAN_VERSION;
         return 0;
     }
-    if ((unsigned char)c <= 0x20 || (unsigned char)c >= 0x7f || c == '#')
+    if ((unsigned char)c <= 0x20 || (unsigned char)c >= 0x7f || c == '#') {
         return 400;
+    }
     return ++parser->token_length > HTTP_TARGET_MAX_BYTES ? 414 : 0;
 }
 
 static int scan_version(struct http_parser *parser, char c) {
     static const char shape[] = "HTTP/d.d";
     if (parser->token_length == VERSION_BYTES) {
-        if (c != '\r')
+        if (c != '\r') {
             return 400;
+        }
         const char *version = parser->head + (parser->head_length - 1 - VERSION_BYTES);
-        if (memcmp(version, "HTTP/1.1", VERSION_BYTES) != 0 && memcmp(version, "HTTP/1.0", VERSION_BYTES) != 0)
+        if (memcmp(version, "HTTP/1.1", VERSION_BYTES) != 0 && memcmp(version, "HTTP/1.0", VERSION_BYTES) != 0) {
             return 505;
+        }
         parser->scan = SCAN_VERSION_LF;
         return 0;
     }
@@ -201,8 +213,9 @@ static int scan_field_start(struct http_parser *parser, char c) {
         parser->scan = SCAN_LAST_LF;
         return 0;
     }
-    if (!is_token_char((unsigned char)c)) // obs-fold (a space or tab here) and an empty name among them
+    if (!is_token_char((unsigned char)c)) { // obs-fold (a space or tab here) and an empty name among them
         return 400;
+    }
     parser->scan = SCAN_FIELD_NAME;
     return ++parser->field_count > HTTP_HEADERS_MAX ? 431 : 0;
 }
@@ -227,11 +240,13 @@ static int scan_field_value(struct http_parser *parser, char c) {
 static size_t scan_stretch(const struct http_parser *parser, const char *bytes, size_t length) {
     size_t count = 0;
     if (parser->scan == SCAN_FIELD_VALUE) {
-        while (count < length && is_text_char((unsigned char)bytes[count]))
+        while (count < length && is_text_char((unsigned char)bytes[count])) {
             count++;
+        }
     } else if (parser->scan == SCAN_FIELD_NAME) {
-        while (count < length && is_token_char((unsigned char)bytes[count]))
+        while (count < length && is_token_char((unsigned char)bytes[count])) {
             count++;
+        }
     }
     return count;
 }
@@ -242,8 +257,9 @@ static int scan_lf(struct http_parser *parser, char c, enum scan next) {
 }
 
 static int scan_chunk_line_end(struct http_parser *parser) {
-    if (parser->remaining > HTTP_BODY_MAX_BYTES - parser->body_claimed)
+    if (parser->remaining > HTTP_BODY_MAX_BYTES - parser->body_claimed) {
         return 413;
+    }
     parser->body_claimed += parser->remaining;
     parser->scan = SCAN_CHUNK_LF;
     return 0;
@@ -255,19 +271,23 @@ static int scan_chunk_size(struct http_parser *parser, char c) {
         parser->remaining = parser->remaining * 16 + (uint64_t)digit;
         return ++parser->token_length > CHUNK_SIZE_MAX_DIGITS ? 413 : 0;
     }
-    if (parser->token_length == 0)
+    if (parser->token_length == 0) {
         return 400;
-    if (c == '\r')
+    }
+    if (c == '\r') {
         return scan_chunk_line_end(parser);
+    }
     parser->scan = SCAN_CHUNK_EXTENSION;
     return c == ';' ? 0 : 400;
 }
 
 static int scan_chunk_extension(struct http_parser *parser, char c) {
-    if (c == '\r')
+    if (c == '\r') {
         return scan_chunk_line_end(parser);
-    if (!is_text_char((unsigned char)c))
+    }
+    if (!is_text_char((unsigned char)c)) {
         return 400;
+    }
     return ++parser->token_length > CHUNK_LINE_MAX_BYTES ? 400 : 0;
 }
 
@@ -337,18 +357,21 @@ static int scan_body(struct http_parser *parser, const char *bytes, size_t lengt
         if (parser->scan == SCAN_LENGTH || parser->scan == SCAN_CHUNK_DATA) {
             step = parser->remaining < length - at ? (size_t)parser->remaining : length - at;
             parser->remaining -= step;
-            if (parser->remaining == 0)
+            if (parser->remaining == 0) {
                 parser->scan = parser->scan == SCAN_LENGTH ? SCAN_END : SCAN_CHUNK_DATA_CR;
+            }
         } else {
             status = scan_byte(parser, bytes[at]);
-            if (status == 0 && parser->trailing && ++parser->token_length > TRAILER_MAX_BYTES)
+            if (status == 0 && parser->trailing && ++parser->token_length > TRAILER_MAX_BYTES) {
                 status = 431;
+            }
         }
         if (status == 0) {
             at += step;
             parser->body_wire += step;
-            if (parser->body_wire > BODY_WIRE_MAX_BYTES)
+            if (parser->body_wire > BODY_WIRE_MAX_BYTES) {
                 status = 413;
+            }
         }
     }
     *ret_scanned = at;
@@ -363,16 +386,19 @@ static bool percent_decode(char *text, size_t length, bool plus_is_space) {
     size_t to = 0;
     for (size_t from = 0; from < length; from++) {
         char c = text[from];
-        if (c == '+' && plus_is_space)
+        if (c == '+' && plus_is_space) {
             c = ' ';
+        }
         if (c == '%') {
             int high = length - from > 2 ? hex_digit(text[from + 1]) : -1;
             int low = high >= 0 ? hex_digit(text[from + 2]) : -1;
-            if (low < 0)
+            if (low < 0) {
                 return false;
+            }
             c = (char)(high * 16 + low);
-            if (c == 0 || (!plus_is_space && ((unsigned char)c < 0x20 || c == 0x7f)))
+            if (c == 0 || (!plus_is_space && ((unsigned char)c < 0x20 || c == 0x7f))) {
                 return false;
+            }
             from += 2;
         }
         text[to++] = c;
@@ -395,36 +421,41 @@ static int set_target(struct http_parser *parser, char *target) {
     if (*target != '/') { // absolute-form: its authority replaces Host, and we serve any host
         size_t scheme = strncasecmp(target, "http://", 7) == 0 ? 7 : strncasecmp(target, "https://", 8) == 0 ? 8 : 0;
         size_t authority = scheme > 0 ? strcspn(target + scheme, "/?") : 0;
-        if (authority == 0 || memchr(target + scheme, '@', authority) != NULL)
+        if (authority == 0 || memchr(target + scheme, '@', authority)) {
             return 400;
+        }
         path = target + scheme + authority;
     }
     char *query = strchr(path, '?');
-    if (query != NULL) {
+    if (query) {
         *query = '\0';
         request->query = query + 1;
     }
-    if (*path == '\0')
+    if (*path == '\0') {
         path = root;
-    else if (!percent_decode(path, strlen(path), false))
+    } else if (!percent_decode(path, strlen(path), false)) {
         return 400;
+    }
     request->path = path;
     return 0;
 }
 
 static bool host_is_valid(const char *value) {
-    while (is_alphanumeric((unsigned char)*value) || (*value != '\0' && strchr("-._~%!$&'()*+,;=:[]", *value) != NULL))
+    while (is_alphanumeric((unsigned char)*value) || (*value != '\0' && strchr("-._~%!$&'()*+,;=:[]", *value))) {
         value++;
+    }
     return *value == '\0';
 }
 
 // 0, or what RFC 9112, section 6.1 and 6.3 make of a Transfer-Encoding that is not just "chunked".
 static int check_transfer_encoding(const char *value) {
-    if (strcasecmp(value, "chunked") == 0)
+    if (strcasecmp(value, "chunked") == 0) {
         return 0;
+    }
     const char *last = strrchr(value, ',');
-    if (last == NULL)
+    if (!last) {
         return 400; // the end of such a body cannot be known
+    }
     last += 1 + strspn(last + 1, " \t");
     const char *first = strcasestr(value, "chunked");
     return strcasecmp(last, "chunked") == 0 && first == last ? 501 : 400; // "gzip, chunked" | "chunked, chunked"
@@ -432,11 +463,13 @@ static int check_transfer_encoding(const char *value) {
 
 static int check_content_length(const char *value, uint64_t *ret_length) {
     size_t digits = strspn(value, "0123456789");
-    if (digits == 0 || value[digits] != '\0')
+    if (digits == 0 || value[digits] != '\0') {
         return 400;
+    }
     value += strspn(value, "0");
-    if (strlen(value) > 9)
+    if (strlen(value) > 9) {
         return 413;
+    }
     *ret_length = strtoull(value, NULL, 10);
     return *ret_length > HTTP_BODY_MAX_BYTES ? 413 : 0;
 }
@@ -445,10 +478,12 @@ static int check_content_length(const char *value, uint64_t *ret_length) {
 static bool single_header(const struct http_request *request, const char *name, const char **ret_value) {
     *ret_value = NULL;
     for (size_t i = 0; i < request->header_count; i++) {
-        if (strcmp(request->headers[i].name, name) != 0)
+        if (strcmp(request->headers[i].name, name) != 0) {
             continue;
-        if (*ret_value != NULL)
+        }
+        if (*ret_value) {
             return false;
+        }
         *ret_value = request->headers[i].value;
     }
     return true;
@@ -458,25 +493,31 @@ static int check_fields(struct http_parser *parser, bool http_1_1) {
     struct http_request *request = &parser->request;
     const char *host, *length, *encoding, *expect;
     if (!single_header(request, "host", &host) || !single_header(request, "content-length", &length) ||
-        !single_header(request, "transfer-encoding", &encoding) || !single_header(request, "expect", &expect))
+        !single_header(request, "transfer-encoding", &encoding) || !single_header(request, "expect", &expect)) {
         return 400;
-    if (host == NULL ? http_1_1 : !host_is_valid(host))
+    }
+    if (!host ? http_1_1 : !host_is_valid(host)) {
         return 400;
-    if (encoding != NULL && (length != NULL || !http_1_1))
+    }
+    if (encoding && (length || !http_1_1)) {
         return 400;
-    int status = encoding != NULL ? check_transfer_encoding(encoding) : 0;
-    if (status == 0 && length != NULL)
+    }
+    int status = encoding ? check_transfer_encoding(encoding) : 0;
+    if (status == 0 && length) {
         status = check_content_length(length, &parser->remaining);
-    if (status != 0)
+    }
+    if (status != 0) {
         return status;
-    if (expect != NULL && http_1_1) {
-        if (strcasecmp(expect, "100-continue") != 0)
+    }
+    if (expect && http_1_1) {
+        if (strcasecmp(expect, "100-continue") != 0) {
             return 417;
+        }
         parser->expects_continue = true;
     }
     parser->head_done = true;
     parser->token_length = 0;
-    parser->scan = encoding != NULL ? SCAN_CHUNK_SIZE : parser->remaining > 0 ? SCAN_LENGTH : SCAN_END;
+    parser->scan = encoding ? SCAN_CHUNK_SIZE : parser->remaining > 0 ? SCAN_LENGTH : SCAN_END;
     parser->expects_continue = parser->expects_continue && parser->scan != SCAN_END;
     return 0;
 }
@@ -493,12 +534,14 @@ static char *take_line(char **at) {
 static void set_field(struct http_header *header, char *line) {
     char *colon = strchr(line, ':');
     *colon = '\0';
-    for (char *c = line; c < colon; c++)
+    for (char *c = line; c < colon; c++) {
         *c = lower(*c);
+    }
     char *value = colon + 1 + strspn(colon + 1, " \t");
     char *end = value + strlen(value);
-    while (end > value && (end[-1] == ' ' || end[-1] == '\t'))
+    while (end > value && (end[-1] == ' ' || end[-1] == '\t')) {
         end--;
+    }
     *end = '\0';
     *header = (struct http_header){.name = line, .value = value};
 }
@@ -514,13 +557,16 @@ static int finish_head(struct http_parser *parser) {
     char *version = strchr(target, ' ');
     *version++ = '\0';
     request->method = method;
-    while (*at != '\r')
+    while (*at != '\r') {
         set_field(&request->headers[request->header_count++], take_line(&at));
+    }
     int status = set_target(parser, target);
-    if (status == 0)
+    if (status == 0) {
         status = check_fields(parser, strcmp(version, "HTTP/1.1") == 0);
-    if (status == 0 && (!taken || parser->complete != (parser->scan == SCAN_END)))
+    }
+    if (status == 0 && (!taken || parser->complete != (parser->scan == SCAN_END))) {
         status = 400;
+    }
     return status;
 }
 
@@ -542,8 +588,9 @@ void http_parser_reset(struct http_parser *parser) {
 }
 
 void http_parser_free(struct http_parser *parser) {
-    if (parser == NULL)
+    if (!parser) {
         return;
+    }
     buffer_free(&parser->body);
     free(parser);
 }
@@ -576,21 +623,25 @@ enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, 
         parser->head[parser->head_length++] = bytes[at];
         status = scan_byte(parser, bytes[at++]);
     }
-    if (status == 0 && parser->scan == SCAN_HEAD_WHOLE)
+    if (status == 0 && parser->scan == SCAN_HEAD_WHOLE) {
         status = finish_head(parser);
+    }
     if (status == 0 && parser->head_done && parser->scan != SCAN_END) {
         size_t scanned = 0;
         status = scan_body(parser, bytes + at, length - at, &scanned);
         // What comes before the offending byte is llhttp's to judge first, however the bytes were cut.
-        if (!llhttp_takes(parser, bytes + at, scanned) || parser->complete != (parser->scan == SCAN_END))
+        if (!llhttp_takes(parser, bytes + at, scanned) || parser->complete != (parser->scan == SCAN_END)) {
             status = 400;
+        }
         at += scanned;
     }
     *ret_consumed = at;
-    if (status != 0)
+    if (status != 0) {
         return refuse(parser, status, ret_status);
-    if (parser->scan != SCAN_END)
+    }
+    if (parser->scan != SCAN_END) {
         return HTTP_PARSE_MORE;
+    }
     assert(parser->complete);
     parser->request.body = buffer_cstr(&parser->body);
     parser->request.body_length = parser->body.length;
@@ -600,8 +651,9 @@ enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, 
 
 bool http_parser_expects_continue(struct http_parser *parser) {
     bool expects = parser->expects_continue && parser->head_done && parser->result == HTTP_PARSE_MORE;
-    if (expects)
+    if (expects) {
         parser->expects_continue = false;
+    }
     return expects;
 }
 
@@ -612,8 +664,9 @@ const struct http_request *http_parser_request(const struct http_parser *parser)
 
 const char *http_request_header(const struct http_request *request, const char *lower_case_name) {
     for (size_t i = 0; i < request->header_count; i++) {
-        if (strcmp(request->headers[i].name, lower_case_name) == 0)
+        if (strcmp(request->headers[i].name, lower_case_name) == 0) {
             return request->headers[i].value;
+        }
     }
     return NULL;
 }
@@ -622,8 +675,9 @@ const char *http_request_header(const struct http_request *request, const char *
 
 static bool name_repeats_too_often(const char *const *names, size_t count, const char *name) {
     unsigned repeats = 1;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         repeats += strcmp(names[i], name) == 0;
+    }
     return repeats > QUERY_MAX_REPEATS;
 }
 
@@ -633,19 +687,22 @@ bool http_query_each(const char *query, bool (*each)(void *arg, const char *name
     bool good = true;
     char *text = memory_copy_text(query);
     char *rest = text;
-    for (char *pair; good && (pair = strsep(&rest, "&")) != NULL;) {
-        if (*pair == '\0')
+    for (char *pair; good && (pair = strsep(&rest, "&"));) {
+        if (*pair == '\0') {
             continue;
+        }
         char *value = strchr(pair, '=');
-        if (value == NULL)
+        if (!value) {
             value = pair + strlen(pair);
-        else
+        } else {
             *value++ = '\0';
+        }
         good = count < QUERY_MAX_PAIRS && percent_decode(pair, strlen(pair), true) &&
                percent_decode(value, strlen(value), true) && !name_repeats_too_often(names, count, pair) &&
                each(arg, pair, value);
-        if (good)
+        if (good) {
             names[count++] = pair;
+        }
     }
     free(text);
     return good;

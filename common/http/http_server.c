@@ -16,9 +16,9 @@
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/config.h"
-#include "common/http/http_peers.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/http/http_peers.h"
 
 // A connection's states:
 //
@@ -172,8 +172,9 @@ static const struct {
 
 static const char *status_reason(int status) {
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
-        if (reasons[i].status == status)
+        if (reasons[i].status == status) {
             return reasons[i].reason;
+        }
     }
     return "";
 }
@@ -202,11 +203,11 @@ const char *http_date_now(void) {
 static struct http_parser *parser_take(struct http_server *server) {
     struct http_parser *parser = server->spare_parser;
     server->spare_parser = NULL;
-    return parser != NULL ? parser : http_parser_new();
+    return parser ? parser : http_parser_new();
 }
 
 static void parser_give_back(struct http_server *server, struct http_parser *parser) {
-    if (parser == NULL || server->spare_parser != NULL) {
+    if (!parser || server->spare_parser) {
         http_parser_free(parser);
         return;
     }
@@ -227,14 +228,17 @@ static void connection_uncount(struct http_connection *connection) {
 
 static void connection_unlink(struct http_connection *connection) {
     struct http_server *server = connection->server;
-    if (connection->prev != NULL)
+    if (connection->prev) {
         connection->prev->next = connection->next;
-    else
+    } else {
         server->connections = connection->next;
-    if (connection->next != NULL)
+    }
+    if (connection->next) {
         connection->next->prev = connection->prev;
-    if (connection->turned_away)
+    }
+    if (connection->turned_away) {
         server->turned_away_count--;
+    }
     connection_uncount(connection);
 }
 
@@ -256,8 +260,9 @@ static void on_tcp_closed(uv_handle_t *handle) {
 
 static void connection_close(struct http_connection *connection) {
     assert(connection->state != HANDLING); // the handler owes an answer and holds the exchange
-    if (connection->state == CLOSING)
+    if (connection->state == CLOSING) {
         return;
+    }
     connection->state = CLOSING;
     connection_uncount(connection);
     uv_close((uv_handle_t *)connection->tcp, on_tcp_closed);
@@ -272,18 +277,21 @@ static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf) {
 
 static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf) {
     struct http_connection *connection = stream->data;
-    if (count == 0)
+    if (count == 0) {
         return;
-    if (count < 0)
+    }
+    if (count < 0) {
         connection_close(connection);
-    else if (connection->state == READING)
+    } else if (connection->state == READING) {
         connection_feed(connection, buf->base, (size_t)count);
+    }
 }
 
 static void connection_read(struct http_connection *connection) {
     int error = uv_read_start((uv_stream_t *)connection->tcp, on_alloc, on_read);
-    if (error != 0 && error != UV_EALREADY)
+    if (error != 0 && error != UV_EALREADY) {
         connection_close(connection);
+    }
 }
 
 static void connection_linger(struct http_connection *connection) {
@@ -312,15 +320,16 @@ static void connection_refuse(struct http_connection *connection, int status) {
 static void connection_continue(struct http_connection *connection) {
     static char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
     uv_buf_t buf = uv_buf_init(line, sizeof line - 1);
-    if (http_parser_expects_continue(connection->parser))
+    if (http_parser_expects_continue(connection->parser)) {
         uv_try_write((uv_stream_t *)connection->tcp, &buf, 1);
+    }
 }
 
 static void connection_feed(struct http_connection *connection, const char *bytes, size_t length) {
     struct http_server *server = connection->server;
     connection->feeding = true;
-    while (connection->tcp != NULL && connection->state == READING && length > 0) {
-        if (connection->parser == NULL) {
+    while (connection->tcp && connection->state == READING && length > 0) {
+        if (!connection->parser) {
             connection->parser = parser_take(server);
             connection->deadline_ms = clock_ms() + server->request_timeout_ms;
         }
@@ -342,7 +351,7 @@ static void connection_feed(struct http_connection *connection, const char *byte
         }
     }
     connection->feeding = false;
-    if (connection->tcp == NULL) {
+    if (!connection->tcp) {
         connection_free(connection);
     } else if (connection->state == HANDLING || connection->state == WRITING) {
         uv_read_stop((uv_stream_t *)connection->tcp);
@@ -356,12 +365,13 @@ static void connection_feed(struct http_connection *connection, const char *byte
 static void connection_read_first(struct http_connection *connection, int fd) {
     struct http_server *server = connection->server;
     ssize_t count = recv(fd, server->read_bytes, READ_BYTES, 0);
-    if (count > 0)
+    if (count > 0) {
         connection_feed(connection, server->read_bytes, (size_t)count);
-    else if (count < 0 && (errno == EAGAIN || errno == EINTR))
+    } else if (count < 0 && (errno == EAGAIN || errno == EINTR)) {
         connection_read(connection);
-    else
+    } else {
         connection_close(connection);
+    }
 }
 
 // ---- writing ----
@@ -376,24 +386,28 @@ static void connection_written(struct http_connection *connection) {
     }
     connection->state = READING;
     connection->deadline_ms = clock_ms() + connection->server->idle_timeout_ms;
-    if (connection->feeding) // it goes on with the pipelined bytes by itself
+    if (connection->feeding) { // it goes on with the pipelined bytes by itself
         return;
+    }
     struct buffer rest = connection->rest;
     connection->rest = (struct buffer){0};
     connection_read(connection);
-    if (rest.length > 0 && connection->state == READING)
+    if (rest.length > 0 && connection->state == READING) {
         connection_feed(connection, rest.bytes, rest.length);
+    }
     buffer_free(&rest);
 }
 
 static void on_written(uv_write_t *write, int status) {
     struct http_connection *connection = write->data;
-    if (connection->state == CLOSING)
+    if (connection->state == CLOSING) {
         return;
-    if (status != 0)
+    }
+    if (status != 0) {
         connection_close(connection);
-    else
+    } else {
         connection_written(connection);
+    }
 }
 
 // Takes output's memory.
@@ -406,8 +420,9 @@ static void connection_write(struct http_connection *connection, struct buffer o
     connection->output = output;
     connection->unsent = output.length;
     int written = uv_try_write(stream, &buf, 1);
-    if (written == UV_EAGAIN)
+    if (written == UV_EAGAIN) {
         written = 0;
+    }
     if (written >= 0 && (size_t)written == output.length) {
         connection_written(connection);
         return;
@@ -417,8 +432,9 @@ static void connection_write(struct http_connection *connection, struct buffer o
         connection->write.data = connection;
         written = uv_write(&connection->write, stream, &buf, 1, on_written);
     }
-    if (written < 0)
+    if (written < 0) {
         connection_close(connection);
+    }
 }
 
 static void connection_respond(struct http_connection *connection, int status, const char *content_type,
@@ -426,18 +442,23 @@ static void connection_respond(struct http_connection *connection, int status, c
     struct http_server *server = connection->server;
     struct buffer output = {0};
     bool bodiless = status == 204 || status == 304 || status < 200; // RFC 9110, section 8.6
-    if (server->paused)
+    if (server->paused) {
         connection->keep_alive = false;
+    }
     buffer_format(&output, "HTTP/1.1 %d %s\r\nDate: %s\r\n", status, status_reason(status), http_date_now());
-    if (content_type != NULL)
+    if (content_type) {
         buffer_format(&output, "Content-Type: %s\r\n", content_type);
-    if (!bodiless)
+    }
+    if (!bodiless) {
         buffer_format(&output, "Content-Length: %zu\r\n", body_length);
-    if (extra_headers != NULL)
+    }
+    if (extra_headers) {
         buffer_text(&output, extra_headers);
+    }
     buffer_format(&output, "Connection: %s\r\n\r\n", connection->keep_alive ? "keep-alive" : "close");
-    if (!bodiless && !connection->head_only)
+    if (!bodiless && !connection->head_only) {
         buffer_append(&output, body, body_length);
+    }
     connection_write(connection, output);
 }
 
@@ -452,12 +473,13 @@ void http_exchange_respond(struct http_exchange *exchange, int status, const cha
 const char *http_exchange_peer(const struct http_exchange *exchange) {
     struct http_connection *connection = exchange->connection;
     const union peer_address *address = &connection->address;
-    if (address->family == AF_INET)
+    if (address->family == AF_INET) {
         inet_ntop(AF_INET, &address->in.sin_addr, connection->peer, sizeof connection->peer);
-    else if (IN6_IS_ADDR_V4MAPPED(&address->in6.sin6_addr)) // of a dual-stack listener
+    } else if (IN6_IS_ADDR_V4MAPPED(&address->in6.sin6_addr)) { // of a dual-stack listener
         inet_ntop(AF_INET, address->in6.sin6_addr.s6_addr + 12, connection->peer, sizeof connection->peer);
-    else
+    } else {
         inet_ntop(AF_INET6, &address->in6.sin6_addr, connection->peer, sizeof connection->peer);
+    }
     return connection->peer;
 }
 
@@ -468,8 +490,9 @@ uv_tcp_t *http_exchange_take(struct http_exchange *exchange) {
     uv_read_stop((uv_stream_t *)tcp);
     tcp->data = NULL;
     connection->tcp = NULL;
-    if (!connection->feeding) // else when the handler returns, so that it may still look at the request
+    if (!connection->feeding) { // else when the handler returns, so that it may still look at the request
         connection_free(connection);
+    }
     return tcp;
 }
 
@@ -483,12 +506,13 @@ static bool connection_still_sends(struct http_connection *connection) {
 }
 
 static void connection_expire(struct http_connection *connection) {
-    if (connection->state == READING && connection->parser != NULL)
+    if (connection->state == READING && connection->parser) {
         connection_refuse(connection, 408);
-    else if (connection->state == WRITING && connection_still_sends(connection))
+    } else if (connection->state == WRITING && connection_still_sends(connection)) {
         connection->deadline_ms = clock_ms() + connection->server->write_timeout_ms;
-    else
+    } else {
         connection_close(connection);
+    }
 }
 
 // One timer for all: it looks at every connection, at most once a second. It runs on for a moment after the last one
@@ -497,25 +521,30 @@ static void on_sweep(uv_timer_t *timer) {
     struct http_server *server = timer->data;
     uint64_t now_ms = clock_ms();
     struct http_connection *next = NULL;
-    if (server->connections == NULL)
+    if (!server->connections) {
         uv_timer_stop(timer);
-    for (struct http_connection *connection = server->connections; connection != NULL; connection = next) {
+    }
+    for (struct http_connection *connection = server->connections; connection; connection = next) {
         next = connection->next;
         bool timed = connection->state != HANDLING && connection->state != CLOSING;
-        if (timed && now_ms >= connection->deadline_ms)
+        if (timed && now_ms >= connection->deadline_ms) {
             connection_expire(connection);
+        }
     }
 }
 
 static void sweep_start(struct http_server *server) {
     unsigned shortest = server->request_timeout_ms;
-    if (server->idle_timeout_ms < shortest)
+    if (server->idle_timeout_ms < shortest) {
         shortest = server->idle_timeout_ms;
-    if (server->write_timeout_ms < shortest)
+    }
+    if (server->write_timeout_ms < shortest) {
         shortest = server->write_timeout_ms;
+    }
     unsigned period = shortest / 4 > 1000 ? 1000 : shortest / 4 + 1;
-    if (!uv_is_active((uv_handle_t *)&server->sweep))
+    if (!uv_is_active((uv_handle_t *)&server->sweep)) {
         uv_timer_start(&server->sweep, on_sweep, period, period);
+    }
 }
 
 // ---- accepting ----
@@ -532,21 +561,25 @@ static bool waits_for_its_client(const struct http_peer_link *link) {
 // False: none that is there can be closed for a new one.
 static bool server_make_room(struct http_server *server) {
     struct http_peer_link *victim = NULL;
-    if (server->connection_count < server->max_connections)
+    if (server->connection_count < server->max_connections) {
         return true;
+    }
     victim = http_peers_victim(server->peers, waits_for_its_client);
-    if (victim)
+    if (victim) {
         connection_close(connection_of(victim));
+    }
     return victim != NULL;
 }
 
 // An address that holds half of all places makes room itself.
 static void server_bound_peer(struct http_server *server, struct http_connection *connection) {
     struct http_peer_link *oldest = NULL;
-    if (http_peers_held(&connection->link) > server->max_connections / 2 + 1)
+    if (http_peers_held(&connection->link) > server->max_connections / 2 + 1) {
         oldest = http_peers_oldest(&connection->link, waits_for_its_client);
-    if (oldest && oldest != &connection->link)
+    }
+    if (oldest && oldest != &connection->link) {
         connection_close(connection_of(oldest));
+    }
 }
 
 static void connection_new(struct http_server *server, int fd, const union peer_address *address) {
@@ -565,8 +598,9 @@ static void connection_new(struct http_server *server, int fd, const union peer_
     connection->tcp = memory_alloc(sizeof *connection->tcp);
     connection->tcp->data = connection;
     connection->next = server->connections;
-    if (connection->next != NULL)
+    if (connection->next) {
         connection->next->prev = connection;
+    }
     server->connections = connection;
     if (turned_away) {
         server->turned_away_count++;
@@ -582,10 +616,11 @@ static void connection_new(struct http_server *server, int fd, const union peer_
         connection_close(connection);
         return;
     }
-    if (turned_away)
+    if (turned_away) {
         connection_refuse(connection, 503);
-    else
+    } else {
         connection_read_first(connection, fd);
+    }
 }
 
 static void on_listener_readable(uv_poll_t *poll, int status, int events);
@@ -606,8 +641,9 @@ static void listener_shed(struct http_server *server, int error) {
     if (server->reserve_fd >= 0) {
         close(server->reserve_fd);
         int fd = accept4(server->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);
-        if (fd >= 0)
+        if (fd >= 0) {
             close(fd);
+        }
     }
     server->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     uv_poll_stop(&server->listener);
@@ -621,8 +657,9 @@ static unsigned listener_waiting(const struct http_server *server) {
     struct tcp_info info = {0};
     socklen_t size = sizeof info;
     // Of a listener tcpi_unacked is the length of its queue.
-    if (getsockopt(server->listen_fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_unacked == 0)
+    if (getsockopt(server->listen_fd, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_unacked == 0) {
         return 1;
+    }
     return info.tcpi_unacked < ACCEPTS_A_TURN ? info.tcpi_unacked : ACCEPTS_A_TURN;
 }
 
@@ -642,8 +679,9 @@ static void on_listener_readable(uv_poll_t *poll, int status, int events) {
             return;
         } // else that client went away while it waited (ECONNABORTED and the network errors of accept(2))
     }
-    if (status < 0 && !server->paused) // libuv has stopped the handle
+    if (status < 0 && !server->paused) { // libuv has stopped the handle
         uv_poll_start(&server->listener, UV_READABLE, on_listener_readable);
+    }
 }
 
 static bool listener_bind(struct http_server *server, const struct http_server_options *options,
@@ -653,11 +691,13 @@ static bool listener_bind(struct http_server *server, const struct http_server_o
     int yes = 1;
     int defer_s = DEFER_S;
     struct sockaddr_storage address = {0};
-    if (!config_parse_address(options->listen, host, sizeof host, &port, ret_error))
+    if (!config_parse_address(options->listen, host, sizeof host, &port, ret_error)) {
         return false;
+    }
     if (uv_ip4_addr(host, port, (struct sockaddr_in *)&address) != 0 &&
-        uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) != 0)
+        uv_ip6_addr(host, port, (struct sockaddr_in6 *)&address) != 0) {
         return error_set(ret_error, ERROR_USAGE, "listen on %s: not an IP address", options->listen);
+    }
     socklen_t size = address.ss_family == AF_INET6 ? sizeof(struct sockaddr_in6) : sizeof(struct sockaddr_in);
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     server->listen_fd = fd;
@@ -668,8 +708,9 @@ static bool listener_bind(struct http_server *server, const struct http_server_o
         bind(fd, (struct sockaddr *)&address, size) != 0 || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, (struct sockaddr *)&address, &size) != 0) {
         int error = uv_translate_sys_error(errno);
-        if (fd >= 0)
+        if (fd >= 0) {
             close(fd);
+        }
         return error_set(ret_error, ERROR_IO, "listen on %s: %s%s", options->listen, uv_strerror(error),
                          error == UV_EADDRINUSE ? " (give another port; port 0 takes a free one)" : "");
     }
@@ -722,42 +763,49 @@ const char *http_server_address(const struct http_server *server) {
 
 static void on_handle_closed(uv_handle_t *handle) {
     struct http_server *server = handle->data;
-    if (--server->open_handles > 0)
+    if (--server->open_handles > 0) {
         return;
+    }
     void (*on_closed)(void *arg) = server->on_closed;
     void *arg = server->closed_arg;
     http_parser_free(server->spare_parser);
     http_peers_free(server->peers);
     free(server);
-    if (on_closed != NULL)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 // The timer is the last to go: connections that are being answered still need their deadlines.
 static void server_free_if_done(struct http_server *server) {
-    if (server->closing && server->connections == NULL && !uv_is_closing((uv_handle_t *)&server->sweep))
+    if (server->closing && !server->connections && !uv_is_closing((uv_handle_t *)&server->sweep)) {
         uv_close((uv_handle_t *)&server->sweep, on_handle_closed);
+    }
 }
 
 void http_server_pause(struct http_server *server) {
-    if (server->paused)
+    if (server->paused) {
         return;
+    }
     server->paused = true;
     uv_close((uv_handle_t *)&server->listener, on_handle_closed);
     uv_close((uv_handle_t *)&server->accept_pause, on_handle_closed);
     close(server->listen_fd);
-    if (server->reserve_fd >= 0)
+    if (server->reserve_fd >= 0) {
         close(server->reserve_fd);
-    for (struct http_connection *connection = server->connections; connection != NULL; connection = connection->next) {
-        if (connection->state == READING && connection->parser == NULL)
+    }
+    for (struct http_connection *connection = server->connections; connection; connection = connection->next) {
+        if (connection->state == READING && !connection->parser) {
             connection_close(connection);
+        }
     }
 }
 
 void http_server_close(struct http_server *server, void (*on_closed)(void *arg), void *arg) {
-    if (server == NULL) {
-        if (on_closed != NULL)
+    if (!server) {
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     assert(!server->closing);
@@ -766,11 +814,12 @@ void http_server_close(struct http_server *server, void (*on_closed)(void *arg),
     server->on_closed = on_closed;
     server->closed_arg = arg;
     uint64_t latest_ms = clock_ms() + LINGER_MS;
-    for (struct http_connection *connection = server->connections; connection != NULL; connection = connection->next) {
-        if (connection->state == READING || connection->state == LINGERING)
+    for (struct http_connection *connection = server->connections; connection; connection = connection->next) {
+        if (connection->state == READING || connection->state == LINGERING) {
             connection_close(connection);
-        else if (connection->deadline_ms > latest_ms)
+        } else if (connection->deadline_ms > latest_ms) {
             connection->deadline_ms = latest_ms;
+        }
     }
     server_free_if_done(server);
 }

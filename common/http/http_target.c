@@ -25,21 +25,28 @@ static bool is_number(const char *label) {
 
 // Labels of letters, digits, - and _, with dots between; `host` is in lower case.
 static const char *name_problem(const char *host) {
-    if (strlen(host) > NAME_MOST_BYTES)
+    if (strlen(host) > NAME_MOST_BYTES) {
         return "the host is too long";
+    }
     for (const char *label = host;;) {
         size_t length = strcspn(label, ".");
-        if (length == 0)
+        if (length == 0) {
             return "the host has an empty label (two dots, or a dot at its end)";
-        if (length > LABEL_MOST_BYTES)
+        }
+        if (length > LABEL_MOST_BYTES) {
             return "the host has a label of more than 63 bytes";
-        if (label[0] == '-' || label[length - 1] == '-')
+        }
+        if (label[0] == '-' || label[length - 1] == '-') {
             return "the host has a label that begins or ends with -";
-        for (size_t i = 0; i < length; i++)
-            if (!strchr(letters_digits, label[i]) && label[i] != '-' && label[i] != '_')
+        }
+        for (size_t i = 0; i < length; i++) {
+            if (!strchr(letters_digits, label[i]) && label[i] != '-' && label[i] != '_') {
                 return "a host is written with letters, digits, dots, - and _ (others: xn--...)";
-        if (label[length] == '\0')
+            }
+        }
+        if (label[length] == '\0') {
             return is_number(label) ? "the host reads as an address; write it as 192.0.2.1" : NULL;
+        }
         label += length + 1;
     }
 }
@@ -53,62 +60,78 @@ static const char *port_problem(const char *port) {
 // host, host:port or [address]:port. Returns what is wrong.
 static const char *authority_read(const char *text, size_t length, struct http_target *target) {
     char copy[sizeof target->authority];
-    if (memchr(text, '@', length))
+    if (memchr(text, '@', length)) {
         return "no user or password in the URL; use a header";
-    if (length >= sizeof copy)
+    }
+    if (length >= sizeof copy) {
         return "the host is too long";
-    for (size_t i = 0; i < length; i++)
+    }
+    for (size_t i = 0; i < length; i++) {
         copy[i] = (char)tolower((unsigned char)text[i]);
+    }
     copy[length] = '\0';
 
     char *host = copy, *end = strchr(copy, ':');
     bool bracketed = host[0] == '[';
-    if (bracketed && (end = strchr(++host, ']')))
+    if (bracketed && (end = strchr(++host, ']'))) {
         *end++ = '\0';
-    if (bracketed && !end)
+    }
+    if (bracketed && !end) {
         return "a [ without its ]";
+    }
     const char *port = target->secure ? "443" : "80";
     if (end && *end) {
-        if (*end != ':')
+        if (*end != ':') {
             return "something stands between the host and the port";
+        }
         *end = '\0';
         port = end + 1;
     }
     const char *problem = port_problem(port);
     target->literal = address_read(host, bracketed ? AF_INET6 : AF_INET, target->host, sizeof target->host);
-    if (!problem && !target->literal)
+    if (!problem && !target->literal) {
         problem = bracketed ? "between [ and ] stands an IPv6 address, without a zone" : name_problem(host);
-    if (problem)
+    }
+    if (problem) {
         return problem;
-    if (!target->literal)
+    }
+    if (!target->literal) {
         snprintf(target->host, sizeof target->host, "%s", host);
+    }
     snprintf(target->port, sizeof target->port, "%s", port);
     return NULL;
 }
 
 bool http_target_parse(const char *text, bool allow_http, struct http_target *ret_target, struct error *ret_error) {
-    if (strlen(text) > HTTP_URL_MAX_BYTES)
+    if (strlen(text) > HTTP_URL_MAX_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "url: longer than %d bytes", HTTP_URL_MAX_BYTES);
-    for (const char *at = text; *at; at++)
-        if ((unsigned char)*at <= ' ' || (unsigned char)*at >= 0x7f || *at == '\\')
+    }
+    for (const char *at = text; *at; at++) {
+        if ((unsigned char)*at <= ' ' || (unsigned char)*at >= 0x7f || *at == '\\') {
             return error_set(ret_error, ERROR_USAGE,
                              "url: a space, control or non-ASCII character or a backslash; percent-encode it (a host "
                              "name: xn--...)");
+        }
+    }
     ret_target->secure = strncasecmp(text, "https://", 8) == 0;
-    if (!ret_target->secure && strncasecmp(text, "http://", 7) != 0)
+    if (!ret_target->secure && strncasecmp(text, "http://", 7) != 0) {
         return error_set(ret_error, ERROR_USAGE, "url: the scheme must be https; write https://host/path");
-    if (!ret_target->secure && !allow_http)
+    }
+    if (!ret_target->secure && !allow_http) {
         return error_set(ret_error, ERROR_USAGE,
                          "url: http is not allowed; use https, or allow http for this subscription");
-    if (strchr(text, '#'))
+    }
+    if (strchr(text, '#')) {
         return error_set(ret_error, ERROR_USAGE, "url: no fragment (#...)");
+    }
 
     const char *authority = text + (ret_target->secure ? 8 : 7);
     size_t length = strcspn(authority, "/?");
     const char *problem =
         length > 0 ? authority_read(authority, length, ret_target) : "no host; write https://host/path";
-    if (problem)
+    if (problem) {
         return error_set(ret_error, ERROR_USAGE, "url: %s", problem);
+    }
 
     bool v6 = strchr(ret_target->host, ':') != NULL;
     bool own_port = strcmp(ret_target->port, ret_target->secure ? "443" : "80") == 0;

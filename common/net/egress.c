@@ -65,8 +65,9 @@ static void map_ipv4(unsigned char ret_address[16], const void *ipv4) {
 
 static bool in_range(const unsigned char *address, const unsigned char *prefix, unsigned bits) {
     unsigned bytes = bits / 8;
-    if (memcmp(address, prefix, bytes) != 0)
+    if (memcmp(address, prefix, bytes) != 0) {
         return false;
+    }
     unsigned rest = bits % 8;
     return rest == 0 || (address[bytes] ^ prefix[bytes]) >> (8 - rest) == 0;
 }
@@ -78,16 +79,19 @@ static const char *denied_by(int family, const unsigned char *address) {
     for (size_t i = 0; i < count; i++) {
         unsigned char prefix[16];
         inet_pton(family, rows[i].prefix, prefix);
-        if (in_range(address, prefix, rows[i].bits))
+        if (in_range(address, prefix, rows[i].bits)) {
             return rows[i].name;
+        }
     }
     return NULL;
 }
 
 static bool allowed_by(const struct egress_policy *policy, const unsigned char address[16]) {
-    for (size_t i = 0; i < policy->count; i++)
-        if (in_range(address, policy->allowed[i].prefix, policy->allowed[i].bits))
+    for (size_t i = 0; i < policy->count; i++) {
+        if (in_range(address, policy->allowed[i].prefix, policy->allowed[i].bits)) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -103,9 +107,11 @@ bool egress_policy_lists(const struct egress_policy *policy, const char *address
 }
 
 static const struct embedding *embedding_of(const unsigned char address[16]) {
-    for (size_t i = 0; i < sizeof embeddings / sizeof *embeddings; i++)
-        if (memcmp(address + embeddings[i].offset, embeddings[i].bytes, embeddings[i].length) == 0)
+    for (size_t i = 0; i < sizeof embeddings / sizeof *embeddings; i++) {
+        if (memcmp(address + embeddings[i].offset, embeddings[i].bytes, embeddings[i].length) == 0) {
             return &embeddings[i];
+        }
+    }
     return NULL;
 }
 
@@ -119,8 +125,9 @@ bool egress_allows(const struct egress_policy *policy, const struct sockaddr *ad
         *ret_range = "not an IP address";
         return false;
     }
-    if (allowed_by(policy, bytes))
+    if (allowed_by(policy, bytes)) {
         return true;
+    }
 
     bool mapped = memcmp(bytes, mapped_prefix, sizeof mapped_prefix) == 0;
     const char *range = mapped ? NULL : denied_by(AF_INET6, bytes);
@@ -128,23 +135,27 @@ bool egress_allows(const struct egress_policy *policy, const struct sockaddr *ad
     if (embedding) {
         unsigned char inner[16];
         map_ipv4(inner, bytes + 12);
-        if (allowed_by(policy, inner))
+        if (allowed_by(policy, inner)) {
             return true;
+        }
         range = denied_by(AF_INET, bytes + 12);
     }
     bool is_ipv4 = embedding && embedding->offset == 0;
-    if (!range && !is_ipv4 && bytes[0] >> 5 != 1)
+    if (!range && !is_ipv4 && bytes[0] >> 5 != 1) {
         range = "not global unicast";
-    if (range)
+    }
+    if (range) {
         *ret_range = range;
-    return range == NULL;
+    }
+    return !range;
 }
 
 static bool parse_range(const char *text, struct egress_range *ret_range, struct error *ret_error) {
     char host[64];
     size_t host_length = strcspn(text, "/");
-    if (host_length >= sizeof host)
+    if (host_length >= sizeof host) {
         goto bad;
+    }
     memcpy(host, text, host_length);
     host[host_length] = '\0';
 
@@ -163,19 +174,23 @@ static bool parse_range(const char *text, struct egress_range *ret_range, struct
     if (text[host_length] == '/') {
         const char *digits = text + host_length + 1;
         size_t length = strlen(digits);
-        if (length == 0 || length > 3 || strspn(digits, "0123456789") != length)
+        if (length == 0 || length > 3 || strspn(digits, "0123456789") != length) {
             goto bad;
+        }
         bits = (unsigned)strtoul(digits, NULL, 10);
-        if (bits > family_bits)
+        if (bits > family_bits) {
             goto bad;
+        }
     }
     ret_range->bits = 128 - family_bits + bits;
 
     // Bits after the prefix are a mistake that would allow more than was meant.
-    for (unsigned bit = ret_range->bits; bit < 128; bit++)
-        if (ret_range->prefix[bit / 8] & (0x80 >> bit % 8))
+    for (unsigned bit = ret_range->bits; bit < 128; bit++) {
+        if (ret_range->prefix[bit / 8] & (0x80 >> bit % 8)) {
             return error_set(ret_error, ERROR_USAGE,
                              "%s: bits are set after the first %u; did you mean a longer prefix?", text, bits);
+        }
+    }
     return true;
 bad:
     return error_set(ret_error, ERROR_USAGE, "%.100s: not an address or a range such as 10.1.0.0/16 or fd00::/8", text);
@@ -183,8 +198,9 @@ bad:
 
 bool egress_policy_init(struct egress_policy *policy, const struct config_list *allowed, struct error *ret_error) {
     *policy = (struct egress_policy){0};
-    if (allowed->count == 0)
+    if (allowed->count == 0) {
         return true;
+    }
     policy->allowed = memory_alloc(allowed->count * sizeof *policy->allowed);
     for (; policy->count < allowed->count; policy->count++) {
         if (!parse_range(allowed->items[policy->count], &policy->allowed[policy->count], ret_error)) {

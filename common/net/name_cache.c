@@ -45,8 +45,9 @@ static bool make_room(struct name_cache *cache) {
     struct name *next;
     int chances = SECOND_CHANCES;
     HASH_ITER(hh, cache->names, name, next) {
-        if (name->state != NAME_IDLE || name->ours)
+        if (name->state != NAME_IDLE || name->ours) {
             continue;
+        }
         HASH_DEL(cache->names, name);
         if (!name->used || chances-- == 0) {
             free(name);
@@ -60,8 +61,9 @@ static bool make_room(struct name_cache *cache) {
 
 struct name *name_cache_add(struct name_cache *cache, const char *host) {
     struct name *name = name_cache_find(cache, host);
-    if (name || (HASH_COUNT(cache->names) >= NAMES_MOST && !make_room(cache)))
+    if (name || (HASH_COUNT(cache->names) >= NAMES_MOST && !make_room(cache))) {
         return name;
+    }
     name = memory_alloc(sizeof *name + strlen(host) + 1);
     memcpy(name->host, host, strlen(host) + 1);
     HASH_ADD_STR(cache->names, host, name);
@@ -87,18 +89,21 @@ static bool is_final(enum name_fault fault) {
 enum name_verdict name_judge(const struct name *name, uint64_t now_ms) {
     bool faulty = name->fault != NAME_FOUND && now_ms < name->faulty_until_ms;
     if (name->answer.count > 0) {
-        if (now_ms < name->fresh_until_ms)
+        if (now_ms < name->fresh_until_ms) {
             return NAME_KNOWN;
+        }
         bool slow = name->state != NAME_IDLE && now_ms >= name->since_ms + NAME_STALE_WAIT_MS;
-        if ((faulty || slow) && (name->ours || now_ms < name->fresh_until_ms + NAME_STALE_MS))
+        if ((faulty || slow) && (name->ours || now_ms < name->fresh_until_ms + NAME_STALE_MS)) {
             return NAME_KNOWN;
+        }
     }
     return faulty ? NAME_FAULTY : NAME_WAIT;
 }
 
 bool name_is_due(const struct name *name, uint64_t now_ms) {
-    if (name->state != NAME_IDLE || (name->fault != NAME_FOUND && now_ms < name->faulty_until_ms))
+    if (name->state != NAME_IDLE || (name->fault != NAME_FOUND && now_ms < name->faulty_until_ms)) {
         return false;
+    }
     return name->answer.count == 0 || now_ms + name->ttl_ms / 5 >= name->fresh_until_ms;
 }
 
@@ -109,12 +114,13 @@ void name_queue(struct name_cache *cache, struct name *name, uint64_t now_ms) {
     name->state = NAME_QUEUED;
     name->since_ms = now_ms;
     name->suspect = !name->ours && name->fault != NAME_FOUND && !is_final(name->fault);
-    if (name->suspect)
+    if (name->suspect) {
         DL_APPEND(cache->suspects, name);
-    else if (name->ours || name->answer.count > 0)
+    } else if (name->ours || name->answer.count > 0) {
         DL_PREPEND(cache->queue, name);
-    else
+    } else {
         DL_APPEND(cache->queue, name);
+    }
 }
 
 struct name *name_cache_next(struct name_cache *cache, uint64_t now_ms) {
@@ -147,15 +153,17 @@ static void leave_quick(struct name_cache *cache, struct name *name) {
 void name_cache_tick(struct name_cache *cache, uint64_t now_ms) {
     struct name *name;
     DL_FOREACH(cache->looking, name) {
-        if (now_ms < name->since_ms + NAME_QUICK_MS)
+        if (now_ms < name->since_ms + NAME_QUICK_MS) {
             break; // they are in the order of their start
+        }
         leave_quick(cache, name);
     }
 }
 
 static void lookup_ended(struct name_cache *cache, struct name *name) {
-    if (name->state != NAME_LOOKING) // an answer that came late
+    if (name->state != NAME_LOOKING) { // an answer that came late
         return;
+    }
     leave_quick(cache, name);
     cache->suspect_count -= name->suspect;
     cache->looking_count--;
@@ -177,8 +185,9 @@ void name_answered(struct name_cache *cache, struct name *name, const struct res
 
 void name_failed(struct name_cache *cache, struct name *name, enum name_fault fault, uint64_t now_ms) {
     lookup_ended(cache, name);
-    if (is_final(fault))
+    if (is_final(fault)) {
         name->answer.count = 0;
+    }
     name->fault = fault;
     uint64_t lasts_ms = name->faults < 4 ? (uint64_t)NAME_FAULT_FIRST_MS << name->faults : NAME_FAULT_MOST_MS;
     name->faults++;

@@ -139,14 +139,16 @@ static void waits_settle(struct resolver *resolver, uint64_t now_ms) {
         struct name *name = wait->name;
         enum name_verdict verdict = name_judge(name, now_ms);
         bool late = now_ms >= wait->since_ms + LOOKUP_MOST_MS;
-        if (verdict == NAME_WAIT && !late)
+        if (verdict == NAME_WAIT && !late) {
             continue;
+        }
         DL_DELETE(resolver->waits, wait);
         wait->name = NULL;
-        if (verdict == NAME_KNOWN)
+        if (verdict == NAME_KNOWN) {
             wait_answer(wait, &name->answer);
-        else
+        } else {
             wait_fail(wait, name->host, verdict == NAME_FAULTY ? name->fault : NAME_BUSY);
+        }
     }
 }
 
@@ -162,9 +164,11 @@ static enum name_fault fault_of(int status) {
         {ARES_ETIMEOUT, NAME_TIMEOUT},   {ARES_EBADRESP, NAME_MALFORMED}, {ARES_ECONNREFUSED, NAME_UNREACHABLE},
         {ARES_EBADNAME, NAME_INVALID},
     };
-    for (size_t i = 0; i < sizeof known / sizeof *known; i++)
-        if (known[i].status == status)
+    for (size_t i = 0; i < sizeof known / sizeof *known; i++) {
+        if (known[i].status == status) {
             return known[i].fault;
+        }
+    }
     return NAME_FAILED;
 }
 
@@ -175,8 +179,9 @@ static enum name_fault query_fault(const struct query *query) {
 }
 
 static void query_give_up(struct query *query, enum name_fault fault, uint64_t now_ms) {
-    if (query->name)
+    if (query->name) {
         name_failed(&query->resolver->cache, query->name, fault, now_ms);
+    }
     query->name = NULL;
 }
 
@@ -187,22 +192,26 @@ static void query_settle(struct query *query, uint64_t now_ms) {
     uint64_t ttl_ms = UINT64_MAX;
     for (int i = 0; i < 2; i++) {
         const struct half *half = &query->halves[i];
-        if (half->pending || half->status != ARES_SUCCESS)
+        if (half->pending || half->status != ARES_SUCCESS) {
             continue;
+        }
         // An answer of many IPv4 addresses leaves room for half as many others.
         size_t most = i == 0 ? RESOLVER_MAX_ADDRESSES * 3 / 4 : RESOLVER_MAX_ADDRESSES;
-        for (size_t j = 0; j < half->answer.count && all.count < most; j++)
+        for (size_t j = 0; j < half->answer.count && all.count < most; j++) {
             all.addresses[all.count++] = half->answer.addresses[j];
+        }
         ttl_ms = half->ttl_ms < ttl_ms ? half->ttl_ms : ttl_ms;
     }
     struct name *name = query->name, *late = NULL;
     query->name = NULL;
-    if (!name && (late = name_cache_find(&resolver->cache, query->host)) && late->state == NAME_LOOKING)
+    if (!name && (late = name_cache_find(&resolver->cache, query->host)) && late->state == NAME_LOOKING) {
         late = NULL; // another query has it now
-    if (all.count == 0 && name)
+    }
+    if (all.count == 0 && name) {
         name_failed(&resolver->cache, name, query_fault(query), now_ms);
-    else if (all.count > 0 && (name || late))
+    } else if (all.count > 0 && (name || late)) {
         name_answered(&resolver->cache, name ? name : late, &all, ttl_ms, now_ms);
+    }
 }
 
 static void query_free(struct query *query) {
@@ -215,8 +224,9 @@ static void half_ask(struct half *half);
 static void half_read(struct half *half, const struct ares_addrinfo *found) {
     int ttl_s = INT32_MAX;
     for (const struct ares_addrinfo_node *node = found->nodes; node; node = node->ai_next) {
-        if (node->ai_family != half->family || half->answer.count == RESOLVER_MAX_ADDRESSES)
+        if (node->ai_family != half->family || half->answer.count == RESOLVER_MAX_ADDRESSES) {
             continue;
+        }
         union resolver_address *address = &half->answer.addresses[half->answer.count++];
         memcpy(address, node->ai_addr,
                half->family == AF_INET ? sizeof address->v4
@@ -224,8 +234,9 @@ static void half_read(struct half *half, const struct ares_addrinfo *found) {
         ttl_s = node->ai_ttl < ttl_s ? node->ai_ttl : ttl_s;
     }
     half->ttl_ms = ttl_s > 0 ? (uint64_t)ttl_s * 1000 : 0;
-    if (half->answer.count == 0)
+    if (half->answer.count == 0) {
         half->status = ARES_ENODATA;
+    }
 }
 
 // Of c-ares. It must not ask c-ares to end channels, and it may come from inside of half_ask.
@@ -239,10 +250,12 @@ static void on_half(void *arg, int status, int timeouts, struct ares_addrinfo *f
         return;
     }
     half->status = status;
-    if (status == ARES_SUCCESS)
+    if (status == ARES_SUCCESS) {
         half_read(half, found);
-    if (found)
+    }
+    if (found) {
         ares_freeaddrinfo(found);
+    }
     uint64_t now_ms = clock_ms();
     if (status == ARES_ECONNREFUSED && half->channel == CHANNEL_ANSWERS) {
         half->channel = CHANNEL_FAULTS;
@@ -264,10 +277,11 @@ static void half_ask(struct half *half) {
         .ai_flags = ARES_AI_NOSORT, .ai_family = half->family, .ai_socktype = SOCK_STREAM};
     half->pending = true;
     half->unasked = false;
-    if (resolver->channels[half->channel].ares)
+    if (resolver->channels[half->channel].ares) {
         ares_getaddrinfo(resolver->channels[half->channel].ares, half->query->host, NULL, &hints, on_half, half);
-    else
+    } else {
         on_half(half, ARES_ENOTINITIALIZED, 0, NULL);
+    }
 }
 
 static void on_tick(uv_timer_t *timer);
@@ -281,10 +295,12 @@ static void query_start(struct resolver *resolver, struct name *name, uint64_t n
     query->began_ms = now_ms;
     query->pending = 2;
     DL_APPEND(resolver->queries, query);
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 2; i++) {
         query->halves[i] = (struct half){.query = query, .family = families[i], .pending = true};
-    if (!uv_is_active((uv_handle_t *)&resolver->tick))
+    }
+    if (!uv_is_active((uv_handle_t *)&resolver->tick)) {
         uv_timer_start(&resolver->tick, on_tick, TICK_MS, TICK_MS);
+    }
     half_ask(&query->halves[0]);
     half_ask(&query->halves[1]); // the query lives: this half is pending
 }
@@ -343,18 +359,21 @@ static void channel_open(struct resolver *resolver, enum channel which) {
 #endif
     channel->resolver = resolver;
     int status = ares_init_options(&channel->ares, &options, mask);
-    if (status == ARES_SUCCESS && given_servers)
+    if (status == ARES_SUCCESS && given_servers) {
         status = ares_set_servers_ports_csv(channel->ares, given_servers);
-    if (status == ARES_SUCCESS)
+    }
+    if (status == ARES_SUCCESS) {
         return;
+    }
     log_error("dns_unusable", LOG_TEXT("reason", ares_strerror(status)));
     channel->ares = NULL;
 }
 
 static void channels_close(struct resolver *resolver) {
     for (int i = 0; i < CHANNELS; i++) {
-        if (resolver->channels[i].ares)
+        if (resolver->channels[i].ares) {
             ares_destroy(resolver->channels[i].ares); // on_half with ARES_EDESTRUCTION for all that is in flight
+        }
         resolver->channels[i].ares = NULL;
     }
 }
@@ -364,42 +383,49 @@ static void channels_open(struct resolver *resolver) {
     stat("/etc/resolv.conf", &conf);
     resolver->conf_changed = conf.st_mtim;
     resolver->conf_inode = conf.st_ino;
-    for (int i = 0; i < CHANNELS; i++)
+    for (int i = 0; i < CHANNELS; i++) {
         channel_open(resolver, (enum channel)i);
+    }
 }
 
 // Follows a changed resolv.conf: what is in flight is asked again, of the new servers.
 static void channels_renew(struct resolver *resolver, uint64_t now_ms) {
     struct stat conf = {0};
-    if (now_ms < resolver->conf_looked_ms + CONF_LOOK_MS)
+    if (now_ms < resolver->conf_looked_ms + CONF_LOOK_MS) {
         return;
+    }
     resolver->conf_looked_ms = now_ms;
     stat("/etc/resolv.conf", &conf);
     if (conf.st_ino == resolver->conf_inode && conf.st_mtim.tv_sec == resolver->conf_changed.tv_sec &&
-        conf.st_mtim.tv_nsec == resolver->conf_changed.tv_nsec)
+        conf.st_mtim.tv_nsec == resolver->conf_changed.tv_nsec) {
         return;
+    }
     channels_close(resolver);
     channels_open(resolver);
     struct query *query;
     struct query *next;
     DL_FOREACH_SAFE(resolver->queries, query, next) {
         bool second = query->halves[1].unasked;
-        if (query->halves[0].unasked)
+        if (query->halves[0].unasked) {
             half_ask(&query->halves[0]);
-        if (second)
+        }
+        if (second) {
             half_ask(&query->halves[1]); // it was pending, so the query lives
+        }
     }
 }
 
 // Starts what may start. Not from inside c-ares, which renewing ends.
 static void pump(struct resolver *resolver) {
-    if (resolver->pumping)
+    if (resolver->pumping) {
         return;
+    }
     resolver->pumping = true;
     uint64_t now_ms = clock_ms();
     channels_renew(resolver, now_ms);
-    for (struct name *name; (name = name_cache_next(&resolver->cache, now_ms));)
+    for (struct name *name; (name = name_cache_next(&resolver->cache, now_ms));) {
         query_start(resolver, name, now_ms);
+    }
     resolver->pumping = false;
 }
 
@@ -417,22 +443,26 @@ static void on_readable(uv_poll_t *poll, int status, int events) {
 // For c-ares's timeouts, and for ours.
 static void on_tick(uv_timer_t *timer) {
     struct resolver *resolver = timer->data;
-    for (int i = 0; i < CHANNELS; i++)
-        if (resolver->channels[i].ares)
+    for (int i = 0; i < CHANNELS; i++) {
+        if (resolver->channels[i].ares) {
             ares_process_fd(resolver->channels[i].ares, ARES_SOCKET_BAD, ARES_SOCKET_BAD);
+        }
+    }
     uint64_t now_ms = clock_ms();
     struct query *query;
     DL_FOREACH(resolver->queries, query) {
-        if (query->name && query->half_ms && now_ms >= query->half_ms + HALF_MS)
+        if (query->name && query->half_ms && now_ms >= query->half_ms + HALF_MS) {
             query_settle(query, now_ms);
-        else if (query->name && now_ms >= query->began_ms + LOOKUP_MOST_MS)
+        } else if (query->name && now_ms >= query->began_ms + LOOKUP_MOST_MS) {
             query_give_up(query, NAME_TIMEOUT, now_ms);
+        }
     }
     name_cache_tick(&resolver->cache, now_ms);
     waits_settle(resolver, now_ms);
     pump(resolver);
-    if (!resolver->queries && !resolver->waits && !resolver->cache.queue && !resolver->cache.suspects)
+    if (!resolver->queries && !resolver->waits && !resolver->cache.queue && !resolver->cache.suspects) {
         uv_timer_stop(timer);
+    }
 }
 
 // ---- asking
@@ -440,8 +470,9 @@ static void on_tick(uv_timer_t *timer) {
 static bool parse_literal(const char *host, struct resolver_answer *ret_answer) {
     ret_answer->addresses[0] = (union resolver_address){0};
     ret_answer->count = 1;
-    if (uv_ip4_addr(host, 0, &ret_answer->addresses[0].v4) == 0)
+    if (uv_ip4_addr(host, 0, &ret_answer->addresses[0].v4) == 0) {
         return true;
+    }
     return strchr(host, ':') && uv_ip6_addr(host, 0, &ret_answer->addresses[0].v6) == 0;
 }
 
@@ -449,8 +480,9 @@ static bool parse_literal(const char *host, struct resolver_answer *ret_answer) 
 static bool is_known(const char *host, struct resolver_answer *ret_answer) {
     static const char local[] = ".localhost";
     size_t length = strlen(host), least = sizeof local - 1;
-    if (strcasecmp(host, local + 1) != 0 && (length < least || strcasecmp(host + length - least, local) != 0))
+    if (strcasecmp(host, local + 1) != 0 && (length < least || strcasecmp(host + length - least, local) != 0)) {
         return parse_literal(host, ret_answer);
+    }
     uv_ip6_addr("::1", 0, &ret_answer->addresses[1].v6);
     parse_literal("127.0.0.1", ret_answer);
     ret_answer->count = 2;
@@ -461,15 +493,18 @@ static bool is_known(const char *host, struct resolver_answer *ret_answer) {
 static struct name *name_want(struct resolver *resolver, const char *host, bool ours, enum name_fault *ret_fault) {
     size_t length = strlen(host);
     *ret_fault = NAME_INVALID;
-    if (length == 0 || length > HOST_MOST_BYTES || strpbrk(host, " \t\r\n/\\%:@"))
+    if (length == 0 || length > HOST_MOST_BYTES || strpbrk(host, " \t\r\n/\\%:@")) {
         return NULL;
+    }
     *ret_fault = NAME_NXDOMAIN;
-    if (length >= 8 && strcasecmp(host + length - 8, ".invalid") == 0) // RFC 6761
+    if (length >= 8 && strcasecmp(host + length - 8, ".invalid") == 0) { // RFC 6761
         return NULL;
+    }
     *ret_fault = NAME_BUSY;
     struct name *name = name_cache_add(&resolver->cache, host);
-    if (!name)
+    if (!name) {
         return NULL;
+    }
     name->used = true;
     name->ours |= ours;
     uint64_t now_ms = clock_ms();
@@ -501,22 +536,26 @@ struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *hos
 }
 
 void resolver_cancel(struct resolver_wait *wait) {
-    if (!wait)
+    if (!wait) {
         return;
-    if (wait->name)
+    }
+    if (wait->name) {
         DL_DELETE(wait->resolver->waits, wait);
-    else
+    } else {
         DL_DELETE(wait->resolver->ready, wait);
+    }
     free(wait);
 }
 
 bool resolver_peek(struct resolver *resolver, const char *host, struct resolver_answer *ret_answer) {
-    if (is_known(host, ret_answer))
+    if (is_known(host, ret_answer)) {
         return true;
+    }
     struct name *name = name_cache_find(&resolver->cache, host);
     uint64_t now_ms = clock_ms();
-    if (!name || name_judge(name, now_ms) != NAME_KNOWN)
+    if (!name || name_judge(name, now_ms) != NAME_KNOWN) {
         return false;
+    }
     memcpy(ret_answer->addresses, name->answer.addresses, name->answer.count * sizeof *name->answer.addresses);
     ret_answer->count = name->answer.count;
     name->used = true;
@@ -530,14 +569,17 @@ bool resolver_peek(struct resolver *resolver, const char *host, struct resolver_
 unsigned resolver_wait_ms(struct resolver *resolver, const char *host) {
     struct resolver_answer known;
     enum name_fault fault;
-    if (is_known(host, &known))
+    if (is_known(host, &known)) {
         return 0;
+    }
     struct name *name = name_want(resolver, host, false, &fault);
-    if (!name)
+    if (!name) {
         return fault == NAME_BUSY ? ASK_AGAIN_MOST_MS : 0;
+    }
     uint64_t now_ms = clock_ms();
-    if (name_judge(name, now_ms) != NAME_WAIT)
+    if (name_judge(name, now_ms) != NAME_WAIT) {
         return 0;
+    }
     uint64_t age_ms = now_ms - name->since_ms;
     return age_ms < ASK_AGAIN_LEAST_MS  ? ASK_AGAIN_LEAST_MS
            : age_ms < ASK_AGAIN_MOST_MS ? (unsigned)age_ms
@@ -547,8 +589,9 @@ unsigned resolver_wait_ms(struct resolver *resolver, const char *host) {
 // ---- its life
 
 static void resolver_free(struct resolver *resolver) {
-    if (--resolver->handles == 0)
+    if (--resolver->handles == 0) {
         free(resolver);
+    }
 }
 
 static void on_watch_closed(uv_handle_t *handle) {
@@ -566,19 +609,22 @@ bool resolver_set_servers(const char *servers, struct error *ret_error) {
     ares_channel ares;
     free(given_servers);
     given_servers = NULL;
-    if (!servers || !*servers)
+    if (!servers || !*servers) {
         return true;
+    }
     bool good = ares_library_init(ARES_LIB_INIT_ALL) == ARES_SUCCESS &&
                 ares_init_options(&ares, &(struct ares_options){0}, 0) == ARES_SUCCESS;
-    if (!good)
+    if (!good) {
         return error_set(ret_error, ERROR_IO, "c-ares does not start");
+    }
     good = ares_set_servers_ports_csv(ares, servers) == ARES_SUCCESS;
     ares_destroy(ares);
-    if (!good)
+    if (!good) {
         return error_set(ret_error, ERROR_USAGE,
                          "\"%.200s\" is not a list of name servers: ADDRESS or ADDRESS:PORT, "
                          "with commas between",
                          servers);
+    }
     given_servers = memory_copy_text(servers);
     return true;
 }
@@ -602,8 +648,9 @@ struct resolver *resolver_get(uv_loop_t *loop) {
 }
 
 void resolver_release(struct resolver *resolver) {
-    if (!resolver || --resolver->users > 0)
+    if (!resolver || --resolver->users > 0) {
         return;
+    }
     assert(!resolver->waits && !resolver->ready);
     LL_DELETE(resolvers, resolver);
     channels_close(resolver);

@@ -6,15 +6,15 @@
 // in conn_drop. hiredis frees its context itself after a failed connect callback and after the disconnect callback; in
 // every other case conn_drop does. An abandoned context has data NULL, so that what it still reports is ignored.
 #include "common/redis/redis_conn.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
-#include "common/db/db_url.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/random.h"
+#include "common/db/db_url.h"
+#include "common/net/resolver.h"
 #include "common/redis/redis_guard.h"
 #include "common/redis/redis_tls.h"
-#include "common/net/resolver.h"
 #include <assert.h>
 #include <curl/curl.h>
 #include <hiredis/async.h>
@@ -97,8 +97,9 @@ static void conn_drop(struct redis_conn *conn, const struct error *why);
 // ---- the URL
 
 static void address_free(struct redis_address *address) {
-    if (address->password)
+    if (address->password) {
         OPENSSL_cleanse(address->password, strlen(address->password));
+    }
     free(address->user);
     free(address->password);
     free(address->host);
@@ -108,8 +109,9 @@ static void address_free(struct redis_address *address) {
 
 static char *url_part(CURLU *handle, CURLUPart part, unsigned flags) {
     char *value = NULL;
-    if (curl_url_get(handle, part, &value, flags) != CURLUE_OK || !value)
+    if (curl_url_get(handle, part, &value, flags) != CURLUE_OK || !value) {
         return NULL;
+    }
     char *copy = *value ? memory_copy_text(value) : NULL;
     curl_free(value);
     return copy;
@@ -117,15 +119,19 @@ static char *url_part(CURLU *handle, CURLUPart part, unsigned flags) {
 
 static bool address_complete(struct redis_address *address, const char *scheme, const char *path, bool extra) {
     address->tls = scheme && strcmp(scheme, "rediss") == 0;
-    if (!scheme || (!address->tls && strcmp(scheme, "redis") != 0) || !address->host || extra)
+    if (!scheme || (!address->tls && strcmp(scheme, "redis") != 0) || !address->host || extra) {
         return false;
-    if (address->user && !address->password)
+    }
+    if (address->user && !address->password) {
         return false;
+    }
     const char *database = path && *path == '/' ? path + 1 : "";
-    if (database[strspn(database, "0123456789")] != '\0')
+    if (database[strspn(database, "0123456789")] != '\0') {
         return false;
-    if (*database)
+    }
+    if (*database) {
         address->database = memory_copy_text(database);
+    }
     size_t length = strlen(address->host);
     if (*address->host == '[' && length > 2) { // an IPv6 address
         memmove(address->host, address->host + 1, length - 2);
@@ -149,8 +155,9 @@ static bool address_read(struct redis_address *address, const char *url, struct 
         address->user = url_part(handle, CURLUPART_USER, CURLU_URLDECODE);
         address->password = url_part(handle, CURLUPART_PASSWORD, CURLU_URLDECODE);
         address->host = url_part(handle, CURLUPART_HOST, 0);
-        if (port)
+        if (port) {
             address->port = atoi(port); // libcurl has checked it
+        }
         good = address_complete(address, scheme, path, query || fragment);
         free(scheme);
         free(path);
@@ -159,18 +166,21 @@ static bool address_read(struct redis_address *address, const char *url, struct 
         free(fragment);
     }
     curl_url_cleanup(handle);
-    if (good && (!address->tls || redis_tls_is_possible(ret_error)))
+    if (good && (!address->tls || redis_tls_is_possible(ret_error))) {
         return true;
+    }
     bool tls = good;
     char names[200];
     url_strange_parameters(url ? url : "", NULL, NULL, names, sizeof names);
     address_free(address);
-    if (tls)
+    if (tls) {
         return false;
-    if (*names)
+    }
+    if (*names) {
         return error_set(ret_error, ERROR_USAGE,
                          "the Redis URL has parameters, and Rowbell takes none: remove %s (certificates: --redis-ca)",
                          names);
+    }
     return error_set(
         ret_error, ERROR_USAGE,
         "the Redis URL is malformed: expected redis://[user:password@]host[:port][/database] or rediss:// (TLS), with "
@@ -179,8 +189,9 @@ static bool address_read(struct redis_address *address, const char *url, struct 
 
 bool redis_url_check(const char *url, struct error *ret_error) {
     struct redis_address address;
-    if (!address_read(&address, url, ret_error))
+    if (!address_read(&address, url, ret_error)) {
         return false;
+    }
     address_free(&address);
     return true;
 }
@@ -207,10 +218,12 @@ static void on_poll(uv_poll_t *poll, int status, int events) {
         watch->conn->read_ms = clock_ms();
         watch->conn->pinged_ms = 0;
     }
-    if (events & UV_WRITABLE && watch->context)
+    if (events & UV_WRITABLE && watch->context) {
         redisAsyncHandleWrite(watch->context);
-    if (events & UV_READABLE && watch->context)
+    }
+    if (events & UV_READABLE && watch->context) {
         read_more(watch);
+    }
     if (watch->context && watch->events == 0 && watch->wanted) {
         watch->events = watch->wanted;
         uv_poll_start(&watch->poll, watch->events, on_poll);
@@ -219,13 +232,15 @@ static void on_poll(uv_poll_t *poll, int status, int events) {
 
 static void watch_want(struct watch *watch, int wanted) {
     watch->wanted = wanted;
-    if (watch->events == wanted)
+    if (watch->events == wanted) {
         return;
+    }
     watch->events = wanted;
-    if (wanted)
+    if (wanted) {
         uv_poll_start(&watch->poll, wanted, on_poll);
-    else
+    } else {
         uv_poll_stop(&watch->poll);
+    }
 }
 
 static void add_read(void *arg) {
@@ -255,8 +270,9 @@ static void on_watch_closed(uv_handle_t *handle) {
 // hiredis closes the socket right after this.
 static void clean_up(void *arg) {
     struct watch *watch = arg;
-    if (watch->context->data)
+    if (watch->context->data) {
         watch->conn->sent_wrong = watch->guard.refused;
+    }
     watch->context->ev.data = NULL;
     watch->context = NULL;
     uv_poll_stop(&watch->poll);
@@ -264,7 +280,7 @@ static void clean_up(void *arg) {
 }
 
 static int context_attach(struct redis_conn *conn, redisAsyncContext *context) {
-    struct watch *watch = memory_alloc(sizeof(*watch));
+    struct watch *watch = memory_alloc(sizeof *watch);
     int status = uv_poll_init(conn->loop, &watch->poll, context->c.fd);
     if (status < 0) {
         free(watch);
@@ -297,8 +313,9 @@ static bool command_send(struct redis_conn *conn, redisCallbackFn *callback, int
 
 // Not by redisAsyncCommand: a subscribed context would keep a callback for each PING for ever (hiredis 0.14).
 static void ping_send(struct redis_conn *conn) {
-    if (redisAppendCommand(&conn->context->c, "PING") == REDIS_OK)
+    if (redisAppendCommand(&conn->context->c, "PING") == REDIS_OK) {
         add_write(conn->context->ev.data);
+    }
 }
 
 static void on_pong(redisAsyncContext *context, void *reply, void *arg) {
@@ -321,10 +338,11 @@ static void silence_check(struct redis_conn *conn) {
     }
     if (!conn->pinged_ms && silent_ms >= ping_ms) {
         conn->pinged_ms = now;
-        if (conn->options.channel)
+        if (conn->options.channel) {
             ping_send(conn);
-        else
+        } else {
             command_send(conn, on_pong, 1, (const char *const[]){"PING"});
+        }
     }
     timer_start(conn, conn->pinged_ms ? DEAD_MS - ping_ms - (now - conn->pinged_ms) : ping_ms - silent_ms);
 }
@@ -374,10 +392,11 @@ static void context_error(const redisAsyncContext *context, struct error *ret_er
         error_set(ret_error, ERROR_CONNECT, "TLS: certificate verify failed: %s", problem);
         return;
     }
-    if (conn && conn->sent_wrong)
+    if (conn && conn->sent_wrong) {
         text = "Redis sent what nobody asked for";
-    else if (code == REDIS_ERR_OTHER && text && *text)
+    } else if (code == REDIS_ERR_OTHER && text && *text) {
         text = error_word(text, word);
+    }
     error_set(ret_error, refused ? ERROR_AUTH : ERROR_CONNECT, "%s",
               text && *text ? text : "Redis closed the connection");
 }
@@ -389,8 +408,9 @@ static void conn_is_up(struct redis_conn *conn) {
     conn->down_told = false;
     silence_check(conn);
     log_info("redis_connected", LOG_TEXT("role", conn->options.channel ? "subscriber" : "publisher"));
-    if (conn->options.on_up)
+    if (conn->options.on_up) {
         conn->options.on_up(conn->options.arg);
+    }
 }
 
 static void refused(struct redis_conn *conn, const char *command, const redisReply *reply) {
@@ -405,10 +425,12 @@ static void refused(struct redis_conn *conn, const char *command, const redisRep
 // True when the reply is one that the connection in ac->data may go on with.
 static struct redis_conn *reply_owner(redisAsyncContext *context, const redisReply *reply, const char *command) {
     struct redis_conn *conn = context->data;
-    if (!conn || !reply)
+    if (!conn || !reply) {
         return NULL;
-    if (reply->type != REDIS_REPLY_ERROR)
+    }
+    if (reply->type != REDIS_REPLY_ERROR) {
         return conn;
+    }
     refused(conn, command, reply);
     return NULL;
 }
@@ -423,26 +445,30 @@ static void on_select(redisAsyncContext *context, void *reply, void *arg) {
 
 static void on_first_pong(redisAsyncContext *context, void *reply, void *arg) {
     struct redis_conn *conn = reply_owner(context, reply, "PING");
-    if (conn)
+    if (conn) {
         conn_is_up(conn);
+    }
 }
 
 static void on_subscription(redisAsyncContext *context, void *argument, void *arg) {
     redisReply *reply = argument;
     struct redis_conn *conn = reply_owner(context, reply, "SUBSCRIBE");
-    if (!conn || reply->type != REDIS_REPLY_ARRAY || reply->elements != 3 || !reply->element[0]->str)
+    if (!conn || reply->type != REDIS_REPLY_ARRAY || reply->elements != 3 || !reply->element[0]->str) {
         return;
+    }
     const redisReply *payload = reply->element[2];
-    if (strcmp(reply->element[0]->str, "subscribe") == 0 && conn->state == STATE_CONNECTING)
+    if (strcmp(reply->element[0]->str, "subscribe") == 0 && conn->state == STATE_CONNECTING) {
         conn_is_up(conn);
-    else if (strcmp(reply->element[0]->str, "message") == 0 && payload->str && conn->options.on_message)
+    } else if (strcmp(reply->element[0]->str, "message") == 0 && payload->str && conn->options.on_message) {
         conn->options.on_message(conn->options.arg, payload->str, payload->len);
+    }
 }
 
 static void on_connected(const redisAsyncContext *context, int status) {
     struct redis_conn *conn = context->data;
-    if (!conn || status == REDIS_OK)
+    if (!conn || status == REDIS_OK) {
         return;
+    }
     struct error error;
     context_error(context, &error);
     conn->context = NULL; // hiredis frees it
@@ -451,8 +477,9 @@ static void on_connected(const redisAsyncContext *context, int status) {
 
 static void on_disconnected(const redisAsyncContext *context, int status) {
     struct redis_conn *conn = context->data;
-    if (!conn)
+    if (!conn) {
         return;
+    }
     struct error error;
     context_error(context, &error);
     conn->context = NULL; // hiredis frees it
@@ -462,14 +489,17 @@ static void on_disconnected(const redisAsyncContext *context, int status) {
 static bool greeting_send(struct redis_conn *conn) {
     const struct redis_address *address = &conn->address;
     bool sent = true;
-    if (address->password && address->user)
+    if (address->password && address->user) {
         sent = command_send(conn, on_auth, 3, (const char *const[]){"AUTH", address->user, address->password});
-    else if (address->password)
+    } else if (address->password) {
         sent = command_send(conn, on_auth, 2, (const char *const[]){"AUTH", address->password});
-    if (sent && address->database)
+    }
+    if (sent && address->database) {
         sent = command_send(conn, on_select, 2, (const char *const[]){"SELECT", address->database});
-    if (sent && conn->options.channel)
+    }
+    if (sent && conn->options.channel) {
         return command_send(conn, on_subscription, 2, (const char *const[]){"SUBSCRIBE", conn->options.channel});
+    }
     return sent && command_send(conn, on_first_pong, 1, (const char *const[]){"PING"});
 }
 
@@ -479,8 +509,9 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
     redisAsyncContext *context = redisAsyncConnect(ip, conn->address.port);
     if (!context || context->err) {
         error_set(&error, ERROR_CONNECT, "%s", context ? context->errstr : "hiredis has no memory");
-        if (context)
+        if (context) {
             redisAsyncFree(context);
+        }
         conn_drop(conn, &error);
         return;
     }
@@ -519,7 +550,7 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
     const union resolver_address *address = &answer->addresses[conn->attempts++ % answer->count];
     char ip[NI_MAXHOST];
     socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
-    if (getnameinfo(&address->any, size, ip, sizeof(ip), NULL, 0, NI_NUMERICHOST) == 0) {
+    if (getnameinfo(&address->any, size, ip, sizeof ip, NULL, 0, NI_NUMERICHOST) == 0) {
         conn_open(conn, ip);
         return;
     }
@@ -531,10 +562,11 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
 static void conn_start(struct redis_conn *conn) {
     conn->state = STATE_RESOLVING;
     timer_start(conn, CONNECT_TIMEOUT_MS);
-    if (conn->url_good)
+    if (conn->url_good) {
         conn->wait = resolver_lookup(conn->resolver, conn->address.host, true, on_looked_up, conn);
-    else
+    } else {
         conn_drop(conn, &conn->url_error);
+    }
 }
 
 // ---- losing and closing
@@ -555,8 +587,9 @@ static void conn_disconnect(struct redis_conn *conn) {
 
 static void on_handle_closed(uv_handle_t *handle) {
     struct redis_conn *conn = handle->data;
-    if (--conn->open_handles > 0)
+    if (--conn->open_handles > 0) {
         return;
+    }
     void (*on_closed)(void *) = conn->on_closed;
     void *arg = conn->closed_arg;
     resolver_release(conn->resolver);
@@ -564,8 +597,9 @@ static void on_handle_closed(uv_handle_t *handle) {
     free((char *)conn->options.channel);
     free((char *)conn->options.ca_file);
     free(conn);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void on_soon(uv_idle_t *soon) {
@@ -579,12 +613,15 @@ static void on_soon(uv_idle_t *soon) {
 
 static void conn_drop(struct redis_conn *conn, const struct error *why) {
     struct error error = *why;
-    if (conn->state == STATE_WAITING || conn->state == STATE_CLOSING)
+    if (conn->state == STATE_WAITING || conn->state == STATE_CLOSING) {
         return;
-    if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS)
+    }
+    if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS) {
         backoff_reset(&conn->backoff);
-    if (error.code != ERROR_USAGE)
+    }
+    if (error.code != ERROR_USAGE) {
         error_wrap(&error, "%s", conn->state == STATE_UP ? "the connection to Redis was lost" : "connect to Redis");
+    }
     conn->state = STATE_WAITING;
     conn_disconnect(conn);
     uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
@@ -608,8 +645,9 @@ void redis_conn_reset(struct redis_conn *conn, const char *reason) {
 
 void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), void *arg) {
     if (!conn) {
-        if (on_closed)
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     assert(conn->state != STATE_CLOSING);
@@ -624,7 +662,7 @@ void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), voi
 // ---- a new one, and its use
 
 struct redis_conn *redis_conn_new(uv_loop_t *loop, const struct redis_conn_options *options) {
-    struct redis_conn *conn = memory_alloc(sizeof(*conn));
+    struct redis_conn *conn = memory_alloc(sizeof *conn);
     conn->loop = loop;
     conn->options = *options;
     conn->options.url = NULL;
@@ -647,19 +685,23 @@ bool redis_conn_is_up(const struct redis_conn *conn) {
 
 static void on_published(redisAsyncContext *context, void *reply, void *arg) {
     struct redis_conn *conn = context->data;
-    if (conn && reply)
+    if (conn && reply) {
         conn->unanswered--;
-    if (conn && reply && ((redisReply *)reply)->type == REDIS_REPLY_ERROR)
+    }
+    if (conn && reply && ((redisReply *)reply)->type == REDIS_REPLY_ERROR) {
         refused(conn, "PUBLISH", reply);
+    }
 }
 
 bool redis_conn_publish(struct redis_conn *conn, const char *channel, const char *bytes, size_t length) {
-    if (conn->state != STATE_UP || conn->unanswered >= UNANSWERED_MOST)
+    if (conn->state != STATE_UP || conn->unanswered >= UNANSWERED_MOST) {
         return false;
+    }
     const char *words[] = {"PUBLISH", channel, bytes};
     const size_t lengths[] = {7, strlen(channel), length};
-    if (redisAsyncCommandArgv(conn->context, on_published, NULL, 3, words, lengths) != REDIS_OK)
+    if (redisAsyncCommandArgv(conn->context, on_published, NULL, 3, words, lengths) != REDIS_OK) {
         return false;
+    }
     conn->unanswered++;
     return true;
 }

@@ -36,8 +36,9 @@ static bool fits(const redisReadTask *task, const char *text, size_t length, siz
         good = (asked || task->type == REDIS_REPLY_ERROR) &&
                (!array || (guard->channel && (elements == 2 || elements == 3)));
     }
-    if (task->parent ? task->idx + 1 == task->parent->elements : !array)
+    if (task->parent ? task->idx + 1 == task->parent->elements : !array) {
         guard->unfinished = 0;
+    }
     guard->refused = guard->refused || !good;
     return good;
 }
@@ -98,8 +99,9 @@ void redis_guard_attach(struct redis_guard *guard, redisAsyncContext *context, c
 
 bool redis_guard_may_read(struct redis_guard *guard) {
     int waiting = 0;
-    if (ioctl(guard->context->c.fd, FIONREAD, &waiting) == 0 && waiting > 0)
+    if (ioctl(guard->context->c.fd, FIONREAD, &waiting) == 0 && waiting > 0) {
         guard->unfinished += waiting < READ_BYTES ? (size_t)waiting : READ_BYTES;
+    }
     guard->refused = guard->refused || guard->unfinished > REDIS_REPLY_MAX_BYTES;
     return guard->unfinished <= REDIS_REPLY_MAX_BYTES;
 }

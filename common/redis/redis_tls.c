@@ -25,8 +25,9 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
         X509_VERIFY_PARAM *rules = ssl ? SSL_get0_param(ssl) : NULL;
         good = ssl && (is_address ? X509_VERIFY_PARAM_set1_ip_asc(rules, host) == 1
                                   : SSL_set1_host(ssl, host) == 1 && SSL_set_tlsext_host_name(ssl, host) == 1);
-        if (rules)
+        if (rules) {
             X509_VERIFY_PARAM_set_hostflags(rules, X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS);
+        }
     }
     if (!good) {
         SSL_free(ssl);
@@ -43,8 +44,9 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
 bool redis_tls_start(redisAsyncContext *context, const char *host, const char *ca_file, struct ssl_st **ret_handle,
                      struct error *ret_error) {
     SSL *ssl = handle_new(host, ca_file, ret_error);
-    if (!ssl)
+    if (!ssl) {
         return false;
+    }
     if (redisInitiateSSL(&context->c, ssl) == REDIS_OK) {
         *ret_handle = ssl;
         return true;

@@ -30,15 +30,17 @@ void stream_message_begin(struct buffer *buffer, int64_t prev, int64_t first, in
 }
 
 static void write_field(struct buffer *buffer, const char *text, char end) {
-    if (text == NULL)
+    if (!text) {
         buffer_text(buffer, "\\N");
-    while (text != NULL && *text != '\0') {
+    }
+    while (text && *text != '\0') {
         size_t plain = strcspn(text, "\\\t\n\r");
         buffer_append(buffer, text, plain);
         text += plain;
         for (size_t i = 0; *text != '\0' && i < ESCAPES; i++) {
-            if (*text != escapes[i].byte)
+            if (*text != escapes[i].byte) {
                 continue;
+            }
             buffer_char(buffer, '\\');
             buffer_char(buffer, escapes[i].letter);
             text++;
@@ -49,7 +51,7 @@ static void write_field(struct buffer *buffer, const char *text, char end) {
 }
 
 void stream_message_entry(struct buffer *buffer, const struct stream_entry *entry) {
-    assert(entry->name != NULL && entry->op != NULL);
+    assert(entry->name && entry->op);
     write_field(buffer, entry->scope, '\t');
     write_field(buffer, entry->name, '\t');
     write_field(buffer, entry->key, '\t');
@@ -68,8 +70,9 @@ static bool read_hex(const char *text, size_t count, unsigned char *ret_bytes) {
     for (size_t i = 0; i < count; i++) {
         int high = hex_value(text[2 * i]);
         int low = high >= 0 ? hex_value(text[2 * i + 1]) : -1;
-        if (low < 0)
+        if (low < 0) {
             return false;
+        }
         ret_bytes[i] = (unsigned char)(high << 4 | low);
     }
     return true;
@@ -78,8 +81,9 @@ static bool read_hex(const char *text, size_t count, unsigned char *ret_bytes) {
 void stream_keys_add(struct stream_keys *keys, const char *id, const char *hex) {
     struct stream_key key = {.id = atoi(id)};
     if (keys->count < STREAM_KEYS_MAX && key.id > 0 && strlen(hex) == 2 * STREAM_KEY_BYTES &&
-        read_hex(hex, STREAM_KEY_BYTES, key.bytes))
+        read_hex(hex, STREAM_KEY_BYTES, key.bytes)) {
         keys->keys[keys->count++] = key;
+    }
     OPENSSL_cleanse(&key, sizeof key);
 }
 
@@ -105,8 +109,9 @@ static void signature_of(const struct stream_key *key, const char *channel, cons
                    EVP_MAC_update(mac, (const unsigned char *)"\n", 1) &&
                    EVP_MAC_update(mac, (const unsigned char *)bytes, length) &&
                    EVP_MAC_final(mac, digest, &size, sizeof digest) && size >= SIGNATURE_BYTES;
-    if (!signed_)
+    if (!signed_) {
         abort(); // OpenSSL has no HMAC, or no memory
+    }
     memcpy(ret_signature, digest, SIGNATURE_BYTES);
 }
 
@@ -114,12 +119,14 @@ bool stream_message_sign(struct buffer *buffer, const struct stream_key *key, co
     unsigned char signature[SIGNATURE_BYTES];
     char line[FIRST_LINE_BYTES + 1];
     assert(buffer->length > FIRST_LINE_BYTES && key->id > 0);
-    if (buffer->length > STREAM_MESSAGE_MAX_BYTES)
+    if (buffer->length > STREAM_MESSAGE_MAX_BYTES) {
         return false;
+    }
     signature_of(key, channel, buffer->bytes + FIRST_LINE_BYTES, buffer->length - FIRST_LINE_BYTES, signature);
     int at = snprintf(line, sizeof line, "%s%0*d ", magic, KEY_ID_DIGITS, key->id);
-    for (size_t i = 0; i < sizeof signature; i++)
+    for (size_t i = 0; i < sizeof signature; i++) {
         at += snprintf(line + at, sizeof line - (size_t)at, "%02x", signature[i]);
+    }
     memcpy(buffer->bytes, line, FIRST_LINE_BYTES - 1);
     return true;
 }
@@ -128,18 +135,22 @@ static enum stream_message_fault check_signature(const char *bytes, size_t lengt
                                                  const char *channel) {
     unsigned char given[SIGNATURE_BYTES], due[SIGNATURE_BYTES];
     const char *id = bytes + sizeof magic - 1;
-    if (length > STREAM_MESSAGE_MAX_BYTES)
+    if (length > STREAM_MESSAGE_MAX_BYTES) {
         return STREAM_MESSAGE_TOO_LONG;
-    if (length < sizeof magic - 1 || memcmp(bytes, magic, sizeof magic - 1) != 0)
+    }
+    if (length < sizeof magic - 1 || memcmp(bytes, magic, sizeof magic - 1) != 0) {
         return STREAM_MESSAGE_VERSION;
+    }
     if (length < FIRST_LINE_BYTES || bytes[FIRST_LINE_BYTES - 1] != '\n' || id[KEY_ID_DIGITS] != ' ' ||
-        !read_hex(id + KEY_ID_DIGITS + 1, sizeof given, given))
+        !read_hex(id + KEY_ID_DIGITS + 1, sizeof given, given)) {
         return STREAM_MESSAGE_SIGNATURE;
+    }
     for (int i = 0; i < keys->count; i++) {
         char written[KEY_ID_DIGITS + 1];
         snprintf(written, sizeof written, "%0*d", KEY_ID_DIGITS, keys->keys[i].id);
-        if (memcmp(written, id, KEY_ID_DIGITS) != 0)
+        if (memcmp(written, id, KEY_ID_DIGITS) != 0) {
             continue;
+        }
         signature_of(&keys->keys[i], channel, bytes + FIRST_LINE_BYTES, length - FIRST_LINE_BYTES, due);
         return CRYPTO_memcmp(given, due, sizeof due) == 0 ? STREAM_MESSAGE_GOOD : STREAM_MESSAGE_SIGNATURE;
     }
@@ -166,12 +177,14 @@ static bool read_number(struct reader *reader, char end, int64_t *ret_number) {
     int64_t number = 0;
     const char *start = reader->at;
     while (reader->at < reader->end && *reader->at >= '0' && *reader->at <= '9') {
-        if (__builtin_mul_overflow(number, 10, &number) || __builtin_add_overflow(number, *reader->at - '0', &number))
+        if (__builtin_mul_overflow(number, 10, &number) || __builtin_add_overflow(number, *reader->at - '0', &number)) {
             return false;
+        }
         reader->at++;
     }
-    if (reader->at == start || reader->at == reader->end || *reader->at != end)
+    if (reader->at == start || reader->at == reader->end || *reader->at != end) {
         return false;
+    }
     reader->at++;
     *ret_number = number;
     return true;
@@ -203,34 +216,41 @@ static bool read_field(struct reader *reader, char end, const char **ret_text) {
             *ret_text = start;
             return true;
         }
-        if (byte == '\t' || byte == '\n' || byte == '\0')
+        if (byte == '\t' || byte == '\n' || byte == '\0') {
             return false;
-        if (byte == '\\' && (reader->at == reader->end || !unescape(*reader->at++, &byte)))
+        }
+        if (byte == '\\' && (reader->at == reader->end || !unescape(*reader->at++, &byte))) {
             return false;
+        }
         *out++ = byte;
     }
     return false;
 }
 
 static bool is_op(const char *text) {
-    return text != NULL && (strcmp(text, "create") == 0 || strcmp(text, "update") == 0 || strcmp(text, "delete") == 0);
+    return text && (strcmp(text, "create") == 0 || strcmp(text, "update") == 0 || strcmp(text, "delete") == 0);
 }
 
 static bool read_body(struct reader reader, void (*each)(void *arg, const struct stream_entry *entry), void *arg) {
     int64_t prev;
     int64_t first;
     int64_t count;
-    if (!read_number(&reader, ' ', &prev) || !read_number(&reader, ' ', &first) || !read_number(&reader, '\n', &count))
+    if (!read_number(&reader, ' ', &prev) || !read_number(&reader, ' ', &first) ||
+        !read_number(&reader, '\n', &count)) {
         return false;
-    if (prev >= first || count == 0 || count > STREAM_MESSAGE_MAX_ENTRIES || first > INT64_MAX - count)
+    }
+    if (prev >= first || count == 0 || count > STREAM_MESSAGE_MAX_ENTRIES || first > INT64_MAX - count) {
         return false;
+    }
     for (int64_t i = 0; i < count; i++) {
         struct stream_entry entry = {.position = first + i, .prev = i == 0 ? prev : first + i - 1};
         if (!read_field(&reader, '\t', &entry.scope) || !read_field(&reader, '\t', &entry.name) ||
-            !read_field(&reader, '\t', &entry.key) || !read_field(&reader, '\n', &entry.op))
+            !read_field(&reader, '\t', &entry.key) || !read_field(&reader, '\n', &entry.op)) {
             return false;
-        if (entry.name == NULL || !is_op(entry.op))
+        }
+        if (!entry.name || !is_op(entry.op)) {
             return false;
+        }
         each(arg, &entry);
     }
     return reader.at == reader.end;
@@ -240,8 +260,9 @@ enum stream_message_fault stream_message_read(char *bytes, size_t length, const 
                                               const char *channel,
                                               void (*each)(void *arg, const struct stream_entry *entry), void *arg) {
     enum stream_message_fault fault = check_signature(bytes, length, keys, channel);
-    if (fault != STREAM_MESSAGE_GOOD)
+    if (fault != STREAM_MESSAGE_GOOD) {
         return fault;
+    }
     struct reader reader = {bytes + FIRST_LINE_BYTES, bytes + length};
     return read_body(reader, each, arg) ? STREAM_MESSAGE_GOOD : STREAM_MESSAGE_DAMAGED;
 }

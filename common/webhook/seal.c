@@ -33,8 +33,9 @@ static void key_name(struct seal_key *key) {
     memcpy(input + sizeof purpose, key->bytes, KEY_BYTES);
     SHA256(input, sizeof input, digest);
     OPENSSL_cleanse(input, sizeof input);
-    for (int i = 0; i < (SEAL_KEY_ID_BYTES - 1) / 2; i++)
+    for (int i = 0; i < (SEAL_KEY_ID_BYTES - 1) / 2; i++) {
         snprintf(key->id + 2 * i, 3, "%02x", digest[i]);
+    }
 }
 
 static bool key_read(struct seal_key *key, const char *text, size_t length) {
@@ -54,17 +55,20 @@ bool seal_keys_init(struct seal_keys *keys, const char *text, struct error *ret_
     *keys = (struct seal_keys){0};
     while (text && *text) {
         size_t length = strcspn(text, ",");
-        if (keys->count == SEAL_KEYS_MAX)
+        if (keys->count == SEAL_KEYS_MAX) {
             return error_set(ret_error, ERROR_USAGE, "ROWBELL_SECRET_KEY: more than %d keys", SEAL_KEYS_MAX);
-        if (!key_read(&keys->keys[keys->count], text, length))
+        }
+        if (!key_read(&keys->keys[keys->count], text, length)) {
             return error_set(
                 ret_error, ERROR_USAGE,
                 "ROWBELL_SECRET_KEY: key %d is not the base64 of 32 bytes; openssl rand -base64 32 makes one",
                 keys->count + 1);
+        }
         keys->count++;
         text += length;
-        if (*text == ',' && *++text == '\0')
+        if (*text == ',' && *++text == '\0') {
             return error_set(ret_error, ERROR_USAGE, "ROWBELL_SECRET_KEY: ends with a comma");
+        }
     }
     return true;
 }
@@ -116,12 +120,14 @@ static bool gcm_open(const struct seal_key *key, const struct buffer *head, unsi
 
 const char *seal_split(const char *stored, int64_t *ret_end_s) {
     *ret_end_s = INT64_MAX;
-    if (!starts_with(stored, "until="))
+    if (!starts_with(stored, "until=")) {
         return stored;
+    }
     const char *digits = stored + 6;
     size_t length = strspn(digits, "0123456789");
-    if (length == 0 || length > 15 || digits[length] != ';')
+    if (length == 0 || length > 15 || digits[length] != ';') {
         return stored;
+    }
     *ret_end_s = strtoll(digits, NULL, 10);
     return digits + length + 1;
 }
@@ -142,9 +148,11 @@ void seal_text(const struct seal_keys *keys, struct seal_place place, const char
 }
 
 static const struct seal_key *key_find(const struct seal_keys *keys, const char *id, size_t length) {
-    for (int i = 0; i < keys->count; i++)
-        if (strlen(keys->keys[i].id) == length && memcmp(keys->keys[i].id, id, length) == 0)
+    for (int i = 0; i < keys->count; i++) {
+        if (strlen(keys->keys[i].id) == length && memcmp(keys->keys[i].id, id, length) == 0) {
             return &keys->keys[i];
+        }
+    }
     return NULL;
 }
 
@@ -155,45 +163,55 @@ bool seal_open(const struct seal_keys *keys, struct seal_place place, const char
         return true;
     }
     bool bound = starts_with(form, sealed);
-    if (!bound && !starts_with(form, unbound))
+    if (!bound && !starts_with(form, unbound)) {
         return error_set(ret_error, ERROR_USAGE, "secret: stored in a form that is not known (plain:, sealed:2:)");
-    if (bound && (!place.id || !*place.id))
+    }
+    if (bound && (!place.id || !*place.id)) {
         return error_set(ret_error, ERROR_USAGE, "secret: it is sealed for a subscription, which has no seal_id here");
+    }
     const char *id = form + strlen(sealed);
     size_t id_length = strcspn(id, ":");
-    if (id_length != SEAL_KEY_ID_BYTES - 1 || strspn(id, "0123456789abcdef") != id_length || id[id_length] != ':')
+    if (id_length != SEAL_KEY_ID_BYTES - 1 || strspn(id, "0123456789abcdef") != id_length || id[id_length] != ':') {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form has no key id");
-    if (keys->count == 0)
+    }
+    if (keys->count == 0) {
         return error_set(ret_error, ERROR_KEY,
                          "secret: it is sealed under key %.16s, and ROWBELL_SECRET_KEY is not set here", id);
+    }
     const struct seal_key *key = key_find(keys, id, id_length);
-    if (!key)
+    if (!key) {
         return error_set(ret_error, ERROR_KEY, "secret: it is sealed under key %.16s, which ROWBELL_SECRET_KEY lacks",
                          id);
+    }
 
     const char *base64 = id + id_length + 1;
     size_t length = strlen(base64);
     unsigned char bytes[SEALED_MAX_BYTES + 3], text[SEAL_TEXT_MAX_BYTES + TAG_BYTES];
     if (length % 4 != 0 || length / 4 * 3 > sizeof bytes || length / 4 * 3 < NONCE_BYTES + TAG_BYTES ||
-        EVP_DecodeBlock(bytes, (const unsigned char *)base64, (int)length) < 0)
+        EVP_DecodeBlock(bytes, (const unsigned char *)base64, (int)length) < 0) {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
+    }
     size_t decoded = length / 4 * 3 - (base64[length - 1] == '=') - (base64[length - 2] == '=');
-    if (decoded < NONCE_BYTES + TAG_BYTES || decoded > SEALED_MAX_BYTES)
+    if (decoded < NONCE_BYTES + TAG_BYTES || decoded > SEALED_MAX_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
+    }
     // One text for one form: the unused bits of its end are zero, and nothing stands around it.
     char again[SEALED_MAX_BYTES / 3 * 4 + 5];
     if (EVP_EncodeBlock((unsigned char *)again, bytes, (int)decoded) != (int)length ||
-        memcmp(again, base64, length) != 0)
+        memcmp(again, base64, length) != 0) {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
+    }
     size_t text_length = decoded - NONCE_BYTES - TAG_BYTES;
     struct buffer head = {0};
     buffer_append(&head, form, (size_t)(base64 - form));
-    if (bound)
+    if (bound) {
         place_append(&head, place);
+    }
     bool good = gcm_open(key, &head, bytes, text_length, text);
     buffer_free(&head);
-    if (good)
+    if (good) {
         buffer_append(ret_text, text, text_length);
+    }
     OPENSSL_cleanse(text, sizeof text);
     return good ||
            error_set(ret_error, ERROR_USAGE,

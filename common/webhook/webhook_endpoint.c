@@ -28,22 +28,26 @@ static bool read_allow_http(struct webhook_endpoint *endpoint, struct json_objec
 
 static bool read_deadline(struct webhook_endpoint *endpoint, struct json_object *value, struct error *ret_error) {
     int64_t ms = json_object_get_int64(value);
-    if (ms < DEADLINE_MIN_MS || ms > WEBHOOK_DEADLINE_MS) // a longer one could outlast the lease
+    if (ms < DEADLINE_MIN_MS || ms > WEBHOOK_DEADLINE_MS) { // a longer one could outlast the lease
         return error_set(ret_error, ERROR_USAGE, "deadline_ms: must be %d to %d", DEADLINE_MIN_MS, WEBHOOK_DEADLINE_MS);
+    }
     endpoint->deadline_ms = (unsigned)ms;
     return true;
 }
 
 static bool read_headers(struct webhook_endpoint *endpoint, struct json_object *object, struct error *ret_error) {
     json_object_object_foreach(object, name, value) {
-        if (!json_object_is_type(value, json_type_string))
+        if (!json_object_is_type(value, json_type_string)) {
             return error_set(ret_error, ERROR_USAGE, "headers: the value of %.60s must be a text", name);
+        }
         const char *text = json_object_get_string(value);
         size_t length = (size_t)json_object_get_string_len(value);
-        if (!webhook_header_check(name, text, length, ret_error))
+        if (!webhook_header_check(name, text, length, ret_error)) {
             return error_wrap(ret_error, "headers");
-        if (endpoint->header_count == WEBHOOK_HEADERS_MAX)
+        }
+        if (endpoint->header_count == WEBHOOK_HEADERS_MAX) {
             return error_set(ret_error, ERROR_USAGE, "headers: at most %d", WEBHOOK_HEADERS_MAX);
+        }
         struct buffer line = {0};
         buffer_format(&line, text[strspn(text, " \t")] == '\0' ? "%s:" : "%s: %s", name, text);
         endpoint->headers[endpoint->header_count++] = line.bytes;
@@ -68,8 +72,9 @@ static bool read_client_certificate(struct webhook_endpoint *endpoint, struct js
 
 static bool read_client_key(struct webhook_endpoint *endpoint, struct json_object *value, struct error *ret_error) {
     struct seal_place place = {.id = endpoint->seal_id, .purpose = SEAL_CLIENT_KEY};
-    if (!seal_open(endpoint->keys, place, json_object_get_string(value), &endpoint->client_key, ret_error))
+    if (!seal_open(endpoint->keys, place, json_object_get_string(value), &endpoint->client_key, ret_error)) {
         return error_wrap(ret_error, "client_key");
+    }
     return true;
 }
 
@@ -90,35 +95,44 @@ static const struct setting {
 };
 
 static bool read_settings(struct webhook_endpoint *endpoint, struct json_object *object, struct error *ret_error) {
-    if (!json_object_is_type(object, json_type_object))
+    if (!json_object_is_type(object, json_type_object)) {
         return error_set(ret_error, ERROR_USAGE, "settings: not a JSON object");
+    }
     for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
         struct json_object *value;
-        if (!json_object_object_get_ex(object, settings[i].key, &value) || !value)
+        if (!json_object_object_get_ex(object, settings[i].key, &value) || !value) {
             continue;
-        if (!json_object_is_type(value, settings[i].type))
+        }
+        if (!json_object_is_type(value, settings[i].type)) {
             return error_set(ret_error, ERROR_USAGE, "%s: must be %s", settings[i].key, settings[i].type_name);
-        if (!settings[i].read(endpoint, value, ret_error))
+        }
+        if (!settings[i].read(endpoint, value, ret_error)) {
             return false;
+        }
     }
-    if (!endpoint->url)
+    if (!endpoint->url) {
         return error_set(ret_error, ERROR_USAGE, "url: missing");
-    if (!http_url_check(endpoint->url, endpoint->allow_http, ret_error))
+    }
+    if (!http_url_check(endpoint->url, endpoint->allow_http, ret_error)) {
         return false;
+    }
     // What cannot be honoured is refused: a receiver may take an unproven client for a stranger, or for anybody.
     bool certified = endpoint->client_certificate != NULL, keyed = endpoint->client_key.length > 0;
-    if (certified != keyed)
+    if (certified != keyed) {
         return error_set(ret_error, ERROR_USAGE, "client_certificate and client_key need each other");
-    if ((certified || endpoint->ca) && strncasecmp(endpoint->url, "https:", 6) != 0)
+    }
+    if ((certified || endpoint->ca) && strncasecmp(endpoint->url, "https:", 6) != 0) {
         return error_set(ret_error, ERROR_USAGE, "ca and client_certificate mean nothing without https");
+    }
     return !certified || pem_pair_check(endpoint->client_certificate, endpoint->client_key.bytes, ret_error);
 }
 
 // Opens the secrets, newest first, and makes the signer. Old ones sign until their time is over.
 static bool read_secrets(struct webhook_endpoint *endpoint, char *const *stored, int count, const char *style,
                          struct error *ret_error) {
-    if (count < 1)
+    if (count < 1) {
         return error_set(ret_error, ERROR_USAGE, "secret: the subscription has none to sign with");
+    }
     struct buffer *opened = memory_alloc((size_t)count * sizeof *opened);
     const char **secrets = memory_alloc((size_t)count * sizeof *secrets);
     int64_t *ends_s = memory_alloc((size_t)count * sizeof *ends_s);
@@ -128,15 +142,19 @@ static bool read_secrets(struct webhook_endpoint *endpoint, char *const *stored,
         good = seal_open(endpoint->keys, place, seal_split(stored[i], &ends_s[i]), &opened[i], ret_error);
         secrets[i] = buffer_cstr(&opened[i]);
     }
-    if (good && ends_s[0] != INT64_MAX)
+    if (good && ends_s[0] != INT64_MAX) {
         good = error_set(ret_error, ERROR_USAGE, "secret: the newest one ends, and no other would sign then");
-    if (good)
+    }
+    if (good) {
         endpoint->signer = webhook_signer_new(style, secrets, count, ret_error);
-    for (int i = 1; i < count && endpoint->signer; i++)
+    }
+    for (int i = 1; i < count && endpoint->signer; i++) {
         webhook_signer_end(endpoint->signer, i, ends_s[i]);
+    }
     for (int i = 0; i < count; i++) {
-        if (opened[i].bytes)
+        if (opened[i].bytes) {
             explicit_bzero(opened[i].bytes, opened[i].length);
+        }
         buffer_free(&opened[i]);
     }
     free(opened);
@@ -152,8 +170,9 @@ bool webhook_endpoint_init(struct webhook_endpoint *endpoint, const char *settin
         .allow_http = allow_http, .deadline_ms = WEBHOOK_DEADLINE_MS, .keys = keys, .seal_id = seal_id};
     struct json_object *object = json_tokener_parse(settings_text ? settings_text : "");
     struct json_object *style = NULL;
-    if (json_object_is_type(object, json_type_object))
+    if (json_object_is_type(object, json_type_object)) {
         json_object_object_get_ex(object, "signature", &style);
+    }
     bool good =
         read_settings(endpoint, object, ret_error) &&
         read_secrets(endpoint, secrets, secret_count, style ? json_object_get_string(style) : "standard", ret_error);
@@ -165,10 +184,12 @@ bool webhook_endpoint_init(struct webhook_endpoint *endpoint, const char *settin
 
 void webhook_endpoint_close(struct webhook_endpoint *endpoint) {
     webhook_signer_free(endpoint->signer);
-    for (size_t i = 0; i < endpoint->header_count; i++)
+    for (size_t i = 0; i < endpoint->header_count; i++) {
         free(endpoint->headers[i]);
-    if (endpoint->client_key.bytes)
+    }
+    if (endpoint->client_key.bytes) {
         explicit_bzero(endpoint->client_key.bytes, endpoint->client_key.length);
+    }
     buffer_free(&endpoint->client_key);
     free(endpoint->client_certificate);
     free(endpoint->ca);
@@ -186,10 +207,11 @@ void webhook_body_write(struct buffer *body, const struct webhook_event *event) 
     buffer_text(body, ",\"timestamp\":");
     buffer_json_string(body, event->timestamp, strlen(event->timestamp));
     buffer_text(body, ",\"subject\":");
-    if (event->subject)
+    if (event->subject) {
         buffer_json_string(body, event->subject, strlen(event->subject));
-    else
+    } else {
         buffer_text(body, "null");
+    }
     buffer_text(body, ",\"data\":");
     buffer_text(body, event->data);
     buffer_char(body, '}');
@@ -217,10 +239,12 @@ static void list_headers(const struct webhook_endpoint *endpoint, const char *ev
     webhook_signer_sign(endpoint->signer, event_id, now_s, buffer_cstr(body), body->length, headers);
 
     size_t count = 0;
-    for (; count < OWN_HEADERS; count++)
+    for (; count < OWN_HEADERS; count++) {
         ret_list[count] = headers->bytes + offsets[count];
-    for (size_t i = 0; i < endpoint->header_count; i++)
+    }
+    for (size_t i = 0; i < endpoint->header_count; i++) {
         ret_list[count++] = endpoint->headers[i];
+    }
     ret_list[count] = NULL;
 }
 

@@ -20,9 +20,11 @@ static bool is_reserved(const char *name) {
         "user-agent",
         "x-hub-signature-256",
     };
-    for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
-        if (strcasecmp(names[i], name) == 0)
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        if (strcasecmp(names[i], name) == 0) {
             return true;
+        }
+    }
     return strncasecmp(name, "webhook-", 8) == 0 || strncasecmp(name, "proxy-", 6) == 0;
 }
 
@@ -35,20 +37,25 @@ static bool is_token(const char *name) {
 static bool value_is_sendable(const char *value, size_t length) {
     for (size_t i = 0; i < length; i++) {
         unsigned char byte = (unsigned char)value[i];
-        if ((byte < ' ' && byte != '\t') || byte >= 0x7f)
+        if ((byte < ' ' && byte != '\t') || byte >= 0x7f) {
             return false;
+        }
     }
     return true;
 }
 
 bool webhook_header_check(const char *name, const char *value, size_t value_length, struct error *ret_error) {
-    if (!is_token(name))
+    if (!is_token(name)) {
         return error_set(ret_error, ERROR_USAGE, "%.60s is not a header name", name);
-    if (is_reserved(name))
+    }
+    if (is_reserved(name)) {
         return error_set(ret_error, ERROR_USAGE, "%.60s is reserved", name);
-    if (!value_is_sendable(value, value_length))
+    }
+    if (!value_is_sendable(value, value_length)) {
         return error_set(ret_error, ERROR_USAGE, "%.60s has a line break, control or non-ASCII character", name);
-    if (strlen(name) + value_length > WEBHOOK_HEADER_MAX_BYTES)
+    }
+    if (strlen(name) + value_length > WEBHOOK_HEADER_MAX_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "%.60s is longer than %d bytes", name, WEBHOOK_HEADER_MAX_BYTES);
+    }
     return true;
 }

@@ -81,17 +81,20 @@ struct webhook_signer {
 // Padded standard base64 in its one canonical form. Returns the length, 0 when it is not that or does not fit.
 static size_t decode_base64(const char *text, unsigned char *ret_bytes, size_t size) {
     size_t length = strlen(text);
-    if (length == 0 || length % 4 != 0 || length / 4 * 3 > size + 2)
+    if (length == 0 || length % 4 != 0 || length / 4 * 3 > size + 2) {
         return 0;
+    }
     unsigned char bytes[MAX_SECRET_BYTES];
-    if (length / 4 * 3 > sizeof bytes || EVP_DecodeBlock(bytes, (const unsigned char *)text, (int)length) < 0)
+    if (length / 4 * 3 > sizeof bytes || EVP_DecodeBlock(bytes, (const unsigned char *)text, (int)length) < 0) {
         return 0;
+    }
     size_t decoded = length / 4 * 3 - (text[length - 1] == '=') - (text[length - 2] == '=');
     char again[MAX_SECRET_BYTES * 4 / 3 + 4];
     EVP_EncodeBlock((unsigned char *)again, bytes, (int)decoded);
     bool canonical = strcmp(again, text) == 0 && decoded <= size;
-    if (canonical)
+    if (canonical) {
         memcpy(ret_bytes, bytes, decoded);
+    }
     OPENSSL_cleanse(bytes, sizeof bytes);
     OPENSSL_cleanse(again, sizeof again);
     return canonical ? decoded : 0;
@@ -99,8 +102,9 @@ static size_t decode_base64(const char *text, unsigned char *ret_bytes, size_t s
 
 static void hmac_key(struct key *key, const unsigned char *bytes, size_t length) {
     static EVP_MAC *hmac; // for the life of the process
-    if (!hmac)
+    if (!hmac) {
         hmac = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    }
     key->hmac = EVP_MAC_CTX_new(hmac);
     char digest[] = "SHA256";
     OSSL_PARAM params[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, digest, 0),
@@ -112,17 +116,19 @@ static void hmac_key(struct key *key, const unsigned char *bytes, size_t length)
 static bool read_hmac_base64(struct key *key, const char *secret, struct error *ret_error) {
     unsigned char bytes[HMAC_KEY_MAX_BYTES];
     size_t length = decode_base64(secret, bytes, sizeof bytes);
-    if (length < HMAC_KEY_MIN_BYTES)
+    if (length < HMAC_KEY_MIN_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "secret: whsec_ must be followed by the base64 of %d to %d bytes",
                          HMAC_KEY_MIN_BYTES, HMAC_KEY_MAX_BYTES);
+    }
     hmac_key(key, bytes, length);
     OPENSSL_cleanse(bytes, sizeof bytes);
     return true;
 }
 
 static bool read_hmac_text(struct key *key, const char *secret, struct error *ret_error) {
-    if (*secret == '\0')
+    if (*secret == '\0') {
         return error_set(ret_error, ERROR_USAGE, "secret: empty");
+    }
     hmac_key(key, (const unsigned char *)secret, strlen(secret));
     return true;
 }
@@ -130,10 +136,11 @@ static bool read_hmac_text(struct key *key, const char *secret, struct error *re
 static bool read_ed25519(struct key *key, const char *secret, struct error *ret_error) {
     unsigned char bytes[ED25519_PAIR_BYTES];
     size_t length = decode_base64(secret, bytes, sizeof bytes);
-    if (length != ED25519_SEED_BYTES && length != ED25519_PAIR_BYTES)
+    if (length != ED25519_SEED_BYTES && length != ED25519_PAIR_BYTES) {
         return error_set(
             ret_error, ERROR_USAGE,
             "secret: whsk_ must be followed by the base64 of a 32-byte seed, or of the seed and its public key");
+    }
     key->ed25519 = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, bytes, ED25519_SEED_BYTES);
     assert(key->ed25519);
     unsigned char public_key[32];
@@ -183,15 +190,18 @@ static void write_hex(struct buffer *value, const unsigned char *bytes, size_t l
 // ---- the signer
 
 static const struct style *style_find(const char *name) {
-    for (size_t i = 0; i < sizeof styles / sizeof *styles; i++)
-        if (strcmp(styles[i].name, name) == 0)
+    for (size_t i = 0; i < sizeof styles / sizeof *styles; i++) {
+        if (strcmp(styles[i].name, name) == 0) {
             return &styles[i];
+        }
+    }
     return NULL;
 }
 
 static bool key_read(struct key *key, const char *style, const char *secret, struct error *ret_error) {
-    if (strlen(secret) > MAX_SECRET_BYTES)
+    if (strlen(secret) > MAX_SECRET_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "secret: longer than %d bytes", MAX_SECRET_BYTES);
+    }
     for (size_t i = 0; i < sizeof schemes / sizeof *schemes; i++) {
         size_t prefix = strlen(schemes[i].secret_prefix);
         if (strcmp(schemes[i].style, style) == 0 && strncmp(secret, schemes[i].secret_prefix, prefix) == 0) {
@@ -218,8 +228,9 @@ struct webhook_signer *webhook_signer_new(const char *style, const char *const *
     while (signer->key_count < (size_t)count) {
         struct key *key = &signer->keys[signer->key_count++];
         key->end_s = INT64_MAX;
-        if (!key_read(key, style, secrets[signer->key_count - 1], ret_error))
+        if (!key_read(key, style, secrets[signer->key_count - 1], ret_error)) {
             goto fail;
+        }
     }
     return signer;
 fail:
@@ -228,8 +239,9 @@ fail:
 }
 
 void webhook_signer_free(struct webhook_signer *signer) {
-    if (!signer)
+    if (!signer) {
         return;
+    }
     for (size_t i = 0; i < signer->key_count; i++) {
         EVP_MAC_CTX_free(signer->keys[i].hmac);
         EVP_PKEY_free(signer->keys[i].ed25519);
@@ -240,8 +252,9 @@ void webhook_signer_free(struct webhook_signer *signer) {
 
 void webhook_signer_end(struct webhook_signer *signer, int index, int64_t end_s) {
     assert(index > 0);
-    if ((size_t)index < signer->key_count)
+    if ((size_t)index < signer->key_count) {
         signer->keys[index].end_s = end_s;
+    }
 }
 
 const char *webhook_signer_header(const struct webhook_signer *signer) {
@@ -263,16 +276,19 @@ void webhook_signer_sign(struct webhook_signer *signer, const char *id, int64_t 
     }
     buffer_append(content, body, body_length);
 
-    if (style->opening)
+    if (style->opening) {
         buffer_format(value, "%s%" PRId64 ",", style->opening, timestamp_s);
+    }
     for (size_t i = 0; i < signer->key_count; i++) {
         unsigned char signature[MAX_SIGNATURE_BYTES];
         const struct key *key = &signer->keys[i];
-        if (key->end_s <= timestamp_s)
+        if (key->end_s <= timestamp_s) {
             continue;
+        }
         size_t length = key->scheme->sign(key, content, signature);
-        if (i > 0)
+        if (i > 0) {
             buffer_char(value, style->separator);
+        }
         buffer_text(value, key->scheme->tag);
         key->scheme->write(value, signature, length);
     }

@@ -5,8 +5,8 @@
 #include "dispatcher/index/index_batch.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "dispatcher/index/index_write.h"
 #include "common/db/db_array.h"
+#include "dispatcher/index/index_write.h"
 #include "dispatcher/sql.h"
 #include <assert.h>
 #include <stdio.h>
@@ -46,23 +46,27 @@ static void answer(struct batch *batch, size_t index, enum verdict verdict, enum
     struct index_item *item = batch->items[index];
     batch->items[index] = NULL;
     struct attempt_outcome outcome = {.dns_ms = -1, .connect_ms = -1, .tls_ms = -1, .first_byte_ms = -1};
-    if (whole)
+    if (whole) {
         outcome = *whole;
+    }
     outcome.verdict = verdict;
     outcome.class = class;
     outcome.error = error;
     outcome.total_ms = (double)(clock_ms() - batch->started_ms);
-    if (verdict != VERDICT_RETRY)
+    if (verdict != VERDICT_RETRY) {
         outcome.pause_endpoint = false;
+    }
     index_item_done(batch->queue->sink, item, &outcome);
 }
 
 static void batch_end(struct batch *batch) {
     struct index_queue *queue = batch->queue;
-    for (size_t i = 0; i < batch->count; i++)
+    for (size_t i = 0; i < batch->count; i++) {
         assert(!batch->items[i]);
-    for (size_t i = 0; i < batch->document_count; i++)
+    }
+    for (size_t i = 0; i < batch->document_count; i++) {
         index_document_clear(&batch->documents[i]);
+    }
     free(batch->documents);
     free(batch->items);
     index_target_unref(batch->target);
@@ -74,9 +78,11 @@ static void batch_end(struct batch *batch) {
 // Everything that has no answer yet is tried again.
 static void fail_rest(struct batch *batch, struct index_outcome *outcome) {
     index_queue_note(batch->queue, &outcome->outcome);
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i])
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->items[i]) {
             answer(batch, i, outcome->outcome.verdict, outcome->outcome.class, outcome->error, &outcome->outcome);
+        }
+    }
     index_outcome_clear(outcome);
     batch_end(batch);
 }
@@ -86,10 +92,12 @@ static void fail_rest(struct batch *batch, struct index_outcome *outcome) {
 static int compare_documents(const void *a, const void *b) {
     const struct index_document *x = a, *y = b;
     int order = strcmp(x->name, y->name);
-    if (order == 0 && !x->body != !y->body)
+    if (order == 0 && !x->body != !y->body) {
         return x->body ? 1 : -1;
-    if (order == 0)
+    }
+    if (order == 0) {
         order = strcmp(x->key, y->key);
+    }
     return order;
 }
 
@@ -106,12 +114,14 @@ static void on_written(void *arg, const struct index_outcome *whole) {
     struct attempt_outcome outcome = whole->outcome;
     index_queue_note(batch->queue, &outcome);
     for (size_t i = 0; i < batch->count; i++) {
-        if (!batch->items[i])
+        if (!batch->items[i]) {
             continue;
+        }
         const struct index_document *document = &batch->documents[batch->items[i]->document];
         enum attempt_class class = ends[document->fate].class;
-        if (document->fate == FATE_RETRY && whole->outcome.verdict != VERDICT_DELIVERED)
+        if (document->fate == FATE_RETRY && whole->outcome.verdict != VERDICT_DELIVERED) {
             class = whole->outcome.class;
+        }
         answer(batch, i, ends[document->fate].verdict, class, document->problem, &outcome);
     }
     batch_end(batch);
@@ -125,8 +135,9 @@ struct found {
 static int compare_found(const void *a, const void *b) {
     const struct found *x = a, *y = b;
     int order = compare_documents(&x->document, &y->document);
-    if (order == 0 && x->document.version != y->document.version)
+    if (order == 0 && x->document.version != y->document.version) {
         order = x->document.version > y->document.version ? -1 : 1;
+    }
     return order;
 }
 
@@ -134,17 +145,20 @@ static int compare_found(const void *a, const void *b) {
 static void merge_documents(struct batch *batch) {
     struct found *found = memory_alloc(sizeof *found * (batch->document_count + 1));
     size_t count = 0;
-    for (size_t i = 0; i < batch->count; i++)
-        if (batch->items[i])
+    for (size_t i = 0; i < batch->count; i++) {
+        if (batch->items[i]) {
             found[count++] = (struct found){batch->documents[batch->items[i]->document], i};
+        }
+    }
     assert(count == batch->document_count);
     qsort(found, count, sizeof *found, compare_found);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || compare_documents(&batch->documents[kept - 1], &found[i].document) != 0)
+        if (kept == 0 || compare_documents(&batch->documents[kept - 1], &found[i].document) != 0) {
             batch->documents[kept++] = found[i].document;
-        else
+        } else {
             index_document_clear(&found[i].document);
+        }
         batch->items[found[i].item]->document = kept - 1;
     }
     batch->document_count = kept;
@@ -164,11 +178,12 @@ static void write_documents(struct batch *batch) {
 // ---- Reading
 
 static struct index_item *find_item(const struct batch *batch, int64_t seq, size_t *ret_index) {
-    for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++)
+    for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++) {
         if (batch->items[i] && batch->items[i]->delivery->event_seq == seq) {
             *ret_index = i;
             return batch->items[i];
         }
+    }
     return NULL;
 }
 
@@ -184,31 +199,37 @@ static bool is_shared(const char *state) {
 
 static void push(struct batch *batch, size_t first, size_t count) {
     assert(batch->range_count < RANGES_MOST);
-    if (count > 0)
+    if (count > 0) {
         batch->ranges[batch->range_count++] = (struct range){first, count};
+    }
 }
 
 static void take_problem(struct batch *batch, int64_t seq, const char *state, const char *problem, bool alone) {
     size_t at;
     struct index_item *item = find_item(batch, seq, &at);
-    if (!item)
+    if (!item) {
         return;
-    if (strcmp(state, POSTPONED) == 0)
+    }
+    if (strcmp(state, POSTPONED) == 0) {
         answer(batch, at, VERDICT_RETRY, CLASS_LOST, NULL, &(struct attempt_outcome){.unsent = true});
-    else if (is_shared(state) && !alone)
+    } else if (is_shared(state) && !alone) {
         item->ask_again = true;
-    else
+    } else {
         answer(batch, at, may_heal(state) ? VERDICT_RETRY : VERDICT_REJECTED, CLASS_REJECTED, problem, NULL);
+    }
 }
 
 static void take_problems(struct batch *batch, const PGresult *rows, int state_column) {
     int shared = 0, count = PQntuples(rows);
-    for (int row = 0; row < count; row++)
+    for (int row = 0; row < count; row++) {
         shared += !PQgetisnull(rows, row, state_column) && is_shared(PQgetvalue(rows, row, state_column));
-    for (int row = 0; row < count; row++)
-        if (!PQgetisnull(rows, row, state_column))
+    }
+    for (int row = 0; row < count; row++) {
+        if (!PQgetisnull(rows, row, state_column)) {
             take_problem(batch, index_row_int(rows, row, 0), PQgetvalue(rows, row, state_column),
                          PQgetvalue(rows, row, state_column + 1), shared == 1);
+        }
+    }
 }
 
 // Those that are asked for again go to the front of their range, and from there into two ranges.
@@ -216,8 +237,9 @@ static void ask_again(struct batch *batch) {
     size_t first = batch->asked.first, bad = 0;
     for (size_t i = first; i < first + batch->asked.count; i++) {
         struct index_item *item = batch->items[i];
-        if (!item || !item->ask_again)
+        if (!item || !item->ask_again) {
             continue;
+        }
         item->ask_again = false;
         batch->items[i] = batch->items[first + bad];
         batch->items[first + bad++] = item;
@@ -229,8 +251,9 @@ static void ask_again(struct batch *batch) {
 static void take_document(struct batch *batch, const PGresult *rows, int row) {
     size_t at;
     struct index_item *item = find_item(batch, index_row_int(rows, row, 0), &at);
-    if (!item)
+    if (!item) {
         return;
+    }
     item->document = batch->document_count;
     item->has_document = true;
     batch->documents[batch->document_count++] = (struct index_document){.name = index_row_text(rows, row, 1),
@@ -251,17 +274,21 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
     const PGresult *rows = reply->results[0];
     bool to_engine = batch->target->engine != NULL;
     take_problems(batch, rows, to_engine ? 5 : 1);
-    for (int row = 0; to_engine && row < PQntuples(rows); row++)
-        if (PQgetisnull(rows, row, 5))
+    for (int row = 0; to_engine && row < PQntuples(rows); row++) {
+        if (PQgetisnull(rows, row, 5)) {
             take_document(batch, rows, row);
+        }
+    }
     for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++) {
         const struct index_item *item = batch->items[i];
-        if (!item || item->ask_again || item->has_document)
+        if (!item || item->ask_again || item->has_document) {
             continue;
-        if (to_engine)
+        }
+        if (to_engine) {
             answer(batch, i, VERDICT_REJECTED, CLASS_REJECTED, "the event is not in rowbell.events any more", NULL);
-        else
+        } else {
             answer(batch, i, VERDICT_DELIVERED, CLASS_DELIVERED, NULL, NULL);
+        }
     }
     ask_again(batch);
     read_next(batch);
@@ -269,10 +296,11 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
 
 static void read_next(struct batch *batch) {
     if (batch->range_count == 0) {
-        if (batch->target->engine)
+        if (batch->target->engine) {
             write_documents(batch);
-        else
+        } else {
             batch_end(batch);
+        }
         return;
     }
     batch->asked = batch->ranges[--batch->range_count];
@@ -280,8 +308,9 @@ static void read_next(struct batch *batch) {
     char id[16];
     snprintf(id, sizeof id, "%d", batch->queue->subscription_id);
     db_array_begin(&seqs);
-    for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++)
+    for (size_t i = batch->asked.first; i < batch->asked.first + batch->asked.count; i++) {
         db_array_int(&seqs, batch->items[i]->delivery->event_seq);
+    }
     const char *values[] = {id, db_array_end(&seqs)};
     db_query(batch->queue->sink->conn, batch->target->engine ? &sql_index_read : &sql_index_write, 2, values,
              INDEX_DEADLINE_MS, on_read, batch);
@@ -295,13 +324,15 @@ void index_batch_start(struct index_queue *queue, struct index_item *items, void
                             .on_end = on_end,
                             .started_ms = clock_ms(),
                             .moment = index_moment(queue->sink)};
-    for (const struct index_item *item = items; item; item = item->next)
+    for (const struct index_item *item = items; item; item = item->next) {
         batch->count++;
+    }
     batch->items = memory_alloc(sizeof(struct index_item *) * (batch->count + 1));
     batch->documents = memory_alloc(sizeof *batch->documents * (batch->count + 1));
     size_t i = 0;
-    for (struct index_item *item = items; item; item = item->next)
+    for (struct index_item *item = items; item; item = item->next) {
         batch->items[i++] = item;
+    }
     push(batch, 0, batch->count);
     read_next(batch);
 }

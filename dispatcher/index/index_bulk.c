@@ -13,10 +13,12 @@ enum { ID_MOST_BYTES = 512 };
 
 static const char *name_fault(const char *index) {
     size_t length = strlen(index);
-    if (length == 0 || length > 255)
+    if (length == 0 || length > 255) {
         return "1 to 255 bytes";
-    if (strspn(index, "abcdefghijklmnopqrstuvwxyz0123456789._-") != length || strchr("._-", index[0]))
+    }
+    if (strspn(index, "abcdefghijklmnopqrstuvwxyz0123456789._-") != length || strchr("._-", index[0])) {
         return "small letters, digits, . _ -, and a letter or digit first";
+    }
     return NULL;
 }
 
@@ -36,8 +38,9 @@ static void write_item(const struct index_target *target, const struct index_doc
     buffer_json_string(body, text.bytes, text.length);
     buffer_format(body, ",\"version\":%" PRId64 ",\"version_type\":\"external_gte\"}}\n", document->version);
     buffer_free(&text);
-    if (!document->body)
+    if (!document->body) {
         return;
+    }
     char more[48];
     snprintf(more, sizeof more, ",\"rowbell_seq\":%" PRId64, document->version);
     index_document_write(document, more, body);
@@ -49,8 +52,9 @@ static size_t build(const struct index_target *target, const struct index_docume
     buffer_text(&request->path, "/_bulk?filter_path=items.*.status,items.*.error.type,items.*.error.reason");
     request->content_type = "content-type: application/x-ndjson";
     size_t taken = 0;
-    while (taken < count && (taken == 0 || request->body.length < INDEX_REQUEST_BYTES))
+    while (taken < count && (taken == 0 || request->body.length < INDEX_REQUEST_BYTES)) {
         write_item(target, &documents[taken++], &request->body);
+    }
     return taken;
 }
 
@@ -61,14 +65,17 @@ static const char *text_of(struct json_object *object, const char *key) {
 
 static bool judge_item(struct index_document *document, struct json_object *item) {
     struct json_object *result = NULL, *status_value = NULL, *error = NULL;
-    if (!json_object_is_type(item, json_type_object))
+    if (!json_object_is_type(item, json_type_object)) {
         return false;
-    json_object_object_foreach(item, action, value) {
-        if (strcmp(action, document->body ? "index" : "delete") == 0)
-            result = value;
     }
-    if (!result || !json_object_object_get_ex(result, "status", &status_value))
+    json_object_object_foreach(item, action, value) {
+        if (strcmp(action, document->body ? "index" : "delete") == 0) {
+            result = value;
+        }
+    }
+    if (!result || !json_object_object_get_ex(result, "status", &status_value)) {
         return false;
+    }
     int status = json_object_get_int(status_value);
     json_object_object_get_ex(result, "error", &error);
     const char *type = text_of(error, "type"), *reason = text_of(error, "reason");
@@ -76,12 +83,13 @@ static bool judge_item(struct index_document *document, struct json_object *item
     snprintf(problem, sizeof problem, "the target says %d %.80s: %.280s", status, type ? type : "",
              reason ? reason : "");
     bool no_index = type && strcmp(type, "index_not_found_exception") == 0;
-    if ((status >= 200 && status < 300) || status == 409 || (status == 404 && !document->body))
+    if ((status >= 200 && status < 300) || status == 409 || (status == 404 && !document->body)) {
         index_document_judge(document, FATE_DONE, NULL);
-    else if (status == 429 || status >= 500 || status == 401 || status == 403 || no_index)
+    } else if (status == 429 || status >= 500 || status == 401 || status == 403 || no_index) {
         index_document_judge(document, FATE_RETRY, problem);
-    else
+    } else {
         index_document_judge(document, FATE_REJECTED, problem);
+    }
     return true;
 }
 
@@ -90,11 +98,13 @@ static enum index_judgement judge(struct index_document *documents, size_t count
     struct json_object *root = json_tokener_parse(answer), *items = NULL;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "items", &items) &&
                 json_object_is_type(items, json_type_array) && json_object_array_length(items) == count;
-    for (size_t i = 0; good && i < count; i++)
+    for (size_t i = 0; good && i < count; i++) {
         good = judge_item(&documents[i], json_object_array_get_idx(items, i));
+    }
     json_object_put(root);
-    if (good)
+    if (good) {
         return JUDGED_DONE;
+    }
     *ret_problem = memory_copy_text("the target's answer is not that of a bulk request");
     return JUDGED_FAILED;
 }

@@ -48,10 +48,11 @@ static size_t build(const struct index_target *target, const struct index_docume
         buffer_clear(&more);
         buffer_text(&more, ",\"rowbell_id\":");
         buffer_json_string(&more, id.bytes, id.length);
-        if (gone)
+        if (gone) {
             buffer_json_string(&request->body, id.bytes, id.length);
-        else
+        } else {
             index_document_write(&documents[taken], more.bytes, &request->body);
+        }
         taken++;
     }
     buffer_char(&request->body, ']');
@@ -70,8 +71,9 @@ static enum index_judgement judge(struct index_document *documents, size_t count
     struct json_object *root = json_tokener_parse(answer), *task = NULL;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "taskUid", &task) &&
                 json_object_is_type(task, json_type_int);
-    if (good)
+    if (good) {
         *ret_task = json_object_get_int64(task);
+    }
     json_object_put(root);
     return good ? JUDGED_TASK : failed(ret_problem, "the target's answer has no taskUid");
 }
@@ -92,14 +94,16 @@ static enum index_judgement judge_status(struct index_document *documents, size_
     const char *status = text_of(task, "status");
     struct json_object *error = NULL;
     json_object_object_get_ex(task, "error", &error);
-    if (strcmp(status, "enqueued") == 0 || strcmp(status, "processing") == 0)
+    if (strcmp(status, "enqueued") == 0 || strcmp(status, "processing") == 0) {
         return JUDGED_TASK;
+    }
     bool refused = strcmp(status, "failed") == 0 && strcmp(text_of(error, "type"), "invalid_request") == 0;
     // Nothing to delete where there is no index.
     bool nothing = refused && !documents[0].body && strcmp(text_of(error, "code"), "index_not_found") == 0;
     if (strcmp(status, "succeeded") == 0 || nothing) {
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < count; i++) {
             index_document_judge(&documents[i], FATE_DONE, NULL);
+        }
         return JUDGED_DONE;
     }
     char problem[400];
@@ -132,8 +136,9 @@ static bool judge_list(const char *answer, char ***ret_keys, size_t *ret_count) 
                 json_object_is_type(results, json_type_array);
     size_t count = good ? json_object_array_length(results) : 0;
     char **keys = memory_alloc(sizeof *keys * (count + 1));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         keys[i] = memory_copy_text(text_of(json_object_array_get_idx(results, i), "rowbell_key"));
+    }
     json_object_put(root);
     *ret_keys = keys;
     *ret_count = count;

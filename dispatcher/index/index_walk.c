@@ -6,8 +6,8 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
-#include "dispatcher/index/index_write.h"
 #include "common/db/db_array.h"
+#include "dispatcher/index/index_write.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -44,8 +44,9 @@ struct index_walk {
 static void walk_open(struct index_walk *walk);
 
 static void clear_documents(struct index_walk *walk) {
-    for (size_t i = 0; i < walk->document_count; i++)
+    for (size_t i = 0; i < walk->document_count; i++) {
         index_document_clear(&walk->documents[i]);
+    }
     free(walk->documents);
     walk->documents = NULL;
     walk->document_count = 0;
@@ -55,8 +56,9 @@ static void walk_end(struct index_walk *walk, struct index_outcome *outcome) {
     struct index_queue *queue = walk->queue;
     void (*on_end)(struct index_queue *) = walk->on_end;
     outcome->outcome.total_ms = (double)(clock_ms() - walk->started_ms);
-    if (walk->has_turn)
+    if (walk->has_turn) {
         queue->turn_taken = false;
+    }
     queue->walk = NULL;
     index_queue_note(queue, &outcome->outcome);
     index_item_done(walk->sink, walk->item, &outcome->outcome);
@@ -148,18 +150,20 @@ void index_walk_turn(struct index_walk *walk) {
 
 static void on_saved(void *arg, const struct db_reply *reply, const struct error *error) {
     struct index_walk *walk = arg;
-    if (error)
+    if (error) {
         walk_fail_error(walk, error);
-    else
+    } else {
         step_end(walk, 0);
+    }
 }
 
 static void on_saved_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct index_walk *walk = arg;
-    if (error)
+    if (error) {
         walk_fail_error(walk, error);
-    else
+    } else {
         walk_done(walk);
+    }
 }
 
 static void save(struct index_walk *walk, const char *phase, const char *after_key, size_t rows) {
@@ -179,8 +183,9 @@ static void note_refused(struct index_walk *walk, const struct index_document *d
     snprintf(row, sizeof row, "%.80s: %.200s", document->key, problem);
     plain_text_make(row, strlen(row)); // it may be cut within a character
     db_array_text(&walk->refused_rows, row);
-    if (walk->refused++ == 0)
+    if (walk->refused++ == 0) {
         snprintf(walk->first_refused, sizeof walk->first_refused, "%s", row);
+    }
 }
 
 // True: the step goes on. Refused documents are remembered; anything else ends the walk for now.
@@ -188,13 +193,16 @@ static bool written_well(struct index_walk *walk, const struct index_outcome *wh
     const char *retry = NULL;
     for (size_t i = 0; i < walk->document_count; i++) {
         const struct index_document *document = &walk->documents[i];
-        if (document->fate == FATE_RETRY && !retry)
+        if (document->fate == FATE_RETRY && !retry) {
             retry = document->problem ? document->problem : "the target refuses for now";
-        if (document->fate == FATE_REJECTED)
+        }
+        if (document->fate == FATE_REJECTED) {
             note_refused(walk, document, document->problem ? document->problem : "");
+        }
     }
-    if (whole->outcome.verdict == VERDICT_DELIVERED && !retry)
+    if (whole->outcome.verdict == VERDICT_DELIVERED && !retry) {
         return true;
+    }
     struct index_outcome outcome = {0};
     if (whole->outcome.verdict == VERDICT_DELIVERED) {
         index_outcome_fail(&outcome, CLASS_HTTP_5XX, retry);
@@ -209,13 +217,15 @@ static bool written_well(struct index_walk *walk, const struct index_outcome *wh
 
 static void on_rows_written(void *arg, const struct index_outcome *whole) {
     struct index_walk *walk = arg;
-    if (!written_well(walk, whole))
+    if (!written_well(walk, whole)) {
         return;
+    }
     size_t rows = walk->document_count;
-    if (rows < INDEX_WALK_ROWS && !walk->cut)
+    if (rows < INDEX_WALK_ROWS && !walk->cut) {
         save(walk, "sweep", NULL, rows);
-    else
+    } else {
         save(walk, "rows", walk->documents[rows - 1].key, rows);
+    }
 }
 
 static void on_rows(void *arg, const struct db_reply *reply, const struct error *error) {
@@ -226,8 +236,9 @@ static void on_rows(void *arg, const struct db_reply *reply, const struct error 
     }
     const PGresult *rows = reply->results[0];
     size_t count = 0;
-    while (count < (size_t)PQntuples(rows) && strcmp(PQgetvalue(rows, (int)count, 4), "t") != 0)
+    while (count < (size_t)PQntuples(rows) && strcmp(PQgetvalue(rows, (int)count, 4), "t") != 0) {
         count++;
+    }
     walk->cut = count < (size_t)PQntuples(rows);
     if (count == 0) {
         save(walk, "sweep", NULL, 0);
@@ -240,8 +251,9 @@ static void on_rows(void *arg, const struct db_reply *reply, const struct error 
                                                      .scope = index_row_text(rows, (int)i, 1),
                                                      .body = index_row_text(rows, (int)i, 2),
                                                      .version = walk->mark};
-        if (!PQgetisnull(rows, (int)i, 3)) // it has no body, so what the target has of it goes
+        if (!PQgetisnull(rows, (int)i, 3)) { // it has no body, so what the target has of it goes
             note_refused(walk, &walk->documents[i], PQgetvalue(rows, (int)i, 3));
+        }
     }
     walk->document_count = count;
     index_write_start(walk->sink, walk->target, walk->documents, count,
@@ -260,8 +272,9 @@ static void walk_rows(struct index_walk *walk) {
 // ---- The sweep by a query
 
 static void request(struct index_walk *walk, http_done *done) {
-    if (!index_request_send(walk->sink, walk->target, &walk->request, done, walk))
+    if (!index_request_send(walk->sink, walk->target, &walk->request, done, walk)) {
         walk_fail(walk, CLASS_LOST, "the process is closing");
+    }
 }
 
 // True: an answer of status 2xx. No index: nothing to sweep. Anything else ends the walk for now.
@@ -283,20 +296,23 @@ static bool answered_well(struct index_walk *walk, const struct http_outcome *ht
 static void on_swept(void *arg, const struct http_outcome *http) {
     struct index_walk *walk = arg;
     bool more;
-    if (!answered_well(walk, http))
+    if (!answered_well(walk, http)) {
         return;
-    if (!walk->target->engine->judge_sweep(http->answer, &more))
+    }
+    if (!walk->target->engine->judge_sweep(http->answer, &more)) {
         walk_fail(walk, CLASS_HTTP_5XX, "the target could not remove old documents");
-    else if (more)
+    } else if (more) {
         step_end(walk, 0);
-    else
+    } else {
         save(walk, "done", NULL, 0);
+    }
 }
 
 static void on_refreshed(void *arg, const struct http_outcome *http) {
     struct index_walk *walk = arg;
-    if (!answered_well(walk, http))
+    if (!answered_well(walk, http)) {
         return;
+    }
     index_request_clear(&walk->request);
     walk->target->engine->build_sweep(walk->target, walk->item->table, walk->mark, &walk->request);
     request(walk, on_swept);
@@ -307,8 +323,9 @@ static void on_refreshed(void *arg, const struct http_outcome *http) {
 static void on_gone_written(void *arg, const struct index_outcome *whole) {
     struct index_walk *walk = arg;
     size_t removed = walk->document_count;
-    if (!written_well(walk, whole))
+    if (!written_well(walk, whole)) {
         return;
+    }
     if (walk->listed < INDEX_WALK_ROWS) {
         save(walk, "done", NULL, 0);
         return;
@@ -326,12 +343,14 @@ static void on_keys_read(void *arg, const struct db_reply *reply, const struct e
     }
     const PGresult *rows = reply->results[0];
     walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
-    for (int row = 0; row < PQntuples(rows); row++)
-        if (strcmp(PQgetvalue(rows, row, 1), "f") == 0)
+    for (int row = 0; row < PQntuples(rows); row++) {
+        if (strcmp(PQgetvalue(rows, row, 1), "f") == 0) {
             walk->documents[walk->document_count++] =
                 (struct index_document){.name = memory_copy_text(walk->item->table),
                                         .key = index_row_text(rows, row, 0),
                                         .version = walk->mark};
+        }
+    }
     index_write_start(walk->sink, walk->target, walk->documents, walk->document_count, walk->moment, on_gone_written,
                       walk);
 }
@@ -339,14 +358,16 @@ static void on_keys_read(void *arg, const struct db_reply *reply, const struct e
 static void on_list(void *arg, const struct http_outcome *http) {
     struct index_walk *walk = arg;
     char **keys;
-    if (!answered_well(walk, http))
+    if (!answered_well(walk, http)) {
         return;
+    }
     bool good = walk->target->engine->judge_list(http->answer, &keys, &walk->listed);
     struct buffer array = {0};
     db_array_begin(&array);
     for (size_t i = 0; i < walk->listed; i++) {
-        if (keys[i][0] != '\0') // one that we did not write
+        if (keys[i][0] != '\0') { // one that we did not write
             db_array_text(&array, keys[i]);
+        }
         free(keys[i]);
     }
     free(keys);
@@ -354,10 +375,11 @@ static void on_list(void *arg, const struct http_outcome *http) {
     snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
     const char *values[] = {id, walk->item->table, db_array_end(&array)};
     walk->moment = index_moment(walk->sink);
-    if (good)
+    if (good) {
         db_query(walk->sink->conn, &sql_index_read_keys, 3, values, INDEX_DEADLINE_MS, on_keys_read, walk);
-    else
+    } else {
         walk_fail(walk, CLASS_HTTP_5XX, "the target's answer is not a list of documents");
+    }
     buffer_free(&array);
 }
 
@@ -395,23 +417,26 @@ static void on_open(void *arg, const struct db_reply *reply, const struct error 
     walk->refused = index_row_int(row, 0, 3);
     snprintf(walk->first_refused, sizeof walk->first_refused, "%.299s", PQgetvalue(row, 0, 4));
     if (!walk->target->engine) { // the step is done already
-        if (strcmp(phase, "done") == 0)
+        if (strcmp(phase, "done") == 0) {
             walk_done(walk);
-        else
+        } else {
             step_end(walk, strcmp(phase, "waiting") == 0 ? WAITING_MS : 0);
+        }
         return;
     }
     int64_t mark = index_row_int(row, 0, 1);
-    if (mark != walk->mark)
+    if (mark != walk->mark) {
         walk->offset = 0;
+    }
     walk->mark = mark;
     free(walk->after_key);
     walk->after_key = index_row_text(row, 0, 2);
-    for (size_t i = 0; i < sizeof phases / sizeof *phases; i++)
+    for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
         if (strcmp(phases[i].phase, phase) == 0) {
             phases[i].step(walk);
             return;
         }
+    }
     step_end(walk, WAITING_MS);
 }
 
@@ -421,10 +446,11 @@ static void walk_open(struct index_walk *walk) {
     snprintf(seq, sizeof seq, "%" PRId64, walk->item->delivery->event_seq);
     snprintf(limit, sizeof limit, "%d", INDEX_WALK_ROWS);
     const char *values[] = {id, seq, walk->item->table, limit};
-    if (walk->target->engine)
+    if (walk->target->engine) {
         db_query(walk->sink->conn, &sql_index_walk_open, 3, values, INDEX_DEADLINE_MS, on_open, walk);
-    else
+    } else {
         db_query(walk->sink->conn, &sql_index_walk_step, 4, values, INDEX_DEADLINE_MS, on_open, walk);
+    }
 }
 
 struct index_walk *index_walk_start(struct index_queue *queue, struct index_item *item,

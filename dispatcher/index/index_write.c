@@ -39,17 +39,20 @@ static void write_next(struct index_write *write);
 
 bool index_request_send(struct index_sink *sink, const struct index_target *target, const struct index_request *request,
                         http_done *done, void *arg) {
-    if (sink->closing)
+    if (sink->closing) {
         return false;
+    }
     struct buffer url = {0};
     buffer_text(&url, target->url);
     buffer_append(&url, request->path.bytes, request->path.length);
     const char *headers[3] = {0};
     size_t count = 0;
-    if (target->authorization)
+    if (target->authorization) {
         headers[count++] = target->authorization;
-    if (request->content_type)
+    }
+    if (request->content_type) {
         headers[count++] = request->content_type;
+    }
     http_client_send(sink->http,
                      &(struct http_call){.url = url.bytes,
                                          .headers = headers,
@@ -67,9 +70,11 @@ bool index_request_send(struct index_sink *sink, const struct index_target *targ
 
 static void write_end(struct index_write *write) {
     const char *problem = write->whole.outcome.verdict == VERDICT_DELIVERED ? NULL : write->whole.error;
-    for (size_t i = 0; i < write->count; i++)
-        if (write->documents[i].fate == FATE_OPEN)
+    for (size_t i = 0; i < write->count; i++) {
+        if (write->documents[i].fate == FATE_OPEN) {
             index_document_judge(&write->documents[i], FATE_RETRY, problem);
+        }
+    }
     write->done(write->arg, &write->whole);
     index_outcome_clear(&write->whole);
     index_request_free(&write->request);
@@ -78,8 +83,9 @@ static void write_end(struct index_write *write) {
 
 static void push(struct index_write *write, size_t first, size_t count) {
     assert(write->range_count < RANGES_MOST);
-    if (count > 0)
+    if (count > 0) {
         write->ranges[write->range_count++] = (struct range){first, count};
+    }
 }
 
 static void split(struct index_write *write, const char *problem) {
@@ -94,8 +100,9 @@ static void split(struct index_write *write, const char *problem) {
 }
 
 static void write_send(struct index_write *write, http_done *done) {
-    if (index_request_send(write->sink, write->target, &write->request, done, write))
+    if (index_request_send(write->sink, write->target, &write->request, done, write)) {
         return;
+    }
     index_outcome_fail(&write->whole, CLASS_LOST, "the process is closing");
     write_end(write);
 }
@@ -182,8 +189,9 @@ static void refuse_names(struct index_write *write) {
         index_target_name(write->target, document->name, &name);
         const char *fault = write->target->engine->name_fault(name.bytes);
         char problem[500];
-        if (!fault)
+        if (!fault) {
             continue;
+        }
         snprintf(problem, sizeof problem, "%.200s cannot name an index (%s): publish the table with another name",
                  name.bytes, fault);
         index_document_judge(document, FATE_REJECTED, problem);
@@ -200,10 +208,12 @@ static void write_next(struct index_write *write) {
             range.count--;
         }
         size_t open = 0;
-        while (open < range.count && write->documents[range.first + open].fate == FATE_OPEN)
+        while (open < range.count && write->documents[range.first + open].fate == FATE_OPEN) {
             open++;
-        if (open == 0)
+        }
+        if (open == 0) {
             continue;
+        }
         if (!index_moment_lasts(write->sink, write->moment)) {
             index_outcome_fail(&write->whole, CLASS_TIMEOUT,
                                "the process stood still or lost the database, and what it read may be old");

@@ -1,8 +1,8 @@
 #include "dispatcher/index/sink_index.h"
-#include "common/base/random.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/random.h"
 #include "dispatcher/index/index.h"
 #include "dispatcher/index/index_batch.h"
 #include "dispatcher/index/index_walk.h"
@@ -63,18 +63,20 @@ void index_outcome_of_answer(const struct index_sink *sink, struct index_outcome
     outcome->outcome.response_head = NULL;
     outcome->outcome.disable_subscription = false; // a word of webhook receivers
     outcome->outcome.pause_endpoint = false;
-    if (outcome->outcome.verdict == VERDICT_DELIVERED)
+    if (outcome->outcome.verdict == VERDICT_DELIVERED) {
         return;
+    }
     // The target as a whole is in the way, not a document: people repair that, and the jobs wait.
     outcome->outcome.verdict = VERDICT_RETRY;
     outcome->response_head = memory_copy_text(http->response_head);
     outcome->outcome.response_head = outcome->response_head;
     bool refused = http->status == 401 || http->status == 403;
-    if (http->failure != HTTP_OK)
+    if (http->failure != HTTP_OK) {
         snprintf(outcome->error, sizeof outcome->error, "%s", http->error);
-    else
+    } else {
         snprintf(outcome->error, sizeof outcome->error, "the target answered %d%s", http->status,
                  refused ? ": it refuses our authorization" : "");
+    }
     outcome->outcome.error = outcome->error;
 }
 
@@ -99,8 +101,9 @@ static void on_timer(uv_timer_t *timer) {
     uint64_t now = clock_ms();
     struct index_wait *wait, *next, *due = NULL;
     DL_FOREACH_SAFE(sink->waits, wait, next) {
-        if (wait->due_ms > now && !sink->closing)
+        if (wait->due_ms > now && !sink->closing) {
             continue;
+        }
         DL_DELETE(sink->waits, wait);
         DL_APPEND(due, wait);
     }
@@ -114,8 +117,9 @@ static void on_timer(uv_timer_t *timer) {
         soonest = wait->due_ms < soonest ? wait->due_ms : soonest;
     }
     now = clock_ms();
-    if (soonest != UINT64_MAX)
+    if (soonest != UINT64_MAX) {
         uv_timer_start(timer, on_timer, soonest > now ? soonest - now : 0, 0);
+    }
 }
 
 void index_wait_start(struct index_sink *sink, struct index_wait *wait, uint64_t delay_ms, void (*fire)(void *arg),
@@ -145,8 +149,9 @@ bool index_moment_lasts(const struct index_sink *sink, int64_t moment) {
 
 static void on_heartbeat(uv_timer_t *timer) {
     struct index_sink *sink = timer->data;
-    if (!is_sure(sink))
+    if (!is_sure(sink)) {
         sink->moment++;
+    }
     sink->heartbeat_ms = clock_ms();
 }
 
@@ -160,11 +165,13 @@ void index_touch(struct index_sink *sink) {
 static bool subject_take(struct index_queue *queue, struct index_item *item) {
     const char *name = item->delivery->subject;
     struct index_subject *subject;
-    if (!name)
+    if (!name) {
         return true;
+    }
     HASH_FIND_STR(queue->subjects, name, subject);
-    if (subject && subject->batch != queue->last_batch)
+    if (subject && subject->batch != queue->last_batch) {
         return false;
+    }
     if (!subject) {
         subject = memory_alloc(sizeof *subject);
         *subject = (struct index_subject){.subject = memory_copy_text(name), .batch = queue->last_batch};
@@ -177,8 +184,9 @@ static bool subject_take(struct index_queue *queue, struct index_item *item) {
 
 static void subject_give_back(struct index_item *item) {
     struct index_subject *subject = item->subject;
-    if (!subject || --subject->items > 0)
+    if (!subject || --subject->items > 0) {
         return;
+    }
     HASH_DEL(item->queue->subjects, subject);
     free(subject->subject);
     free(subject);
@@ -200,8 +208,9 @@ void index_queue_note(struct index_queue *queue, struct attempt_outcome *outcome
     } else if (outcome->class != CLASS_LOST && !outcome->unsent) {
         // Else every waiting job would try, each in its turn, whether the target is back.
         uint64_t pause_ms = backoff_next_ms(&queue->backoff, random_unit());
-        if (pause_ms > outcome->after_ms)
+        if (pause_ms > outcome->after_ms) {
             outcome->after_ms = pause_ms;
+        }
         outcome->pause_endpoint = true;
     }
 }
@@ -209,8 +218,9 @@ void index_queue_note(struct index_queue *queue, struct attempt_outcome *outcome
 static struct index_queue *queue_of(struct index_sink *sink, int subscription_id) {
     struct index_queue *queue;
     HASH_FIND_INT(sink->queues, &subscription_id, queue);
-    if (queue)
+    if (queue) {
         return queue;
+    }
     queue = memory_alloc(sizeof *queue);
     queue->subscription_id = subscription_id;
     queue->sink = sink;
@@ -242,8 +252,9 @@ static struct index_item *take_batch(struct index_queue *queue) {
     for (size_t count = 0; *at && count < INDEX_BATCH_MOST;) {
         struct index_item *item = *at;
         if (batch ? item->delivery->subscription != batch->delivery->subscription
-                  : is_serial(item) && queue->turn_taken)
+                  : is_serial(item) && queue->turn_taken) {
             break;
+        }
         if (!subject_take(queue, item)) {
             at = &item->next;
             continue;
@@ -274,8 +285,9 @@ static void queue_advance(struct index_queue *queue) {
         give_back(queue, &queue->walks);
     }
     // A walk that waits for its turn had less of it than single rows.
-    if (queue->walk && index_walk_wants_turn(queue->walk) && !queue->turn_taken)
+    if (queue->walk && index_walk_wants_turn(queue->walk) && !queue->turn_taken) {
         index_walk_turn(queue->walk);
+    }
     for (struct index_item *batch; (batch = take_batch(queue));) {
         queue->turn_taken |= is_serial(batch);
         queue->batches++;
@@ -308,8 +320,9 @@ static void on_turn_end(uv_prepare_t *prepare) {
 static bool index_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     struct index_target *target = index_target_new(subscription, &((struct index_sink *)arg)->keys, ret_error);
     subscription->sink_state = target;
-    if (!target)
+    if (!target) {
         return false;
+    }
     target->queue = queue_of(arg, subscription->id);
     target->queue->uses++;
     return true;
@@ -322,10 +335,11 @@ static void index_forget(void *arg, struct subscription *subscription) {
     subscription->sink_state = NULL;
     index_target_unref(target);
     queue->uses--;
-    if (queue->sink)
+    if (queue->sink) {
         index_touch(queue->sink);
-    else if (queue->uses == 0)
+    } else if (queue->uses == 0) {
         free(queue);
+    }
 }
 
 // The table of an event that names a whole one; NULL for a single row. Returns owned.
@@ -334,8 +348,9 @@ static char *table_of(const struct delivery *delivery) {
     char *name = NULL;
     // The subject of a row goes on with a slash and its key.
     if (json_object_is_type(data, json_type_object) && json_object_object_get_ex(data, "table", &table) &&
-        delivery->subject && strcmp(json_object_get_string(table), delivery->subject) == 0)
+        delivery->subject && strcmp(json_object_get_string(table), delivery->subject) == 0) {
         name = memory_copy_text(delivery->subject);
+    }
     json_object_put(data);
     return name;
 }
@@ -346,10 +361,11 @@ static void index_send(void *arg, const struct delivery *delivery, sink_done *do
     struct index_item *item = memory_alloc(sizeof *item);
     *item = (struct index_item){
         .delivery = delivery, .done = done, .done_arg = done_arg, .queue = queue, .table = table_of(delivery)};
-    if (item->table)
+    if (item->table) {
         LL_APPEND(queue->walks, item);
-    else
+    } else {
         LL_APPEND(queue->pending, item);
+    }
     index_touch(sink);
 }
 
@@ -363,27 +379,31 @@ static void index_drain(void *arg) {
 
 static void on_handle_closed(uv_handle_t *handle) {
     struct index_sink *sink = handle->data;
-    if (--sink->open_handles > 0)
+    if (--sink->open_handles > 0) {
         return;
+    }
     struct index_queue *queue, *next;
     HASH_ITER(hh, sink->queues, queue, next) {
         HASH_DEL(sink->queues, queue);
         queue->sink = NULL;
-        if (queue->uses == 0)
+        if (queue->uses == 0) {
             free(queue);
+        }
     }
     void (*on_closed)(void *) = sink->on_closed;
     void *arg = sink->on_closed_arg;
     seal_keys_close(&sink->keys);
     free(sink);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void on_conn_closed(void *arg) {
     struct index_sink *sink = arg;
-    while (sink->waits) // what waits ends now
+    while (sink->waits) { // what waits ends now
         on_timer(&sink->timer);
+    }
     on_turn_end(&sink->turn_end);
     sink->open_handles = 3;
     uv_close((uv_handle_t *)&sink->heartbeat, on_handle_closed);

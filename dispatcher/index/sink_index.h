@@ -6,9 +6,9 @@
 //   url, index, allow_http   of a search engine; the authorization is in the secrets
 //   columns, language        read by the database
 #pragma once
+#include "common/base/error.h"
 #include "common/db/database_clock.h"
 #include "common/net/egress.h"
-#include "common/base/error.h"
 #include "dispatcher/lane/sink.h"
 #include <uv.h>
 
@@ -18,7 +18,7 @@ struct sink_index_options {
     const struct egress_policy *egress; // keeps
     const struct database_clock *clock; // keeps
     const char *ca_file;                // PEM; NULL: the system's
-    const char *secret_key;             // ROWBELL_SECRET_KEY (common/webhook/seal.h); NULL: sealed secrets cannot be opened
+    const char *secret_key; // ROWBELL_SECRET_KEY (common/webhook/seal.h); NULL: sealed secrets cannot be opened
 };
 
 // Fills *ret_sink; sink.close frees it all.

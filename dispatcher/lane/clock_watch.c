@@ -16,18 +16,21 @@ bool clock_watch_told(struct clock_watch *watch, int64_t sent_us, int64_t databa
     double offset_s = clock_watch_offset_s(watch);
     metric_set(METRIC_CLOCK_OFFSET_SECONDS, NULL, NULL, offset_s);
     bool wrong = fabs(offset_s) > CLOCK_WRONG_S;
-    if (wrong ? fabs(offset_s - watch->told_s) <= CLOCK_WRONG_S : watch->told_s == 0)
+    if (wrong ? fabs(offset_s - watch->told_s) <= CLOCK_WRONG_S : watch->told_s == 0) {
         return false;
-    if (wrong)
+    }
+    if (wrong) {
         log_warn("clock_wrong", LOG_INT("ahead_s", llround(offset_s)));
-    else
+    } else {
         log_info("clock_right", LOG_INT("ahead_s", llround(offset_s)));
+    }
     watch->told_s = wrong ? offset_s : 0;
     return true;
 }
 
 void clock_watch_name(const struct clock_watch *watch, char *text, size_t size) {
     text[0] = '\0';
-    if (watch->told_s != 0)
+    if (watch->told_s != 0) {
         snprintf(text, size, ", clock %+lld s", llround(watch->told_s));
+    }
 }

@@ -41,15 +41,17 @@ static bool is_drained(struct dispatcher *d) {
 }
 
 static void stop_check(struct dispatcher *d) {
-    if (d->phase != PHASE_STOPPING)
+    if (d->phase != PHASE_STOPPING) {
         return;
+    }
     uint64_t now = clock_ms();
     bool unwritten = d->ended || d->confirming || d->returns.count || d->in_round;
     if (d->sending || unwritten) {
         uint64_t begun = d->stop_ms > d->last_end_ms ? d->stop_ms : d->last_end_ms;
         uint64_t wait_ms = d->sending ? (uint64_t)d->sink->deadline_ms + DRAIN_MARGIN_MS : DRAIN_MARGIN_MS;
-        if (now < (d->sending ? d->stop_ms : begun) + wait_ms)
+        if (now < (d->sending ? d->stop_ms : begun) + wait_ms) {
             return;
+        }
         log_warn("drain_incomplete", LOG_TEXT("lane", d->options.lane), LOG_INT("in_flight", d->in_flight),
                  LOG_BOOL("unwritten", unwritten));
     }
@@ -61,15 +63,18 @@ static void on_timer(uv_timer_t *timer);
 static void timer_arm(struct dispatcher *d);
 
 static void turn_end(struct dispatcher *d) {
-    if (!d->dirty)
+    if (!d->dirty) {
         return;
+    }
     d->dirty = false;
     round_start(d);
-    if (d->phase == PHASE_UP && d->options.on_drained && is_drained(d))
+    if (d->phase == PHASE_UP && d->options.on_drained && is_drained(d)) {
         d->options.on_drained(d->options.arg);
+    }
     stop_check(d);
-    if (d->phase != PHASE_STOPPED)
+    if (d->phase != PHASE_STOPPED) {
         timer_arm(d);
+    }
 }
 
 static void on_prepare(uv_prepare_t *prepare) {
@@ -88,15 +93,19 @@ static void timer_arm(struct dispatcher *d) {
     uint64_t now = clock_ms(), at_ms = d->poll_at_ms;
     if (d->up && d->phase == PHASE_UP) {
         at_ms = sooner(at_ms, d->survey_at_ms);
-        if (!d->promoting)
+        if (!d->promoting) {
             at_ms = sooner(at_ms, d->promote_at_ms);
-        if (!d->releasing && endpoint_any_held(&d->endpoints, dispatcher_claimable(d)))
+        }
+        if (!d->releasing && endpoint_any_held(&d->endpoints, dispatcher_claimable(d))) {
             at_ms = sooner(at_ms, now + POLL_MS);
-        if (!d->in_round)
+        }
+        if (!d->in_round) {
             at_ms = sooner(at_ms, endpoint_next_ms(&d->endpoints, dispatcher_claimable(d), now));
+        }
     }
-    if (d->retry_at_ms > now)
+    if (d->retry_at_ms > now) {
         at_ms = sooner(at_ms, d->retry_at_ms);
+    }
     if (at_ms != d->timer_at_ms || !uv_is_active((const uv_handle_t *)&d->timer)) {
         d->timer_at_ms = at_ms;
         uv_update_time(d->options.loop);
@@ -117,8 +126,9 @@ static void on_timer(uv_timer_t *timer) {
             ownership_survey(d);
             waiting_survey(d, now);
         }
-        if (!d->promoting && due(d->promote_at_ms, now))
+        if (!d->promoting && due(d->promote_at_ms, now)) {
             waiting_promote(d);
+        }
         waiting_release(d, now);
     }
     dispatcher_touch(d);
@@ -175,10 +185,12 @@ void dispatcher_wake(struct dispatcher *d, uint64_t shards, int64_t lowest) {
 }
 
 const char *dispatcher_unready(const struct dispatcher *d) {
-    if (!d->up)
+    if (!d->up) {
         return "database: not connected";
-    if (clock_ms() > d->progress_ms + UNREADY_MS)
+    }
+    if (clock_ms() > d->progress_ms + UNREADY_MS) {
         return "database: no answer";
+    }
     return d->surveyed && d->loaded ? NULL : "starting";
 }
 
@@ -192,15 +204,17 @@ void dispatcher_stop(struct dispatcher *d, void (*on_stopped)(void *arg), void *
     d->on_stopped = on_stopped;
     d->stopped_arg = arg;
     d->stop_ms = clock_ms();
-    if (d->sink->drain)
+    if (d->sink->drain) {
         d->sink->drain(d->sink->arg);
+    }
     dispatcher_touch(d);
 }
 
 static void handle_closed(uv_handle_t *handle) {
     struct dispatcher *d = handle->data;
-    if (--d->open_handles > 0)
+    if (--d->open_handles > 0) {
         return;
+    }
     struct job *job, *next;
     DL_FOREACH_SAFE(d->ended, job, next) {
         job_free(job);
@@ -213,14 +227,16 @@ static void handle_closed(uv_handle_t *handle) {
     void (*on_closed)(void *) = d->on_closed;
     void *arg = d->closed_arg;
     free(d);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 void dispatcher_close(struct dispatcher *d, void (*on_closed)(void *arg), void *arg) {
     if (!d) {
-        if (on_closed)
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     d->on_closed = on_closed;

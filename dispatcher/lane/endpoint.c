@@ -18,13 +18,15 @@ enum {
 static bool read_number(struct json_object *root, const char *key, double least, double most, bool whole, double *value,
                         struct error *ret_error) {
     struct json_object *item = NULL;
-    if (!json_object_is_type(root, json_type_object) || !json_object_object_get_ex(root, key, &item) || !item)
+    if (!json_object_is_type(root, json_type_object) || !json_object_object_get_ex(root, key, &item) || !item) {
         return true;
+    }
     double number = json_object_get_double(item);
     bool is_number =
         json_object_is_type(item, json_type_int) || (!whole && json_object_is_type(item, json_type_double));
-    if (!is_number || !(number >= least && number <= most))
+    if (!is_number || !(number >= least && number <= most)) {
         return error_set(ret_error, ERROR_USAGE, "settings.%s is not a number from %g to %g", key, least, most);
+    }
     *value = number;
     return true;
 }
@@ -37,12 +39,15 @@ static bool read_limits(struct endpoint_version *version, const char *settings, 
               read_number(root, "rate", 0.0001, 100000, false, &version->rate, ret_error) &&
               read_number(root, "resume_rate", 0.0001, 100000, false, &version->resume_rate, ret_error);
     json_object_put(root);
-    if (!ok)
+    if (!ok) {
         return false;
-    if (most > 0)
+    }
+    if (most > 0) {
         version->max_in_flight = version->window_most = (int)most;
-    if (deadline < version->deadline_ms)
+    }
+    if (deadline < version->deadline_ms) {
         version->deadline_ms = (unsigned)deadline;
+    }
     return true;
 }
 
@@ -50,8 +55,9 @@ static void read_secrets(struct subscription *subscription, const char *json) {
     struct json_object *array = json_tokener_parse(json);
     size_t count = json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
     subscription->secrets = memory_alloc(sizeof(char *) * (count + 1));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         subscription->secrets[i] = memory_copy_text(json_object_get_string(json_object_array_get_idx(array, i)));
+    }
     subscription->secret_count = (int)count;
     json_object_put(array);
 }
@@ -76,18 +82,21 @@ static struct endpoint_version *version_new(const struct sink *sink, const struc
     version->prepared = read_limits(version, change->settings, &version->fault) &&
                         retry_schedule_from_settings(change->settings, &version->schedule, &version->fault) &&
                         sink->prepare(sink->arg, &version->subscription, &version->fault);
-    if (!version->prepared)
+    if (!version->prepared) {
         log_warn("subscription_unusable", LOG_TEXT("subscription", change->name),
                  LOG_TEXT("error", version->fault.text));
+    }
     return version;
 }
 
 static void version_release(const struct sink *sink, struct endpoint_version *version) {
-    if (!version || --version->uses > 0)
+    if (!version || --version->uses > 0) {
         return;
+    }
     struct subscription *subscription = &version->subscription;
-    if (version->prepared)
+    if (version->prepared) {
         sink->forget(sink->arg, subscription);
+    }
     for (int i = 0; i < subscription->secret_count; i++) {
         explicit_bzero(subscription->secrets[i], strlen(subscription->secrets[i]));
         free(subscription->secrets[i]);
@@ -131,10 +140,11 @@ void endpoint_table_apply(struct endpoint_table *table, const struct subscriptio
     struct endpoint *endpoint;
     HASH_FIND_INT(table->by_id, &change->id, endpoint);
     if (!change->name) {
-        if (endpoint && endpoint->in_flight == 0)
+        if (endpoint && endpoint->in_flight == 0) {
             endpoint_free(table, endpoint);
-        else if (endpoint)
+        } else if (endpoint) {
             endpoint->gone = true;
+        }
         return;
     }
     if (!endpoint) {
@@ -149,8 +159,9 @@ void endpoint_table_apply(struct endpoint_table *table, const struct subscriptio
     endpoint->gone = false;
     endpoint->hungry = true;
     endpoint->held = false;
-    if (endpoint->version->active)
+    if (endpoint->version->active) {
         endpoint_hold(table, endpoint);
+    }
     endpoint->mark = 0;
     endpoint->look_at_ms = 0;
     endpoint->quiet_until_ms = change->pause_ms ? now_ms + change->pause_ms : 0;
@@ -164,37 +175,46 @@ void endpoint_table_apply(struct endpoint_table *table, const struct subscriptio
     endpoint->probe_wait_ms = ENDPOINT_PROBE_FIRST_MS;
     endpoint->ramp = (struct pace_ramp){0};
     pace_set(&endpoint->pace, endpoint->version->rate, now_ms);
-    if (change->idle_ms >= 0)
+    if (change->idle_ms >= 0) {
         pace_continue(&endpoint->pace, now_ms,
                       change->idle_ms > IDLE_STALE_MS ? (uint64_t)change->idle_ms - IDLE_STALE_MS : 0);
+    }
     endpoint->release_ms = now_ms;
     endpoint->release_credit = 0;
 }
 
 void endpoint_wake(struct endpoint_table *table, uint64_t shards) {
-    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next)
-        if (shards & shard_bit(shard_of(endpoint->id)))
+    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
+        if (shards & shard_bit(shard_of(endpoint->id))) {
             endpoint->hungry = true;
+        }
+    }
 }
 
 void endpoint_lower(struct endpoint *endpoint, int64_t lowest) {
     endpoint->hungry = true;
-    if (lowest < endpoint->mark)
+    if (lowest < endpoint->mark) {
         endpoint->mark = lowest;
-    if (lowest < endpoint->lowered)
+    }
+    if (lowest < endpoint->lowered) {
         endpoint->lowered = lowest;
+    }
 }
 
 void endpoint_wake_from(struct endpoint_table *table, uint64_t shards, int64_t lowest) {
-    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next)
-        if (shards & shard_bit(shard_of(endpoint->id)))
+    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
+        if (shards & shard_bit(shard_of(endpoint->id))) {
             endpoint_lower(endpoint, lowest);
+        }
+    }
 }
 
 void endpoint_forget_shards(struct endpoint_table *table, uint64_t shards) {
-    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next)
-        if ((shards & shard_bit(shard_of(endpoint->id))) && endpoint->row_version)
+    for (struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
+        if ((shards & shard_bit(shard_of(endpoint->id))) && endpoint->row_version) {
             endpoint->row_version[0] = '\0';
+        }
+    }
 }
 
 void endpoint_probe_now(struct endpoint_table *table, uint64_t now_ms) {
@@ -211,8 +231,9 @@ static int least(int a, int b) {
 // Slots but for the time: what a rate, a ramp or the wait for a probe holds back is not seen here.
 static int slots_in_time(const struct endpoint *endpoint, uint64_t shards, uint64_t now_ms) {
     if (!endpoint->hungry || endpoint->gone || !endpoint->version->active ||
-        !(shards & shard_bit(shard_of(endpoint->id))))
+        !(shards & shard_bit(shard_of(endpoint->id)))) {
         return 0;
+    }
     int window = endpoint->failing ? 1 : least((int)endpoint->window, endpoint->version->window_most);
     int slots = window - endpoint->in_flight - endpoint->foreign_leases;
     return slots > 0 ? slots : 0;
@@ -220,8 +241,9 @@ static int slots_in_time(const struct endpoint *endpoint, uint64_t shards, uint6
 
 static int slots_of(const struct endpoint *endpoint, uint64_t shards, uint64_t now_ms) {
     int slots = slots_in_time(endpoint, shards, now_ms);
-    if (slots == 0 || endpoint->quiet_until_ms > now_ms || (endpoint->failing && endpoint->probe_at_ms > now_ms))
+    if (slots == 0 || endpoint->quiet_until_ms > now_ms || (endpoint->failing && endpoint->probe_at_ms > now_ms)) {
         return 0;
+    }
     slots = least(slots, pace_allows(&endpoint->pace, now_ms));
     return endpoint->failing ? slots : least(slots, pace_ramp_allows(&endpoint->ramp, now_ms));
 }
@@ -229,8 +251,9 @@ static int slots_of(const struct endpoint *endpoint, uint64_t shards, uint64_t n
 bool endpoint_waits_for_name(const struct endpoint_table *table, struct endpoint *endpoint, uint64_t now_ms) {
     const struct sink *sink = table->sink;
     unsigned wait_ms = sink->wait_ms ? sink->wait_ms(sink->arg, &endpoint->version->subscription) : 0;
-    if (wait_ms > 0)
+    if (wait_ms > 0) {
         endpoint->quiet_until_ms = now_ms + wait_ms;
+    }
     return wait_ms > 0;
 }
 
@@ -246,8 +269,9 @@ static size_t list_wants(struct endpoint_table *table, uint64_t shards, uint64_t
     HASH_FIND_INT(table->by_id, &table->last_served, endpoint);
     for (size_t i = 0; i < endpoints; i++) {
         endpoint = endpoint && endpoint->hh.next ? endpoint->hh.next : table->by_id;
-        if (!endpoint->hungry && endpoint->in_flight == 0)
+        if (!endpoint->hungry && endpoint->in_flight == 0) {
             continue; // has no slot and wants none
+        }
         double held_ms;
         enum slot_class class = slot_use_note(&endpoint->use, now_ms, &held_ms);
         pool->held[class] += endpoint->in_flight;
@@ -266,11 +290,12 @@ static size_t list_wants(struct endpoint_table *table, uint64_t shards, uint64_t
 // sharing.
 static bool drop_waiting(struct endpoint_table *table, size_t wanting, uint64_t now_ms) {
     bool any = false;
-    for (size_t i = 0; i < wanting; i++)
+    for (size_t i = 0; i < wanting; i++) {
         if (table->wants[i].granted > 0 && endpoint_waits_for_name(table, table->wanting[i], now_ms)) {
             table->wants[i].wants = 0;
             any = true;
         }
+    }
     return any;
 }
 
@@ -289,35 +314,41 @@ static void claim_begin(struct endpoint *endpoint, int slots, uint64_t now_ms) {
 
 size_t endpoint_choose(struct endpoint_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
                        struct job_claim *ret_claims, size_t most) {
-    if (room <= 0)
+    if (room <= 0) {
         return 0;
+    }
     struct slot_pool pool = {.total = total, .bytes_most = (size_t)total * ENDPOINT_JOB_BYTES};
     size_t wanting = list_wants(table, shards, now_ms, &pool), count = 0;
-    if (wanting == 0)
+    if (wanting == 0) {
         return 0;
-    do
+    }
+    do {
         fair_share(&pool, room, table->wants, wanting);
-    while (drop_waiting(table, wanting, now_ms));
+    } while (drop_waiting(table, wanting, now_ms));
     int first_served = 0;
-    for (int holding = 0; holding < 2; holding++)
+    for (int holding = 0; holding < 2; holding++) {
         for (size_t i = 0; i < wanting && count < most; i++) {
             struct endpoint *endpoint = table->wanting[i];
-            if (table->wants[i].granted == 0 || (table->wants[i].holds > 0) != holding)
+            if (table->wants[i].granted == 0 || (table->wants[i].holds > 0) != holding) {
                 continue;
+            }
             claim_begin(endpoint, table->wants[i].granted, now_ms);
             ret_claims[count++] = endpoint->claim;
             table->last_served = endpoint->id;
             first_served = first_served ? first_served : endpoint->id;
         }
-    if (count == wanting) // all were, so another one is first the next time
+    }
+    if (count == wanting) { // all were, so another one is first the next time
         table->last_served = first_served;
+    }
     return count;
 }
 
 void endpoint_took(struct endpoint *endpoint, int64_t event_seq) {
     endpoint->got++;
-    if (event_seq > endpoint->highest)
+    if (event_seq > endpoint->highest) {
         endpoint->highest = event_seq;
+    }
 }
 
 static void mark_move(struct endpoint *endpoint, uint64_t claimed_ms, uint64_t now_ms) {
@@ -327,10 +358,12 @@ static void mark_move(struct endpoint *endpoint, uint64_t claimed_ms, uint64_t n
         endpoint->look_at_ms = now_ms + (cost_ms > LOOK_MS ? cost_ms : LOOK_MS);
         endpoint->mark = 0;
     }
-    if (endpoint->got > 0)
+    if (endpoint->got > 0) {
         endpoint->mark = endpoint->highest + 1;
-    if (endpoint->lowered < endpoint->mark)
+    }
+    if (endpoint->lowered < endpoint->mark) {
         endpoint->mark = endpoint->lowered;
+    }
     endpoint->unlooked = short_of && endpoint->claim.lowest > 0;
 }
 
@@ -338,10 +371,12 @@ void endpoint_answered(struct endpoint *endpoint, uint64_t claimed_ms, uint64_t 
     mark_move(endpoint, claimed_ms, now_ms);
     pace_take(&endpoint->pace, claimed_ms, endpoint->got);
     endpoint->probing = endpoint->failing && (endpoint->probing || endpoint->got > 0);
-    if (endpoint->ramp.began_ms)
+    if (endpoint->ramp.began_ms) {
         pace_ramp_take(&endpoint->ramp, endpoint->got);
-    if (endpoint->got >= endpoint->claim.slots) // it got all it asked for, so it may have more
+    }
+    if (endpoint->got >= endpoint->claim.slots) { // it got all it asked for, so it may have more
         endpoint->hungry = true;
+    }
 }
 
 void endpoint_hold(struct endpoint_table *table, struct endpoint *endpoint) {
@@ -350,19 +385,23 @@ void endpoint_hold(struct endpoint_table *table, struct endpoint *endpoint) {
 }
 
 bool endpoint_any_held(struct endpoint_table *table, uint64_t shards) {
-    if (!(table->held_shards & shards)) // asked in every turn of the loop: nearly always none is
+    if (!(table->held_shards & shards)) { // asked in every turn of the loop: nearly always none is
         return false;
+    }
     table->held_shards = 0;
-    for (const struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next)
-        if (endpoint->held && !endpoint->gone && endpoint->version->active)
+    for (const struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
+        if (endpoint->held && !endpoint->gone && endpoint->version->active) {
             table->held_shards |= shard_bit(shard_of(endpoint->id));
+        }
+    }
     return table->held_shards & shards;
 }
 
 int endpoint_may_release(struct endpoint *endpoint, uint64_t now_ms, int most) {
     double rate = endpoint->version->resume_rate;
-    if (rate == 0)
+    if (rate == 0) {
         return most;
+    }
     double credit = endpoint->release_credit + rate * (double)(now_ms - endpoint->release_ms) / 1000;
     double credit_most = rate > 1 ? rate : 1;
     endpoint->release_ms = now_ms;
@@ -372,8 +411,9 @@ int endpoint_may_release(struct endpoint *endpoint, uint64_t now_ms, int most) {
 
 void endpoint_released(struct endpoint *endpoint, int asked, int count) {
     endpoint->held = count >= asked;
-    if (count > 0)
+    if (count > 0) {
         endpoint_lower(endpoint, 0);
+    }
     endpoint->release_credit -= count;
 }
 
@@ -382,8 +422,9 @@ bool endpoint_any_hungry(const struct endpoint_table *table, uint64_t shards, ui
         bool unlooked = endpoint->unlooked && !endpoint->gone && endpoint->version->active &&
                         (shards & shard_bit(shard_of(endpoint->id)));
         if (unlooked || (slots_in_time(endpoint, shards, now_ms) > 0 && endpoint->quiet_until_ms <= now_ms &&
-                         !(endpoint->failing && endpoint->probe_at_ms > now_ms)))
+                         !(endpoint->failing && endpoint->probe_at_ms > now_ms))) {
             return true;
+        }
     }
     return false;
 }
@@ -395,21 +436,25 @@ static uint64_t later(uint64_t a, uint64_t b) {
 uint64_t endpoint_next_ms(const struct endpoint_table *table, uint64_t shards, uint64_t now_ms) {
     uint64_t next_ms = UINT64_MAX;
     for (const struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
-        if (slots_in_time(endpoint, shards, now_ms) == 0)
+        if (slots_in_time(endpoint, shards, now_ms) == 0) {
             continue;
+        }
         uint64_t at_ms = later(endpoint->quiet_until_ms, pace_next_ms(&endpoint->pace));
         at_ms = later(at_ms, endpoint->failing ? endpoint->probe_at_ms : pace_ramp_next_ms(&endpoint->ramp));
-        if (at_ms > now_ms && at_ms < next_ms)
+        if (at_ms > now_ms && at_ms < next_ms) {
             next_ms = at_ms;
+        }
     }
     return next_ms;
 }
 
 uint64_t endpoint_busy_shards(const struct endpoint_table *table) {
     uint64_t busy = 0;
-    for (const struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next)
-        if (endpoint->in_flight > 0)
+    for (const struct endpoint *endpoint = table->by_id; endpoint; endpoint = endpoint->hh.next) {
+        if (endpoint->in_flight > 0) {
             busy |= shard_bit(shard_of(endpoint->id));
+        }
+    }
     return busy;
 }
 
@@ -428,8 +473,9 @@ void endpoint_end(struct endpoint_table *table, struct endpoint *endpoint, struc
     endpoint->bytes -= bytes;
     slot_use_end(&endpoint->use, started_ms, now_ms);
     version_release(table->sink, version);
-    if (endpoint->gone && endpoint->in_flight == 0)
+    if (endpoint->gone && endpoint->in_flight == 0) {
         endpoint_free(table, endpoint);
+    }
 }
 
 // ---- What an attempt says
@@ -448,27 +494,31 @@ static bool is_overload(const struct attempt_outcome *outcome) {
 static void window_grow(struct endpoint *endpoint, double latency_ms) {
     static const double drift = 1.00002, slower = 1.5, slower_ms = 5;
     const struct endpoint_version *version = endpoint->version;
-    if (endpoint->latency_ms == 0 || latency_ms < endpoint->latency_ms)
+    if (endpoint->latency_ms == 0 || latency_ms < endpoint->latency_ms) {
         endpoint->latency_ms = latency_ms;
-    else
+    } else {
         endpoint->latency_ms *= drift;
-    if (endpoint->in_flight * 2 < (int)endpoint->window)
+    }
+    if (endpoint->in_flight * 2 < (int)endpoint->window) {
         return; // it is not the window that limits
+    }
     bool slowed = latency_ms > endpoint->latency_ms * slower + slower_ms;
     double step = endpoint->ramp.began_ms && endpoint->window < version->max_in_flight ? 1 : 1 / endpoint->window;
-    if (endpoint->window >= version->max_in_flight && slowed)
+    if (endpoint->window >= version->max_in_flight && slowed) {
         endpoint->window -= endpoint->window > version->max_in_flight ? step : 0;
-    else if (endpoint->window + step <= version->window_most)
+    } else if (endpoint->window + step <= version->window_most) {
         endpoint->window += step;
-    else
+    } else {
         endpoint->window = version->window_most;
+    }
 }
 
 static void fault_seen(struct endpoint *endpoint, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
     endpoint->faults++;
     if (endpoint->failing) {
-        if (!endpoint->probing)
+        if (!endpoint->probing) {
             return; // it began before
+        }
         endpoint->probing = false;
         uint64_t wait_ms = endpoint->probe_wait_ms * 2;
         endpoint->probe_wait_ms = wait_ms < ENDPOINT_PROBE_MOST_MS ? wait_ms : ENDPOINT_PROBE_MOST_MS;
@@ -486,8 +536,9 @@ static void fault_seen(struct endpoint *endpoint, const struct attempt_outcome *
 }
 
 void endpoint_pause(struct endpoint *endpoint, const struct attempt_outcome *outcome, uint64_t now_ms) {
-    if (outcome->pause_endpoint && outcome->after_ms > 0)
+    if (outcome->pause_endpoint && outcome->after_ms > 0) {
         endpoint->quiet_until_ms = later(endpoint->quiet_until_ms, now_ms + outcome->after_ms);
+    }
 }
 
 void endpoint_learn(struct endpoint *endpoint, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
@@ -496,8 +547,9 @@ void endpoint_learn(struct endpoint *endpoint, const struct attempt_outcome *out
         fault_seen(endpoint, outcome, now_ms, unit);
         return;
     }
-    if (outcome->verdict != VERDICT_DELIVERED && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED)
+    if (outcome->verdict != VERDICT_DELIVERED && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
         return; // nothing was asked of it
+    }
     endpoint->faults = 0;
     if (endpoint->failing) {
         endpoint->failing = endpoint->probing = false;

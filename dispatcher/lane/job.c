@@ -6,19 +6,22 @@
 // One block for several texts: each *slot is made a view into it.
 static char *pack(const char **slots[], size_t count, size_t *ret_bytes) {
     size_t bytes = 1;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         bytes += *slots[i] ? strlen(*slots[i]) + 1 : 0;
+    }
     char *block = memory_alloc(bytes), *at = block;
     for (size_t i = 0; i < count; i++) {
-        if (!*slots[i])
+        if (!*slots[i]) {
             continue;
+        }
         size_t length = strlen(*slots[i]) + 1;
         memcpy(at, *slots[i], length);
         *slots[i] = at;
         at += length;
     }
-    if (ret_bytes)
+    if (ret_bytes) {
         *ret_bytes = bytes;
+    }
     return block;
 }
 
@@ -47,14 +50,16 @@ struct job *job_new(struct dispatcher *dispatcher, struct endpoint *endpoint, co
                             &job->delivery.subject, &job->delivery.data};
     job->texts = pack(slots, sizeof slots / sizeof slots[0], &job->bytes);
     endpoint_begin(endpoint, job->bytes, now_ms);
-    if (job->version->subscription.ordered)
+    if (job->version->subscription.ordered) {
         job->end.subject = job->delivery.subject;
+    }
     return job;
 }
 
 void job_free(struct job *job) {
-    if (!job)
+    if (!job) {
         return;
+    }
     free(job->texts);
     free(job->end_texts);
     free(job);
@@ -70,14 +75,18 @@ static bool is_throttled(const struct job *job, const struct attempt_outcome *ou
 
 static const char *fate_of(const struct job *job, const struct attempt_outcome *outcome, double unit,
                            uint64_t *ret_delay_ms) {
-    if (outcome->verdict == VERDICT_DELIVERED)
+    if (outcome->verdict == VERDICT_DELIVERED) {
         return "delivered";
-    if (outcome->verdict == VERDICT_REJECTED)
+    }
+    if (outcome->verdict == VERDICT_REJECTED) {
         return "poisoned";
-    if (outcome->verdict == VERDICT_ABORTED)
+    }
+    if (outcome->verdict == VERDICT_ABORTED) {
         return "cancelled";
-    if (outcome->disable_subscription)
+    }
+    if (outcome->disable_subscription) {
         return "held";
+    }
     if (is_throttled(job, outcome)) {
         *ret_delay_ms = outcome->after_ms;
         return "waiting";

@@ -9,13 +9,16 @@ static bool follow_narrow(struct job_hints *hints, bool due) {
     for (int lane = 0; lane < LANE_COUNT; lane++) {
         uint64_t shards = hints->kept[lane].shards;
         any = any || shards;
-        if (!due)
+        if (!due) {
             continue;
+        }
         hints->kept[lane].shards = 0;
-        for (int shard = 0; shard < SHARD_COUNT; shard++)
-            if (shards & shard_bit(shard))
+        for (int shard = 0; shard < SHARD_COUNT; shard++) {
+            if (shards & shard_bit(shard)) {
                 hints->follow(hints->arg, lane_name((enum lane)lane), shard_bit(shard),
                               hints->kept[lane].lowest[shard]);
+            }
+        }
     }
     return any;
 }
@@ -35,8 +38,9 @@ static uint64_t follow_kept(struct job_hints *hints, struct hint_pace *pace, uin
                             bool (*kind)(struct job_hints *hints, bool due)) {
     uint64_t due_ms = hint_due_ms(pace, now_ms);
     bool due = due_ms <= now_ms, any = kind(hints, due);
-    if (any && due)
+    if (any && due) {
         hint_spend(pace, now_ms);
+    }
     return any && !due ? due_ms : UINT64_MAX;
 }
 
@@ -53,10 +57,12 @@ static void on_timer(uv_timer_t *timer) {
 
 static void keep(struct job_hints *hints, const char *name, int shard, int64_t lowest) {
     for (int lane = 0; lane < LANE_COUNT; lane++) {
-        if (strcmp(name, lane_name((enum lane)lane)) != 0)
+        if (strcmp(name, lane_name((enum lane)lane)) != 0) {
             continue;
-        if (!(hints->kept[lane].shards & shard_bit(shard)) || lowest < hints->kept[lane].lowest[shard])
+        }
+        if (!(hints->kept[lane].shards & shard_bit(shard)) || lowest < hints->kept[lane].lowest[shard]) {
             hints->kept[lane].lowest[shard] = lowest;
+        }
         hints->kept[lane].shards |= shard_bit(shard);
     }
 }
@@ -71,8 +77,9 @@ void job_hints_take(struct job_hints *hints, const char *payload) {
         bool in_range = shard >= 0 && shard < SHARD_COUNT;
         understood = true;
         payload += used;
-        if (in_range)
+        if (in_range) {
             keep(hints, lane, shard, seq);
+        }
         hints->kept_wide = hints->kept_wide || !in_range;
     }
     hints->kept_wide = hints->kept_wide || !understood;

@@ -1,10 +1,10 @@
-// job_hints: what NOTIFY rowbell_jobs says, which anybody may send, followed at a pace (common/base/hint.h). Hints that come
-// sooner are kept and followed together, so that a storm of them costs a steady number of looks, and delays nobody's
-// jobs by more than the time between two.
+// job_hints: what NOTIFY rowbell_jobs says, which anybody may send, followed at a pace (common/base/hint.h). Hints that
+// come sooner are kept and followed together, so that a storm of them costs a steady number of looks, and delays
+// nobody's jobs by more than the time between two.
 #pragma once
 #include "common/base/hint.h"
-#include "dispatcher/lanes.h"
 #include "dispatcher/lane/shard.h"
+#include "dispatcher/lanes.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>

@@ -9,11 +9,13 @@ static const double ramp_seconds = 10;
 
 void pace_set(struct pace *pace, double rate, uint64_t now_ms) {
     assert(rate >= 0);
-    if (rate == pace->rate)
+    if (rate == pace->rate) {
         return;
+    }
     *pace = (struct pace){.rate = rate, .next_ms = (double)now_ms};
-    if (rate == 0)
+    if (rate == 0) {
         return;
+    }
     double group = floor(rate * group_ms / 1000);
     pace->group = group > 1 ? (int)group : 1;
     // A whole number of groups a second, so that no second holds one too many.
@@ -21,23 +23,27 @@ void pace_set(struct pace *pace, double rate, uint64_t now_ms) {
 }
 
 void pace_continue(struct pace *pace, uint64_t now_ms, uint64_t idle_ms) {
-    if (pace->rate == 0)
+    if (pace->rate == 0) {
         return;
+    }
     double next_ms = (double)now_ms - (double)idle_ms + pace->interval_ms;
-    if (next_ms > pace->next_ms)
+    if (next_ms > pace->next_ms) {
         pace->next_ms = next_ms;
+    }
     pace->left = 0;
 }
 
 int pace_allows(const struct pace *pace, uint64_t now_ms) {
-    if (pace->rate == 0)
+    if (pace->rate == 0) {
         return INT_MAX;
+    }
     return (double)now_ms >= pace->next_ms ? pace->group : pace->left;
 }
 
 void pace_take(struct pace *pace, uint64_t now_ms, int count) {
-    if (pace->rate == 0 || count <= 0)
+    if (pace->rate == 0 || count <= 0) {
         return;
+    }
     if ((double)now_ms < pace->next_ms) {
         pace->left = pace->left > count ? pace->left - count : 0;
         return;
@@ -61,11 +67,13 @@ static double ramp_total(double seconds) {
 }
 
 int pace_ramp_allows(const struct pace_ramp *ramp, uint64_t now_ms) {
-    if (!ramp->began_ms)
+    if (!ramp->began_ms) {
         return INT_MAX;
+    }
     double seconds = (double)(now_ms - ramp->began_ms) / 1000;
-    if (seconds >= ramp_seconds)
+    if (seconds >= ramp_seconds) {
         return INT_MAX;
+    }
     double allowed = floor(ramp_total(seconds) - ramp->taken);
     return allowed > 0 ? (int)allowed : 0;
 }
@@ -75,8 +83,9 @@ void pace_ramp_take(struct pace_ramp *ramp, int count) {
 }
 
 uint64_t pace_ramp_next_ms(const struct pace_ramp *ramp) {
-    if (!ramp->began_ms)
+    if (!ramp->began_ms) {
         return 0;
+    }
     double seconds = log2((ramp->taken > 0 ? ramp->taken : 0) / ramp_first + 1);
     return ramp->began_ms + (uint64_t)(ceil(fmin(seconds, ramp_seconds) * 1000));
 }

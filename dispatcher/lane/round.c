@@ -1,11 +1,11 @@
 // Attempts and what becomes of them: ends are collected and written by the next round, whose claims bring the jobs that
 // are sent next. See dispatcher.c for what may fail.
 #include "common/base/clock.h"
-#include "common/base/random.h"
-#include "common/db/db_error.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/base/random.h"
+#include "common/db/db_error.h"
 #include "dispatcher/lane/dispatcher_state.h"
 #include "dispatcher/metrics.h"
 #include <stdlib.h>
@@ -33,9 +33,11 @@ static void ref_add(struct ref_list *list, struct job_ref ref) {
 // ---- Sending
 
 static void disable_later(struct dispatcher *d, int subscription_id) {
-    for (size_t i = d->round_disables; i < d->disable_count; i++)
-        if (d->disables[i] == subscription_id)
+    for (size_t i = d->round_disables; i < d->disable_count; i++) {
+        if (d->disables[i] == subscription_id) {
             return;
+        }
+    }
     d->disables = memory_resize(d->disables, d->disable_count + 1, sizeof *d->disables);
     d->disables[d->disable_count++] = subscription_id;
 }
@@ -78,14 +80,17 @@ static void send_ended(struct dispatcher *d, struct job *job, const struct attem
         return;
     }
     job_decide(job, outcome, random_unit());
-    if (d->sink->paces_itself)
+    if (d->sink->paces_itself) {
         endpoint_pause(job->endpoint, outcome, now);
-    else
+    } else {
         endpoint_learn(job->endpoint, outcome, now, random_unit());
-    if (job->end.subject) // its end lets the next one of the subject go
+    }
+    if (job->end.subject) { // its end lets the next one of the subject go
         job->endpoint->hungry = true;
-    if (outcome->disable_subscription)
+    }
+    if (outcome->disable_subscription) {
         disable_later(d, job->end.ref.subscription_id);
+    }
     slot_free(d, job);
     DL_APPEND(d->ended, job);
     dispatcher_touch(d);
@@ -113,12 +118,14 @@ static bool may_send(const struct dispatcher *d, const struct endpoint *endpoint
 static bool quarantined(struct dispatcher *d, struct endpoint *endpoint, const struct claimed_job *claimed,
                         uint64_t now_ms) {
     struct quarantine *quarantine = &d->quarantine;
-    if (claimed->lost < LOST_MOST || quarantine->claimed)
+    if (claimed->lost < LOST_MOST || quarantine->claimed) {
         return false;
+    }
     // Its subscription waits for it; the others go on until it is its turn.
     uint64_t turn_ms = quarantine->rest_until_ms > now_ms ? quarantine->rest_until_ms : now_ms + POLL_MS;
-    if (endpoint->quiet_until_ms < turn_ms)
+    if (endpoint->quiet_until_ms < turn_ms) {
         endpoint->quiet_until_ms = turn_ms;
+    }
     if (!quarantine->wanted && now_ms >= quarantine->rest_until_ms) {
         log_warn("job_quarantined", LOG_INT("subscription_id", claimed->subscription_id),
                  LOG_INT("seq", claimed->event_seq), LOG_INT("lost", claimed->lost));
@@ -133,8 +140,9 @@ static bool quarantined(struct dispatcher *d, struct endpoint *endpoint, const s
 static struct job *job_find(struct job *list, const struct claimed_job *claimed) {
     struct job *job;
     DL_FOREACH(list, job) {
-        if (job->end.ref.event_seq == claimed->event_seq && job->end.ref.subscription_id == claimed->subscription_id)
+        if (job->end.ref.event_seq == claimed->event_seq && job->end.ref.subscription_id == claimed->subscription_id) {
             return job;
+        }
     }
     return NULL;
 }
@@ -143,11 +151,13 @@ static struct job *job_find(struct job *list, const struct claimed_job *claimed)
 // us gone, cut it. Its request is on its way, or has ended, and is not made again: its end is written under the new
 // lease.
 static bool claim_adopted(struct dispatcher *d, const struct claimed_job *claimed) {
-    if (claimed->lost == 0) // its lease was free: no run of it is open
+    if (claimed->lost == 0) { // its lease was free: no run of it is open
         return false;
+    }
     struct job *sending = job_find(d->sending, claimed), *job = sending ? sending : job_find(d->ended, claimed);
-    if (!job)
+    if (!job) {
         return false;
+    }
     struct endpoint *endpoint = endpoint_find(&d->endpoints, claimed->subscription_id);
     job->end.ref.token = d->round_token;
     job->end.attempt = claimed->attempt;
@@ -165,8 +175,9 @@ static bool claim_adopted(struct dispatcher *d, const struct claimed_job *claime
 
 // Takes a claimed job in; it is sent by job_send.
 static void claim_received(struct dispatcher *d, const struct claimed_job *claimed, uint64_t now_ms) {
-    if (claim_adopted(d, claimed))
+    if (claim_adopted(d, claimed)) {
         return;
+    }
     struct endpoint *endpoint = endpoint_find(&d->endpoints, claimed->subscription_id);
     // What was known of its host may have ended since the claim was chosen; for many endpoints at once, where all
     // failed together.
@@ -182,38 +193,41 @@ static void claim_received(struct dispatcher *d, const struct claimed_job *claim
     d->quarantine.running = d->quarantine.claimed;
     job->lease_end_ms = d->round_ms + endpoint->claim.lease_ms;
     job->renew_at_ms = job->lease_end_ms - endpoint->claim.lease_ms / 3;
-    if (claimed->lost)
+    if (claimed->lost) {
         log_warn("attempt_lost", LOG_INT("subscription_id", claimed->subscription_id),
                  LOG_INT("seq", claimed->event_seq), LOG_INT("attempt", claimed->attempt - 1),
                  LOG_INT("lost", claimed->lost), LOG_INT("alone", claimed->lost_alone));
+    }
     job->lost_alone = claimed->lost_alone;
     DL_APPEND(d->sending, job);
 }
 
 static void job_send(struct dispatcher *d, struct job *job) {
-    if (!job->delivery.event_id)
+    if (!job->delivery.event_id) {
         reject(d, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
-    else if (job->too_large) {
+    } else if (job->too_large) {
         char text[100];
         snprintf(text, sizeof text, "the event's data has %lld bytes; at most %d can be delivered",
                  (long long)job->too_large, JOB_DATA_MOST_BYTES);
         reject(d, job, VERDICT_REJECTED, text);
-    } else if (job->lost_alone >= LOST_MOST)
+    } else if (job->lost_alone >= LOST_MOST) {
         reject(d, job, VERDICT_REJECTED, "the dispatcher that sent it, and nothing else, died three times");
-    else if (!job->version->prepared)
+    } else if (!job->version->prepared) {
         // A dispatcher without the right key is the operator's to mend, and no reason to give jobs up.
         reject(d, job, job->version->fault.code == ERROR_KEY ? VERDICT_RETRY : VERDICT_REJECTED,
                job->version->fault.text);
-    else
+    } else {
         d->sink->send(d->sink->arg, &job->delivery, sink_is_done, job);
+    }
 }
 
 // ---- Rounds
 
 static int compare_ends(const void *a, const void *b) {
     const struct job_ref *x = &(*(const struct job_end *const *)a)->ref, *y = &(*(const struct job_end *const *)b)->ref;
-    if (x->subscription_id != y->subscription_id)
+    if (x->subscription_id != y->subscription_id) {
         return x->subscription_id < y->subscription_id ? -1 : 1;
+    }
     return (x->event_seq > y->event_seq) - (x->event_seq < y->event_seq);
 }
 
@@ -234,16 +248,19 @@ static void take_renewals(struct dispatcher *d, uint64_t now_ms) {
     d->renewals.count = 0;
     struct job *job;
     DL_FOREACH(d->sending, job) {
-        if (now_ms >= job->renew_at_ms && !job->lease_lost)
+        if (now_ms >= job->renew_at_ms && !job->lease_lost) {
             ref_add(&d->renewals, job->end.ref);
+        }
     }
 }
 
 static bool ref_is_in(const struct job_ref *refs, size_t count, struct job_ref ref, bool with_token) {
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         if (refs[i].event_seq == ref.event_seq && refs[i].subscription_id == ref.subscription_id &&
-            (!with_token || refs[i].token == ref.token))
+            (!with_token || refs[i].token == ref.token)) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -258,8 +275,9 @@ static void ends_confirmed(struct dispatcher *d, const struct job_round_result *
     DL_FOREACH_SAFE(d->confirming, job, next) {
         struct job_end *end = &job->end;
         if (!ref_is_in(result->ended, result->ended_count, end->ref, false)) {
-            if (!job->lease_lost)
+            if (!job->lease_lost) {
                 lease_was_lost(d, &end->ref);
+            }
         } else if (strcmp(end->fate, "poisoned") == 0) {
             metric_add(METRIC_JOBS_POISONED, d->options.lane, end->class, 1);
             log_error("job_poisoned", LOG_TEXT("lane", d->options.lane),
@@ -271,8 +289,9 @@ static void ends_confirmed(struct dispatcher *d, const struct job_round_result *
                      LOG_INT("attempt", end->attempt), LOG_INT("status", end->status));
         } else if (strcmp(end->fate, "waiting") == 0) {
             uint64_t at = clock_ms() + end->delay_ms;
-            if (at < d->promote_at_ms)
+            if (at < d->promote_at_ms) {
                 d->promote_at_ms = at;
+            }
             d->promoted = false;
         }
         DL_DELETE(d->confirming, job);
@@ -283,8 +302,9 @@ static void ends_confirmed(struct dispatcher *d, const struct job_round_result *
 static void leases_renewed(struct dispatcher *d, const struct job_round_result *result) {
     struct job *job;
     DL_FOREACH(d->sending, job) {
-        if (!ref_is_in(d->renewals.refs, d->renewals.count, job->end.ref, true))
+        if (!ref_is_in(d->renewals.refs, d->renewals.count, job->end.ref, true)) {
             continue;
+        }
         if (ref_is_in(result->renewed, result->renewed_count, job->end.ref, true)) {
             job->lease_end_ms = d->round_ms + d->options.lease_ms;
             job->renew_at_ms = job->lease_end_ms - d->options.lease_ms / 3;
@@ -300,21 +320,25 @@ static void claims_answered(struct dispatcher *d, const struct job_round_result 
     for (size_t i = 0; i < result->claimed_count; i++) {
         struct endpoint *endpoint = endpoint_find(&d->endpoints, result->claimed[i].subscription_id);
         if (result->claimed[i].attempt == 0) { // left for their bytes
-            if (endpoint)
+            if (endpoint) {
                 endpoint_lower(endpoint, result->claimed[i].event_seq);
+            }
             continue;
         }
-        if (endpoint)
+        if (endpoint) {
             endpoint_took(endpoint, result->claimed[i].event_seq);
+        }
         claim_received(d, &result->claimed[i], now_ms);
     }
     for (size_t i = 0; i < d->claim_count; i++) {
         struct endpoint *endpoint = endpoint_find(&d->endpoints, d->claims[i].subscription_id);
-        if (endpoint)
+        if (endpoint) {
             endpoint_answered(endpoint, d->round_ms, now_ms);
+        }
     }
-    if (result->claimed_count)
+    if (result->claimed_count) {
         d->worked_ms = now_ms;
+    }
     d->claim_count = 0;
     d->quarantine.claimed = false;
     // The database works on the next round while these are sent.
@@ -350,14 +374,16 @@ static void round_failed(struct dispatcher *d, const struct error *error) {
     }
     uint64_t wait_ms = backoff_next_ms(&d->backoff, random_unit());
     d->retry_at_ms = clock_ms() + wait_ms;
-    if (d->up && error->code != ERROR_CANCELLED)
+    if (d->up && error->code != ERROR_CANCELLED) {
         log_warn("round_failed", LOG_TEXT("lane", d->options.lane), LOG_TEXT("error", error->text),
                  LOG_INT("retry_ms", wait_ms));
+    }
 }
 
 static void drop_first(void *items, size_t item_size, size_t *count, size_t dropped) {
-    if (dropped == 0)
+    if (dropped == 0) {
         return;
+    }
     *count -= dropped;
     memmove(items, (char *)items + dropped * item_size, *count * item_size);
 }
@@ -384,8 +410,9 @@ static void round_done(void *arg, const struct job_round_result *result, const s
     }
     for (size_t i = 0; i < d->round_returns; i++) {
         struct endpoint *endpoint = endpoint_find(&d->endpoints, d->returns.refs[i].subscription_id);
-        if (endpoint)
+        if (endpoint) {
             endpoint_lower(endpoint, d->returns.refs[i].event_seq);
+        }
     }
     drop_first(d->returns.refs, sizeof *d->returns.refs, &d->returns.count, d->round_returns);
     drop_first(d->disables, sizeof *d->disables, &d->disable_count, d->round_disables);
@@ -397,13 +424,15 @@ static void round_done(void *arg, const struct job_round_result *result, const s
 // The job in quarantine, when nothing else is in flight.
 static size_t claim_alone(struct dispatcher *d) {
     struct quarantine *quarantine = &d->quarantine;
-    if (d->in_flight > 0)
+    if (d->in_flight > 0) {
         return 0;
+    }
     struct endpoint *endpoint = endpoint_find(&d->endpoints, quarantine->ref.subscription_id);
     quarantine->wanted = false;
     if (!endpoint || !endpoint->version->active ||
-        !(dispatcher_claimable(d) & shard_bit(shard_of(quarantine->ref.subscription_id))))
+        !(dispatcher_claimable(d) & shard_bit(shard_of(quarantine->ref.subscription_id)))) {
         return 0;
+    }
     endpoint->claim = (struct job_claim){.subscription_id = endpoint->id,
                                          .slots = 1,
                                          .lease_ms = endpoint->version->deadline_ms + ENDPOINT_LEASE_MARGIN_MS,
@@ -419,10 +448,12 @@ static size_t claim_alone(struct dispatcher *d) {
 }
 
 static size_t choose_claims(struct dispatcher *d, uint64_t now_ms) {
-    if (d->acks_alone || d->quarantine.running)
+    if (d->acks_alone || d->quarantine.running) {
         return 0;
-    if (d->quarantine.wanted)
+    }
+    if (d->quarantine.wanted) {
         return claim_alone(d);
+    }
     // Half of them at the most, so that the database has one half to find while the other is being sent.
     int free_slots = d->options.concurrency - d->in_flight, half = (d->options.concurrency + 1) / 2;
     return endpoint_choose(&d->endpoints, dispatcher_claimable(d), d->options.concurrency,
@@ -431,8 +462,9 @@ static size_t choose_claims(struct dispatcher *d, uint64_t now_ms) {
 
 void round_start(struct dispatcher *d) {
     uint64_t now = clock_ms();
-    if (d->in_round || !d->up || now < d->retry_at_ms)
+    if (d->in_round || !d->up || now < d->retry_at_ms) {
         return;
+    }
     const struct job_end *ends[JOB_ROUND_ENDS];
     struct job_round round = {
         .ends = ends, .lease_ms = d->options.lease_ms, .throttle_grace_ms = d->options.throttle_grace_ms};
@@ -447,8 +479,9 @@ void round_start(struct dispatcher *d) {
     round.disable_count = d->round_disables = d->disable_count;
     round.claims = d->claims;
     round.claim_count = d->claim_count;
-    if (!round.end_count && !round.return_count && !round.renewal_count && !round.disable_count && !round.claim_count)
+    if (!round.end_count && !round.return_count && !round.renewal_count && !round.disable_count && !round.claim_count) {
         return;
+    }
     d->claim_serial = (d->claim_serial + 2) & ((1 << TOKEN_BITS) - 1);
     round.token = d->round_token = d->store->owner << TOKEN_BITS | d->claim_serial | d->quarantine.claimed;
     d->round_ms = now;

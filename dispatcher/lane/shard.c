@@ -24,8 +24,9 @@ static uint64_t pick(uint64_t mask, int count, int offset) {
 
 struct shard_plan shard_plan(struct shard_set *shards, int dispatchers, uint64_t held, uint64_t busy, int offset) {
     assert(offset >= 0);
-    if (dispatchers < 1)
+    if (dispatchers < 1) {
         dispatchers = 1; // our own lock is not in the table yet
+    }
     int target = (SHARD_COUNT + dispatchers - 1) / dispatchers;
     int excess = shard_count(shards->owned) - target;
     struct shard_plan plan = {0};

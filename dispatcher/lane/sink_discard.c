@@ -27,8 +27,9 @@ static const struct attempt_outcome delivered = {.verdict = VERDICT_DELIVERED,
 
 static void on_idle(uv_idle_t *idle) {
     struct sink_discard *discard = idle->data;
-    for (size_t i = 0; i < discard->count; i++)
+    for (size_t i = 0; i < discard->count; i++) {
         discard->waiting[i].done(discard->waiting[i].arg, &delivered);
+    }
     discard->count = 0;
     uv_idle_stop(idle);
 }
@@ -56,8 +57,9 @@ static void idle_closed(uv_handle_t *handle) {
     void *arg = discard->closed_arg;
     free(discard->waiting);
     free(discard);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void discard_close(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg) {

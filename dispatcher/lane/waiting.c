@@ -13,16 +13,19 @@ enum {
 static void held_answered(void *arg, bool more, const struct error *error) {
     struct dispatcher *d = arg;
     d->holding = false;
-    if (more)
+    if (more) {
         d->survey_at_ms = 0;
+    }
 }
 
 static void hold_inactive(struct dispatcher *d) {
     size_t count = 0;
     int *ids = memory_alloc(sizeof *ids * (HASH_COUNT(d->endpoints.by_id) + 1));
-    for (const struct endpoint *endpoint = d->endpoints.by_id; endpoint; endpoint = endpoint->hh.next)
-        if (!endpoint->version->active && !endpoint->gone && shard_may_claim(&d->shards, shard_of(endpoint->id)))
+    for (const struct endpoint *endpoint = d->endpoints.by_id; endpoint; endpoint = endpoint->hh.next) {
+        if (!endpoint->version->active && !endpoint->gone && shard_may_claim(&d->shards, shard_of(endpoint->id))) {
             ids[count++] = endpoint->id;
+        }
+    }
     if (count) {
         d->holding = true;
         d->store->hold(d->store->arg, ids, count, held_answered, d);
@@ -34,23 +37,28 @@ static void held_were_found(void *arg, const int *subscription_ids, size_t count
     struct dispatcher *d = arg;
     for (size_t i = 0; i < count; i++) {
         struct endpoint *endpoint = endpoint_find(&d->endpoints, subscription_ids[i]);
-        if (endpoint)
+        if (endpoint) {
             endpoint_hold(&d->endpoints, endpoint);
+        }
     }
 }
 
 static void held_were_released(void *arg, const struct job_release *released, size_t count, const struct error *error) {
     struct dispatcher *d = arg;
     d->releasing = false;
-    if (error)
+    if (error) {
         return;
+    }
     for (struct endpoint *endpoint = d->endpoints.by_id; endpoint; endpoint = endpoint->hh.next) {
-        if (!endpoint->release_asked)
+        if (!endpoint->release_asked) {
             continue;
+        }
         int went = 0;
-        for (size_t i = 0; i < count; i++)
-            if (released[i].subscription_id == endpoint->id)
+        for (size_t i = 0; i < count; i++) {
+            if (released[i].subscription_id == endpoint->id) {
                 went = released[i].count;
+            }
+        }
         endpoint_released(endpoint, endpoint->release_asked, went);
         endpoint->release_asked = 0;
     }
@@ -59,18 +67,21 @@ static void held_were_released(void *arg, const struct job_release *released, si
 
 // Each at its own rate.
 void waiting_release(struct dispatcher *d, uint64_t now_ms) {
-    if (d->releasing)
+    if (d->releasing) {
         return;
+    }
     struct job_release *releases = memory_alloc(sizeof *releases * (HASH_COUNT(d->endpoints.by_id) + 1));
     size_t count = 0;
     for (struct endpoint *endpoint = d->endpoints.by_id; endpoint; endpoint = endpoint->hh.next) {
         endpoint->release_asked = 0;
         if (!endpoint->held || endpoint->gone || !endpoint->version->active ||
-            !(dispatcher_claimable(d) & shard_bit(shard_of(endpoint->id))))
+            !(dispatcher_claimable(d) & shard_bit(shard_of(endpoint->id)))) {
             continue;
+        }
         endpoint->release_asked = endpoint_may_release(endpoint, now_ms, RELEASE_MOST);
-        if (endpoint->release_asked == 0)
+        if (endpoint->release_asked == 0) {
             continue;
+        }
         releases[count] = (struct job_release){.subscription_id = endpoint->id, .count = endpoint->release_asked};
         count++;
     }
@@ -87,20 +98,24 @@ static void promote_answered(void *arg, const int *subscription_ids, size_t coun
     d->promoting = false;
     uint64_t now = clock_ms();
     d->promote_at_ms = now + SURVEY_MS;
-    if (error)
+    if (error) {
         return;
+    }
     for (size_t i = 0; i < count; i++) {
         struct endpoint *endpoint = endpoint_find(&d->endpoints, subscription_ids[i]);
-        if (endpoint)
+        if (endpoint) {
             endpoint->hungry = true; // from which seq on a notification says
+        }
     }
-    if (more)
+    if (more) {
         d->promote_at_ms = now;
-    else if (next_due_ms >= 0 && next_due_ms < SURVEY_MS)
+    } else if (next_due_ms >= 0 && next_due_ms < SURVEY_MS) {
         d->promote_at_ms = now + (uint64_t)next_due_ms;
+    }
     d->promoted = count == 0 && !more;
-    if (count)
+    if (count) {
         d->promote_at_ms = d->promote_at_ms < now + POLL_MS ? d->promote_at_ms : now + POLL_MS;
+    }
     dispatcher_touch(d);
 }
 
@@ -110,8 +125,9 @@ void waiting_promote(struct dispatcher *d) {
 }
 
 void waiting_survey(struct dispatcher *d, uint64_t now_ms) {
-    if (!d->holding)
+    if (!d->holding) {
         hold_inactive(d);
+    }
     if (now_ms >= d->held_survey_at_ms) {
         d->held_survey_at_ms = now_ms + HELD_SURVEY_MS;
         d->store->held(d->store->arg, held_were_found, d);

@@ -4,14 +4,16 @@
 #include <time.h>
 
 static char *hex(char *at, uint64_t value, int digits) {
-    for (int i = digits; i-- > 0; value >>= 4)
+    for (int i = digits; i-- > 0; value >>= 4) {
         at[i] = "0123456789abcdef"[value & 15];
+    }
     return at + digits;
 }
 
 static char *decimal(char *at, uint64_t value, int digits, char after) {
-    for (int i = digits; i-- > 0; value /= 10)
+    for (int i = digits; i-- > 0; value /= 10) {
         at[i] = (char)('0' + value % 10);
+    }
     at[digits] = after;
     return at + digits + 1;
 }

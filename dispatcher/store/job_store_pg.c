@@ -1,15 +1,15 @@
 // The happy path: calls become batches on one pipelined connection and answers come back in order. The failure modes
 // are those of db_conn: every call in flight is answered with an error, and on_down says that the shards are gone.
 #include "dispatcher/store/job_store_pg.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
-#include "common/db/db_conn.h"
-#include "dispatcher/store/event_id.h"
 #include "common/base/memory.h"
-#include "dispatcher/lane/job_hints.h"
+#include "common/base/random.h"
 #include "common/db/db_array.h"
+#include "common/db/db_conn.h"
+#include "dispatcher/lane/job_hints.h"
 #include "dispatcher/sql.h"
+#include "dispatcher/store/event_id.h"
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -77,8 +77,9 @@ static int64_t cell_int(const PGresult *result, int row, int column) {
 // job_mode's answer says what time it is there.
 static void time_told(const struct call *call, const PGresult *mode) {
     const struct job_store_pg_options *options = &call->store->options;
-    if (options->on_time)
+    if (options->on_time) {
         options->on_time(options->arg, call->sent_us, cell_int(mode, 0, PQnfields(mode) - 1));
+    }
 }
 
 // One statement on the job tables, behind job_mode: its result is the second.
@@ -103,13 +104,15 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
     struct buffer arrays[FINISH_ARRAYS] = {0};
     const int array_count = plain ? DELIVERED_ARRAYS : FINISH_ARRAYS;
     size_t count = 0;
-    for (int i = 0; i < array_count; i++)
+    for (int i = 0; i < array_count; i++) {
         db_array_begin(&arrays[i]);
+    }
     uint64_t now = clock_ms();
     for (size_t i = 0; i < round->end_count; i++) {
         const struct job_end *end = round->ends[i];
-        if (end_is_plain(end) != plain)
+        if (end_is_plain(end) != plain) {
             continue;
+        }
         count++;
         struct buffer *to = arrays;
         db_array_int(to++, end->ref.subscription_id);
@@ -122,10 +125,11 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
         db_array_number(to++, end->tls_ms);
         db_array_number(to++, end->first_byte_ms);
         db_array_number(to++, end->total_ms);
-        if (end->status > 0)
+        if (end->status > 0) {
             db_array_int(to++, end->status);
-        else
+        } else {
             db_array_null(to++);
+        }
         db_array_text(to++, end->peer);
         db_array_text(to++, end->response_head);
         if (!plain) {
@@ -140,12 +144,15 @@ static bool add_finish(struct db_batch *batch, const struct job_round *round, bo
         assert(to == arrays + array_count);
     }
     const char *values[FINISH_ARRAYS];
-    for (int i = 0; i < array_count; i++)
+    for (int i = 0; i < array_count; i++) {
         values[i] = db_array_end(&arrays[i]);
-    if (count)
+    }
+    if (count) {
         db_batch_add(batch, plain ? &sql_job_finish_delivered : &sql_job_finish, array_count, values);
-    for (int i = 0; i < array_count; i++)
+    }
+    for (int i = 0; i < array_count; i++) {
         buffer_free(&arrays[i]);
+    }
     return count > 0;
 }
 
@@ -190,11 +197,13 @@ static int add_consequences(struct db_batch *batch, const struct job_round *roun
             poisoned_count++;
         }
     }
-    if (passed_count)
+    if (passed_count) {
         db_batch_add(batch, &sql_job_unblock, 2, (const char *[]){db_array_end(&ids), db_array_end(&subjects)});
-    if (poisoned_count)
+    }
+    if (poisoned_count) {
         db_batch_add(batch, &sql_job_poisoned, 3,
                      (const char *[]){db_array_end(&poisoned), db_array_end(&seqs), db_array_end(&attempts)});
+    }
     buffer_free(&ids);
     buffer_free(&subjects);
     buffer_free(&poisoned);
@@ -208,12 +217,14 @@ static bool add_claim(struct db_batch *batch, const struct job_round *round, boo
     enum { ARRAYS = 5 };
     struct buffer arrays[ARRAYS] = {0};
     size_t count = 0;
-    for (int i = 0; i < ARRAYS; i++)
+    for (int i = 0; i < ARRAYS; i++) {
         db_array_begin(&arrays[i]);
+    }
     for (size_t i = 0; i < round->claim_count; i++) {
         const struct job_claim *claim = &round->claims[i];
-        if (claim->ordered != ordered)
+        if (claim->ordered != ordered) {
             continue;
+        }
         db_array_int(&arrays[0], claim->subscription_id);
         db_array_int(&arrays[1], claim->slots);
         db_array_int(&arrays[2], claim->lease_ms);
@@ -226,27 +237,32 @@ static bool add_claim(struct db_batch *batch, const struct job_round *round, boo
     snprintf(bytes, sizeof bytes, "%d", JOB_ROUND_BYTES);
     snprintf(grace, sizeof grace, "%" PRIu64, round->throttle_grace_ms);
     const char *values[ARRAYS + 3] = {[ARRAYS] = token, bytes, grace};
-    for (int i = 0; i < ARRAYS; i++)
+    for (int i = 0; i < ARRAYS; i++) {
         values[i] = db_array_end(&arrays[i]);
-    if (count)
+    }
+    if (count) {
         db_batch_add(batch, ordered ? &sql_job_claim_ordered : &sql_job_claim, ARRAYS + 3, values);
-    for (int i = 0; i < ARRAYS; i++)
+    }
+    for (int i = 0; i < ARRAYS; i++) {
         buffer_free(&arrays[i]);
+    }
     return count > 0;
 }
 
 // From `statements` results, one after the other.
 static struct job_ref *read_refs(const PGresult *const *results, int statements, size_t *ret_count) {
     size_t rows = 0, count = 0;
-    for (int i = 0; i < statements; i++)
+    for (int i = 0; i < statements; i++) {
         rows += (size_t)PQntuples(results[i]);
+    }
     struct job_ref *refs = memory_alloc(sizeof *refs * (rows + 1));
     for (int i = 0; i < statements; i++) {
         bool tokens = PQnfields(results[i]) > 2;
-        for (int row = 0; row < PQntuples(results[i]); row++)
+        for (int row = 0; row < PQntuples(results[i]); row++) {
             refs[count++] = (struct job_ref){.subscription_id = (int)cell_int(results[i], row, 0),
                                              .event_seq = cell_int(results[i], row, 1),
                                              .token = tokens ? cell_int(results[i], row, 2) : 0};
+        }
     }
     *ret_count = rows;
     return refs;
@@ -286,8 +302,9 @@ static size_t read_claimed(const PGresult *result, struct claimed_job *jobs, str
                                     .throttled_long = PQgetvalue(result, i, THROTTLED_LONG)[0] == 't',
                                     .type = cell(result, i, TYPE),
                                     .subject = cell(result, i, SUBJECT)};
-        if (!job->type)
+        if (!job->type) {
             continue;
+        }
         char id[EVENT_ID_BYTES], time[EVENT_TIME_BYTES];
         event_id_write(id, cell_int(result, i, OCCURRED), job->event_seq);
         event_time_write(time, cell_int(result, i, OCCURRED));
@@ -307,15 +324,18 @@ static size_t read_claimed(const PGresult *result, struct claimed_job *jobs, str
 static struct claimed_job *read_claims(const struct call *call, const struct db_reply *reply, struct claim_texts *texts,
                                        size_t *ret_count) {
     size_t rows = 0, count = 0;
-    for (int i = 0; i < call->claims; i++)
+    for (int i = 0; i < call->claims; i++) {
         rows += (size_t)PQntuples(reply->results[call->claim_at + i]);
+    }
     struct claimed_job *jobs = memory_alloc(sizeof *jobs * (rows + 1));
     texts->offsets = memory_alloc(sizeof *texts->offsets * 3 * (rows + 1));
-    for (int i = 0; i < call->claims; i++)
+    for (int i = 0; i < call->claims; i++) {
         count += read_claimed(reply->results[call->claim_at + i], jobs, texts, count);
+    }
     for (size_t i = 0; i < count; i++) {
-        if (!jobs[i].type)
+        if (!jobs[i].type) {
             continue;
+        }
         jobs[i].event_id = texts->bytes.bytes + texts->offsets[3 * i];
         jobs[i].occurred_at = texts->bytes.bytes + texts->offsets[3 * i + 1];
         jobs[i].data = texts->bytes.bytes + texts->offsets[3 * i + 2];
@@ -332,12 +352,15 @@ static void round_answered(void *arg, const struct db_reply *reply, const struct
     struct claim_texts texts = {0};
     if (reply) {
         time_told(call, reply->results[0]); // before the jobs are sent
-        if (call->finish_at >= 0)
+        if (call->finish_at >= 0) {
             result.ended = ended = read_refs(&reply->results[call->finish_at], call->finishes, &result.ended_count);
-        if (call->renew_at >= 0)
+        }
+        if (call->renew_at >= 0) {
             result.renewed = renewed = read_refs(&reply->results[call->renew_at], 1, &result.renewed_count);
-        if (call->claim_at >= 0)
+        }
+        if (call->claim_at >= 0) {
             result.claimed = claimed = read_claims(call, reply, &texts, &result.claimed_count);
+        }
     }
     call->done.round(call->done_arg, reply ? &result : NULL, error);
     free(ended);
@@ -375,8 +398,9 @@ static void store_round(void *arg, const struct job_round *round, job_round_done
     if (round->disable_count) {
         struct buffer ids = {0};
         db_array_begin(&ids);
-        for (size_t i = 0; i < round->disable_count; i++)
+        for (size_t i = 0; i < round->disable_count; i++) {
             db_array_int(&ids, round->disables[i]);
+        }
         db_batch_add(batch, &sql_subscription_disable, 1, (const char *[]){db_array_end(&ids)});
         buffer_free(&ids);
         at++;
@@ -398,7 +422,7 @@ static void changes_answered(void *arg, const struct db_reply *reply, const stru
         const PGresult *result = reply->results[0];
         count = (size_t)PQntuples(result);
         changes = memory_alloc(sizeof *changes * (count + 1));
-        for (int i = 0; i < (int)count; i++)
+        for (int i = 0; i < (int)count; i++) {
             changes[i] = (struct subscription_change){.id = (int)cell_int(result, i, 0),
                                                       .name = cell(result, i, 1),
                                                       .kind = cell(result, i, 2),
@@ -411,6 +435,7 @@ static void changes_answered(void *arg, const struct db_reply *reply, const stru
                                                       .failing_ms = cell_int(result, i, 9),
                                                       .idle_ms = cell_int(result, i, 10),
                                                       .seal_id = cell(result, i, 11)};
+        }
     }
     call->done.changes(call->done_arg, changes, count, error);
     free(changes);
@@ -446,8 +471,9 @@ struct id_list {
 
 static void collect_id(void *arg, int value) {
     struct id_list *list = arg;
-    if (list->count < PROMOTE_LIMIT)
+    if (list->count < PROMOTE_LIMIT) {
         list->ids[list->count++] = value;
+    }
 }
 
 static void promote_answered(void *arg, const struct db_reply *reply, const struct error *error) {
@@ -460,8 +486,9 @@ static void promote_answered(void *arg, const struct db_reply *reply, const stru
         const PGresult *result = reply->results[1];
         more = cell_int(result, 0, 0) >= PROMOTE_LIMIT;
         db_array_each_int(PQgetvalue(result, 0, 1), collect_id, &list);
-        if (cell(result, 0, 3))
+        if (cell(result, 0, 3)) {
             next_due_ms = cell_int(result, 0, 3) > 0 ? cell_int(result, 0, 3) : 0;
+        }
     }
     call->done.promoted(call->done_arg, list.ids, list.count, more, next_due_ms, error);
     free(call);
@@ -484,8 +511,9 @@ static void hold_answered(void *arg, const struct db_reply *reply, const struct 
 
 static void write_ids(struct buffer *array, const int *ids, size_t count) {
     db_array_begin(array);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         db_array_int(array, ids[i]);
+    }
     db_array_end(array);
 }
 
@@ -508,8 +536,9 @@ static void held_found(void *arg, const struct db_reply *reply, const struct err
     struct call *call = arg;
     size_t count = reply ? (size_t)PQntuples(reply->results[1]) : 0;
     int *ids = memory_alloc(sizeof *ids * (count + 1));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         ids[i] = (int)cell_int(reply->results[1], (int)i, 0);
+    }
     call->done.held_found(call->done_arg, ids, count, error);
     free(ids);
     free(call);
@@ -526,9 +555,10 @@ static void released(void *arg, const struct db_reply *reply, const struct error
     struct call *call = arg;
     size_t count = reply ? (size_t)PQntuples(reply->results[1]) : 0;
     struct job_release *releases = memory_alloc(sizeof *releases * (count + 1));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         releases[i] = (struct job_release){.subscription_id = (int)cell_int(reply->results[1], (int)i, 0),
                                            .count = (int)cell_int(reply->results[1], (int)i, 1)};
+    }
     call->done.released(call->done_arg, releases, count, error);
     free(releases);
     free(call);
@@ -573,9 +603,11 @@ static void store_survey(void *arg, survey_done *done, void *done_arg) {
 static void shards_answered(void *arg, const struct db_reply *reply, const struct error *error) {
     struct call *call = arg;
     uint64_t shards = 0;
-    for (int i = 0; reply && i < PQntuples(reply->results[0]); i++)
-        if (PQgetvalue(reply->results[0], i, 1)[0] == 't')
+    for (int i = 0; reply && i < PQntuples(reply->results[0]); i++) {
+        if (PQgetvalue(reply->results[0], i, 1)[0] == 't') {
             shards |= shard_bit((int)cell_int(reply->results[0], i, 0));
+        }
+    }
     call->done.shards(call->done_arg, shards, error);
     free(call);
 }
@@ -586,9 +618,11 @@ static void send_shards(struct job_store_pg *store, const struct db_statement *s
     call->done.shards = done;
     struct buffer ids = {0};
     db_array_begin(&ids);
-    for (int shard = 0; shard < SHARD_COUNT; shard++)
-        if (shards & shard_bit(shard))
+    for (int shard = 0; shard < SHARD_COUNT; shard++) {
+        if (shards & shard_bit(shard)) {
             db_array_int(&ids, shard);
+        }
+    }
     const char *values[] = {db_array_end(&ids), store->lock_offset};
     db_query(store->conn, statement, 2, values, DEADLINE_MS, shards_answered, call);
     buffer_free(&ids);
@@ -606,11 +640,12 @@ static void leases_answered(void *arg, const struct db_reply *reply, const struc
     struct call *call = arg;
     size_t count = reply ? (size_t)PQntuples(reply->results[1]) : 0;
     struct lease_count *counts = memory_alloc(sizeof *counts * (count + 1));
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         counts[i] = (struct lease_count){.subscription_id = (int)cell_int(reply->results[1], (int)i, 0),
                                          .leases = (int)cell_int(reply->results[1], (int)i, 1),
                                          .owner = cell_int(reply->results[1], (int)i, 2),
                                          .present = PQgetvalue(reply->results[1], (int)i, 3)[0] == 't'};
+    }
     call->done.leases(call->done_arg, counts, count, error);
     free(counts);
     free(call);
@@ -644,8 +679,9 @@ static void store_cut(void *arg, const struct lease_count *leases, size_t count)
 // ---- The connection
 
 void job_store_pg_name_session(struct job_store_pg *store, const char *addition) {
-    if (!store->conn || !db_conn_is_up(store->conn))
+    if (!store->conn || !db_conn_is_up(store->conn)) {
         return;
+    }
     struct buffer name = {0};
     buffer_format(&name, "%s%s", application_name, addition);
     db_query(store->conn, &sql_session_name, 1, (const char *[]){buffer_cstr(&name)}, DEADLINE_MS, NULL, NULL);
@@ -662,8 +698,9 @@ static uint64_t store_answered_ms(void *arg) {
 
 static void joined(void *arg, const struct db_reply *reply, const struct error *error) {
     struct job_store_pg *store = arg;
-    if (!error)
+    if (!error) {
         store->options.on_up(store->options.arg);
+    }
 }
 
 static void conn_up(void *arg, struct db_conn *conn) {
@@ -735,23 +772,26 @@ struct closing {
 static void hints_closed(void *arg) {
     struct closing *closing = arg;
     free(closing->store);
-    if (closing->on_closed)
+    if (closing->on_closed) {
         closing->on_closed(closing->arg);
+    }
     free(closing);
 }
 
 static void conn_closed(void *arg) {
     struct closing *closing = arg;
-    if (closing->store)
+    if (closing->store) {
         job_hints_close(&closing->store->hints, hints_closed, closing);
-    else
+    } else {
         hints_closed(closing);
+    }
 }
 
 void job_store_pg_close(struct job_store_pg *store, void (*on_closed)(void *arg), void *arg) {
     struct closing *closing = memory_alloc(sizeof *closing);
     *closing = (struct closing){.store = store, .on_closed = on_closed, .arg = arg};
-    if (store)
+    if (store) {
         job_hints_stop(&store->hints);
+    }
     db_conn_close(store ? store->conn : NULL, conn_closed, closing);
 }

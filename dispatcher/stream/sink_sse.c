@@ -8,18 +8,18 @@
 // A job that fails alone is counted, set aside and tried again alone (2 s doubling to 1 min), while the others go on
 // without it; its fifth failure poisons it and marks the log.
 #include "dispatcher/stream/sink_sse.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
-#include "common/db/db_conn.h"
-#include "common/db/db_error.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/base/random.h"
+#include "common/db/db_array.h"
+#include "common/db/db_conn.h"
+#include "common/db/db_error.h"
 #include "common/redis/redis_conn.h"
 #include "common/redis/stream_message.h"
 #include "dispatcher/metrics.h"
-#include "common/db/db_array.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -90,9 +90,11 @@ static void seq_add(struct seq_list *list, int64_t seq) {
 }
 
 static void seq_remove(struct seq_list *list, int64_t seq) {
-    for (size_t i = 0; i < list->count; i++)
-        if (list->seqs[i] == seq)
+    for (size_t i = 0; i < list->count; i++) {
+        if (list->seqs[i] == seq) {
             list->seqs[i--] = list->seqs[--list->count];
+        }
+    }
 }
 
 // ---- What was appended
@@ -110,15 +112,17 @@ static void publish(struct stream *stream, const PGresult *result, int from, int
         stream_message_entry(&sse->message, &entry);
     }
     // A message that is lost here is a gap to the gateways, and they read the log.
-    if (stream_message_sign(&sse->message, &sse->keys.keys[0], stream->channel))
+    if (stream_message_sign(&sse->message, &sse->keys.keys[0], stream->channel)) {
         redis_conn_publish(sse->redis, stream->channel, sse->message.bytes, sse->message.length);
+    }
 }
 
 static void appended(struct stream *stream, const PGresult *result) {
     int rows = PQntuples(result);
     stream->sse->progress_ms = clock_ms();
-    if (rows == 0)
+    if (rows == 0) {
         return;
+    }
     metric_add(METRIC_ATTEMPTS, lane, "delivered", rows);
     metric_set(METRIC_STREAM_POSITION, NULL, NULL, strtod(PQgetvalue(result, rows - 1, 0), NULL));
     bool publishes = stream->sse->redis && stream->sse->keys.count > 0;
@@ -137,11 +141,13 @@ static bool is_data_fault(const struct error *error) {
 static void system_fault(struct stream *stream, const struct error *error) {
     stream->state = STATE_IDLE;
     stream->woken = true;
-    uint64_t wait_ms = db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
+    uint64_t wait_ms =
+        db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
     stream->retry_at_ms = clock_ms() + wait_ms;
-    if (stream->sse->up && error->code != ERROR_CANCELLED)
+    if (stream->sse->up && error->code != ERROR_CANCELLED) {
         log_warn("append_failed", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text),
                  LOG_INT("retry_ms", wait_ms));
+    }
 }
 
 static void send_append(struct stream *stream, int64_t lowest, int64_t highest, const struct seq_list *except,
@@ -153,8 +159,9 @@ static void send_append(struct stream *stream, int64_t lowest, int64_t highest, 
     snprintf(to, sizeof to, "%" PRId64, highest);
     struct buffer seqs = {0};
     db_array_begin(&seqs);
-    for (size_t i = 0; except && i < except->count; i++)
+    for (size_t i = 0; except && i < except->count; i++) {
         db_array_int(&seqs, except->seqs[i]);
+    }
     const char *values[] = {id, from, to, db_array_end(&seqs), sse->redis ? "f" : "t"};
     struct db_batch *batch = db_batch_begin(sse->conn);
     db_batch_add(batch, &sql_stream_lock, 1, values);
@@ -173,8 +180,9 @@ static void suspects_listed(void *arg, const struct db_reply *reply, const struc
         return;
     }
     stream->suspects.count = stream->suspect_at = 0;
-    for (int i = 0; i < PQntuples(reply->results[0]); i++)
+    for (int i = 0; i < PQntuples(reply->results[0]); i++) {
         seq_add(&stream->suspects, strtoll(PQgetvalue(reply->results[0], i, 0), NULL, 10));
+    }
     try_next(stream);
 }
 
@@ -184,8 +192,9 @@ static void list_suspects(struct stream *stream) {
     snprintf(id, sizeof id, "%d", stream->id);
     struct buffer seqs = {0};
     db_array_begin(&seqs);
-    for (size_t i = 0; i < stream->faulty.count; i++)
+    for (size_t i = 0; i < stream->faulty.count; i++) {
         db_array_int(&seqs, stream->faulty.seqs[i]);
+    }
     db_query(stream->sse->conn, &sql_stream_suspects, 2, (const char *[]){id, db_array_end(&seqs)}, DEADLINE_MS,
              suspects_listed, stream);
     buffer_free(&seqs);
@@ -262,10 +271,11 @@ static void try_next(struct stream *stream) {
         send_append(stream, seq, seq, NULL, one_done);
         return;
     }
-    if (stream->faulty.count > 0)
+    if (stream->faulty.count > 0) {
         stream->faulty_at_ms = clock_ms() + backoff_next_ms(&stream->data_backoff, random_unit());
-    else
+    } else {
         backoff_reset(&stream->data_backoff);
+    }
     stream->state = STATE_IDLE;
     stream->woken = true;
     stream_advance(stream);
@@ -273,28 +283,34 @@ static void try_next(struct stream *stream) {
 
 static void retry_faulty(struct stream *stream) {
     stream->suspects.count = stream->suspect_at = 0;
-    for (size_t i = 0; i < stream->faulty.count; i++)
+    for (size_t i = 0; i < stream->faulty.count; i++) {
         seq_add(&stream->suspects, stream->faulty.seqs[i]);
+    }
     try_next(stream);
 }
 
 // ---- What to do next
 
 static bool is_drained(const struct sink_sse *sse) {
-    for (const struct stream *stream = sse->streams; stream; stream = stream->next)
-        if (stream->state != STATE_IDLE || stream->woken || stream->faulty.count > 0)
+    for (const struct stream *stream = sse->streams; stream; stream = stream->next) {
+        if (stream->state != STATE_IDLE || stream->woken || stream->faulty.count > 0) {
             return false;
+        }
+    }
     return sse->up && sse->listed_once;
 }
 
 static void stop_check(struct sink_sse *sse) {
-    if (!sse->stopping || sse->stopped)
+    if (!sse->stopping || sse->stopped) {
         return;
+    }
     bool in_flight = false;
-    for (const struct stream *stream = sse->streams; stream; stream = stream->next)
+    for (const struct stream *stream = sse->streams; stream; stream = stream->next) {
         in_flight = in_flight || stream->state != STATE_IDLE;
-    if (in_flight && clock_ms() < sse->stop_ms + STOP_MS)
+    }
+    if (in_flight && clock_ms() < sse->stop_ms + STOP_MS) {
         return;
+    }
     sse->stopped = true;
     sse->on_stopped(sse->stopped_arg);
 }
@@ -307,8 +323,9 @@ static void stream_advance(struct stream *stream) {
         uv_timer_start(&sse->timer, on_timer, 0, 0);
         return;
     }
-    if (!sse->up || stream->state != STATE_IDLE || now < stream->retry_at_ms)
+    if (!sse->up || stream->state != STATE_IDLE || now < stream->retry_at_ms) {
         return;
+    }
     if (stream->faulty.count > 0 && now >= stream->faulty_at_ms) {
         retry_faulty(stream);
     } else if (stream->woken && stream->listed) {
@@ -323,9 +340,11 @@ static void stream_advance(struct stream *stream) {
 // ---- Streams
 
 static struct stream *stream_find(struct sink_sse *sse, int id) {
-    for (struct stream *stream = sse->streams; stream; stream = stream->next)
-        if (stream->id == id)
+    for (struct stream *stream = sse->streams; stream; stream = stream->next) {
+        if (stream->id == id) {
             return stream;
+        }
+    }
     struct stream *stream = memory_alloc(sizeof *stream);
     *stream = (struct stream){.next = sse->streams,
                               .sse = sse,
@@ -340,27 +359,32 @@ static struct stream *stream_find(struct sink_sse *sse, int id) {
 static void streams_listed(void *arg, const struct db_reply *reply, const struct error *error) {
     struct sink_sse *sse = arg;
     sse->listing = false;
-    if (error)
+    if (error) {
         return;
+    }
     sse->listed_once = true;
     sse->progress_ms = clock_ms();
-    for (struct stream *stream = sse->streams; stream; stream = stream->next)
+    for (struct stream *stream = sse->streams; stream; stream = stream->next) {
         stream->listed = false;
+    }
     stream_keys_clear(&sse->keys);
     for (int i = 0; i < PQntuples(reply->results[0]); i++) {
-        if (i == 0)
+        if (i == 0) {
             stream_keys_add(&sse->keys, PQgetvalue(reply->results[0], i, 2), PQgetvalue(reply->results[0], i, 3));
+        }
         struct stream *stream = stream_find(sse, atoi(PQgetvalue(reply->results[0], i, 0)));
         stream_channel(stream->channel, sizeof stream->channel, PQgetvalue(reply->results[0], i, 1), stream->id);
         stream->listed = true;
     }
     for (struct stream *stream = sse->streams; stream; stream = stream->next) {
-        if (!stream->listed)
+        if (!stream->listed) {
             stream->woken = false; // paused or gone
+        }
         stream_advance(stream);
     }
-    if (!sse->streams && sse->options.on_drained && !sse->stopping)
+    if (!sse->streams && sse->options.on_drained && !sse->stopping) {
         sse->options.on_drained(sse->options.arg);
+    }
 }
 
 static void on_timer(uv_timer_t *timer) {
@@ -386,8 +410,9 @@ void sink_sse_wake(struct sink_sse *sse) {
 }
 
 const char *sink_sse_unready(const struct sink_sse *sse) {
-    if (!sse->up)
+    if (!sse->up) {
         return "database: not connected";
+    }
     return clock_ms() > sse->progress_ms + UNREADY_MS ? "database: no answer" : NULL;
 }
 
@@ -398,8 +423,9 @@ static void conn_up(void *arg, struct db_conn *conn) {
     sse->conn = conn;
     sse->up = true;
     sse->list_at_ms = 0;
-    for (struct stream *stream = sse->streams; stream; stream = stream->next)
+    for (struct stream *stream = sse->streams; stream; stream = stream->next) {
         stream->retry_at_ms = 0;
+    }
     uv_timer_start(&sse->timer, on_timer, 0, 0);
     sse->options.on_up(sse->options.arg);
 }
@@ -426,12 +452,13 @@ struct sink_sse *sink_sse_new(uv_loop_t *loop, const struct sink_sse_options *op
     uv_timer_init(loop, &sse->timer);
     sse->timer.data = sse;
     uv_timer_start(&sse->timer, on_timer, POLL_MS, 0);
-    if (options->redis_url)
+    if (options->redis_url) {
         sse->redis = redis_conn_new(loop, &(struct redis_conn_options){.url = options->redis_url,
                                                                        .ca_file = options->redis_ca,
                                                                        .arg = sse,
                                                                        .on_up = redis_up,
                                                                        .on_down = redis_down});
+    }
     sse->conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,
                                                             .direct_url = options->direct_url,
                                                             .application_name = "rowbell-dispatcher-sse",
@@ -452,8 +479,9 @@ void sink_sse_stop(struct sink_sse *sse, void (*on_stopped)(void *arg), void *ar
 }
 
 static void part_closed(struct sink_sse *sse) {
-    if (--sse->open_parts > 0)
+    if (--sse->open_parts > 0) {
         return;
+    }
     while (sse->streams) {
         struct stream *stream = sse->streams;
         sse->streams = stream->next;
@@ -466,8 +494,9 @@ static void part_closed(struct sink_sse *sse) {
     void (*on_closed)(void *) = sse->on_closed;
     void *arg = sse->closed_arg;
     free(sse);
-    if (on_closed)
+    if (on_closed) {
         on_closed(arg);
+    }
 }
 
 static void client_closed(void *arg) {
@@ -486,8 +515,9 @@ static void conn_closed(void *arg) {
 
 void sink_sse_close(struct sink_sse *sse, void (*on_closed)(void *arg), void *arg) {
     if (!sse) {
-        if (on_closed)
+        if (on_closed) {
             on_closed(arg);
+        }
         return;
     }
     sse->stopping = sse->stopped = true;

@@ -14,7 +14,7 @@ static const char *const class_names[] = {
 };
 
 const char *attempt_class_name(enum attempt_class class) {
-    assert((size_t) class < sizeof class_names / sizeof *class_names);
+    assert((size_t)class < sizeof class_names / sizeof *class_names);
     return class_names[class];
 }
 
@@ -51,11 +51,13 @@ static const struct failure_rule {
 
 static bool parse_seconds(const char *text, uint64_t *ret_ms) {
     size_t length = strlen(text);
-    if (length == 0 || strspn(text, "0123456789") != length)
+    if (length == 0 || strspn(text, "0123456789") != length) {
         return false;
+    }
     uint64_t seconds = 0;
-    for (const char *digit = text; *digit && seconds <= RETRY_AFTER_MAX_MS; digit++)
+    for (const char *digit = text; *digit && seconds <= RETRY_AFTER_MAX_MS; digit++) {
         seconds = seconds * 10 + (uint64_t)(*digit - '0');
+    }
     *ret_ms = seconds * 1000;
     return true;
 }
@@ -74,8 +76,9 @@ static bool parse_date(const char *text, time_t *ret_time) {
     for (size_t i = 0; i < sizeof formats / sizeof *formats; i++) {
         struct tm parts = {0};
         const char *end = strptime(text, formats[i], &parts);
-        if (!end || *end != '\0')
+        if (!end || *end != '\0') {
             continue;
+        }
         time_t time = timegm(&parts);
         char again[64];
         if (gmtime_r(&time, &parts) && strftime(again, sizeof again, formats[i], &parts) > 0 &&
@@ -93,48 +96,55 @@ uint64_t retry_after_ms(const char *text, const char *date, int64_t now_s) {
     uint64_t ms = 0;
     time_t then, answered;
     if (!parse_seconds(text, &ms) && parse_date(text, &then)) {
-        if (date && parse_date(date, &answered))
+        if (date && parse_date(date, &answered)) {
             now_s = answered;
-        if (then > now_s)
+        }
+        if (then > now_s) {
             ms = (uint64_t)(then - now_s) * 1000;
+        }
     }
     return ms < RETRY_AFTER_MAX_MS ? ms : RETRY_AFTER_MAX_MS;
 }
 
 // What a subscription says of a status, in the terms of the table. Its Retry-After counts as it does usually.
 static struct status_rule rule_of_fate(struct status_rule rule, enum status_fate fate) {
-    if (fate == STATUS_USUAL)
+    if (fate == STATUS_USUAL) {
         return rule;
+    }
     bool usually_good = rule.verdict == VERDICT_DELIVERED;
     rule.verdict = fate == STATUS_DELIVERED ? VERDICT_DELIVERED
                    : fate == STATUS_RETRY   ? VERDICT_RETRY
                                             : VERDICT_REJECTED;
     rule.disables = fate == STATUS_DISABLE;
-    if (fate == STATUS_DELIVERED)
+    if (fate == STATUS_DELIVERED) {
         rule.class = CLASS_DELIVERED;
-    else if (usually_good)
+    } else if (usually_good) {
         rule.class = CLASS_REJECTED;
+    }
     return rule;
 }
 
 static void judge_status(struct attempt_outcome *outcome, const struct http_outcome *http,
                          const struct status_policy *policy, int64_t now_s) {
     const struct status_rule *usual = status_rules;
-    while (http->status < usual->from || http->status > usual->to)
+    while (http->status < usual->from || http->status > usual->to) {
         usual++;
+    }
     struct status_rule own = rule_of_fate(*usual, status_policy_find(policy, http->status));
     const struct status_rule *rule = &own;
     outcome->verdict = rule->verdict;
     outcome->class = rule->class;
     outcome->disable_subscription = rule->disables;
-    if (http->retry_after && rule->verdict == VERDICT_RETRY)
+    if (http->retry_after && rule->verdict == VERDICT_RETRY) {
         outcome->after_ms = retry_after_ms(http->retry_after, http->date, now_s);
+    }
     outcome->pause_endpoint = rule->pauses_endpoint && outcome->after_ms > 0;
 
     // Standard Webhooks, "webhook-delivery": the receiver steers by a header, whatever its status.
     const char *control = http->delivery_control ? http->delivery_control : "";
-    if (strcasecmp(control, "disable") == 0)
+    if (strcasecmp(control, "disable") == 0) {
         outcome->disable_subscription = true;
+    }
     if (strcasecmp(control, "abort-message") == 0 && rule->verdict != VERDICT_DELIVERED) {
         outcome->verdict = VERDICT_ABORTED;
         outcome->class = CLASS_ABORTED;
@@ -167,8 +177,9 @@ struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const 
         outcome.verdict = failure_rules[http->failure].verdict;
         outcome.class = failure_rules[http->failure].class;
         outcome.error = http->error;
-        if (http->failure == HTTP_DNS) // the log of attempts has its code
+        if (http->failure == HTTP_DNS) { // the log of attempts has its code
             outcome.response_head = http->error;
+        }
     }
     return outcome;
 }

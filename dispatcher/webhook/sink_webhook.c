@@ -45,8 +45,9 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
 
 static void webhook_forget(void *arg, struct subscription *subscription) {
     struct webhook_endpoint *endpoint = subscription->sink_state; // sends in flight have their own copies
-    if (endpoint)
+    if (endpoint) {
         webhook_endpoint_close(endpoint);
+    }
     free(endpoint);
     subscription->sink_state = NULL;
 }
@@ -77,10 +78,11 @@ static void on_answer(void *arg, const struct http_outcome *http) {
 
 static struct send *send_take(struct webhook *webhook) {
     struct send *send = webhook->free_sends;
-    if (send)
+    if (send) {
         webhook->free_sends = send->next_free;
-    else
+    } else {
         send = memory_alloc(sizeof *send);
+    }
     send->webhook = webhook;
     send->statuses.count = 0;
     return send;
@@ -125,8 +127,9 @@ static void on_client_closed(void *arg) {
     buffer_free(&webhook->headers);
     seal_keys_close(&webhook->keys);
     free(webhook);
-    if (on_closed)
+    if (on_closed) {
         on_closed(on_closed_arg);
+    }
 }
 
 static void webhook_close(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg) {

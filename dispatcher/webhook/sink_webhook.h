@@ -1,9 +1,9 @@
 // sink_webhook: a delivery as a signed HTTPS POST (Standard Webhooks 1.0), one attempt a send.
 // Its settings: common/webhook/webhook_endpoint.h.
 #pragma once
+#include "common/base/error.h"
 #include "common/db/database_clock.h"
 #include "common/net/egress.h"
-#include "common/base/error.h"
 #include "dispatcher/lane/sink.h"
 #include <stdbool.h>
 #include <uv.h>
@@ -14,7 +14,7 @@ struct sink_webhook_options {
     bool allow_http;                    // for all subscriptions
     long max_connections;               // open at once, idle ones included; 0: the client's default
     const char *ca_file;                // PEM; NULL: the system's
-    const char *secret_key;             // ROWBELL_SECRET_KEY (common/webhook/seal.h); NULL: sealed secrets cannot be opened
+    const char *secret_key; // ROWBELL_SECRET_KEY (common/webhook/seal.h); NULL: sealed secrets cannot be opened
 };
 
 // Fills *ret_sink; sink.close frees it all.

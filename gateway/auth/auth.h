@@ -5,8 +5,8 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/http/http_server.h"
-#include "gateway/config.h"
 #include "gateway/auth/grant.h"
+#include "gateway/config.h"
 #include <stdbool.h>
 #include <uv.h>
 

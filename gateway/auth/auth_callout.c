@@ -11,10 +11,10 @@
 // Calls in flight are bounded; a crowd that comes back at once is told to come a little later, and spreads.
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/http/http_client.h"
 #include "common/base/json_read.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/http/http_client.h"
 #include "gateway/auth/auth_way.h"
 #include <math.h>
 #include <openssl/crypto.h>

@@ -2,8 +2,8 @@
 // percent-encoded. Only peers of the listed ranges are believed; everybody else is refused, with and without the
 // header.
 #include "common/base/buffer.h"
-#include "common/net/egress.h"
 #include "common/base/memory.h"
+#include "common/net/egress.h"
 #include "gateway/auth/auth_way.h"
 #include <ctype.h>
 #include <stdlib.h>

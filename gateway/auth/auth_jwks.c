@@ -1,13 +1,13 @@
 // The happy path is: RESTING until the set is due (or somebody waits), READING, RESTING. The failure mode is a set that
 // cannot be had: the old keys stay, and the next reading comes sooner, with a backoff.
 #include "gateway/auth/auth_jwks.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/http/http_client.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/random.h"
+#include "common/http/http_client.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -106,7 +106,8 @@ static void reading_ended(struct auth_jwks *jwks, bool read, const struct error 
             jwks->keys.named = true;
         }
     }
-    uint64_t delay_ms = read ? jitter_ms(jwks->refresh_ms, 0.1, random_unit()) : backoff_next_ms(&jwks->backoff, random_unit());
+    uint64_t delay_ms =
+        read ? jitter_ms(jwks->refresh_ms, 0.1, random_unit()) : backoff_next_ms(&jwks->backoff, random_unit());
     tell(jwks, &jwks->now, read);
     if (!jwks->closing) {
         arm(jwks, jwks->next ? cooldown_left_ms(jwks) : delay_ms);

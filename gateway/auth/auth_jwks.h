@@ -4,8 +4,8 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
-#include "gateway/config.h"
 #include "gateway/auth/jwt_keys.h"
+#include "gateway/config.h"
 #include <stdbool.h>
 #include <uv.h>
 

@@ -3,9 +3,9 @@
 //
 // Whoever is beyond a bound is told to come back later, as at the cap of all (events_endpoint.h).
 #pragma once
-#include "gateway/http/client_address.h"
-#include "gateway/config.h"
 #include "gateway/auth/grant.h"
+#include "gateway/config.h"
+#include "gateway/http/client_address.h"
 #include <stdbool.h>
 
 struct admission;

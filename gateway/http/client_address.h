@@ -4,8 +4,8 @@
 // header (X-Forwarded-For, or Forwarded of RFC 7239) is, unless that is a trusted proxy too, and so on. What is left of
 // the first one that is not trusted is the client's own word and counts for nothing.
 #pragma once
-#include "common/net/egress.h"
 #include "common/http/http_request.h"
+#include "common/net/egress.h"
 #include <stdbool.h>
 
 struct client_address {

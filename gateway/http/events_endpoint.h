@@ -6,9 +6,9 @@
 // of the connection.
 #pragma once
 #include "common/http/http_server.h"
-#include "gateway/http/admission.h"
 #include "gateway/auth/auth.h"
 #include "gateway/config.h"
+#include "gateway/http/admission.h"
 #include "gateway/http/receipts_endpoint.h"
 #include "gateway/subscribers/subscriber.h"
 #include <stdbool.h>

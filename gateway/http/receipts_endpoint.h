@@ -6,9 +6,9 @@
 // opened with the first request, so a gateway that nobody asks has none.
 #pragma once
 #include "common/http/http_server.h"
-#include "gateway/http/admission.h"
 #include "gateway/auth/auth.h"
 #include "gateway/config.h"
+#include "gateway/http/admission.h"
 #include <stdbool.h>
 #include <uv.h>
 

@@ -3,8 +3,8 @@
 // queue stands). Past PATIENCE_MS a request is done with an error: the client is sent away and comes back.
 #include "gateway/stream/replay.h"
 #include "common/base/memory.h"
-#include "gateway/stream/frame.h"
 #include "gateway/metrics.h"
+#include "gateway/stream/frame.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <utlist.h>

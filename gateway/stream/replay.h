@@ -4,8 +4,8 @@
 #include "common/base/buffer.h"
 #include "common/base/error.h"
 #include "gateway/stream/resume.h"
-#include "gateway/subscribers/scope_index.h"
 #include "gateway/stream/stream_source.h"
+#include "gateway/subscribers/scope_index.h"
 #include "gateway/subscribers/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>

@@ -6,11 +6,11 @@
 #include "gateway/stream/source_log.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/db/db_conn.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "gateway/stream/log_rows.h"
+#include "common/db/db_conn.h"
 #include "gateway/sql.h"
+#include "gateway/stream/log_rows.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>

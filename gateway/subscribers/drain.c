@@ -1,8 +1,8 @@
 #include "gateway/subscribers/drain.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/base/random.h"
 #include <stdlib.h>
 
 struct drain {

@@ -10,13 +10,13 @@
 // <= `position` was given to its socket (or came before it); `pending` of those after it are in the ring, the first of
 // them at or after `cursor`; with a socket that is not full, pending is 0 after each write.
 #include "gateway/subscribers/subscriber.h"
-#include "common/base/random.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "gateway/stream/frame.h"
+#include "common/base/random.h"
 #include "gateway/metrics.h"
+#include "gateway/stream/frame.h"
 #include <assert.h>
 #include <errno.h>
 #include <netinet/in.h>

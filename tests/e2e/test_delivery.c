@@ -19,10 +19,11 @@ START_TEST(a_rate_is_kept_while_owners_change) { // 12
         queue(conn, unlimited, 20);
         receiver_wait(other, 20 * owners, WAIT_MS);
         sql_wait(conn, WAIT_MS, "select count(*) = 29 from rowbell.jobs");
-        if (owners == 1)
+        if (owners == 1) {
             stop(owner);
-        else if (owners == 2)
+        } else if (owners == 2) {
             daemon_signal(owner, SIGKILL);
+        }
     }
     ck_assert_int_eq(receiver_count(receiver), 1);
     sql_run(conn, "select rowbell.set_webhook('w', '{\"rate\": 100000}')");
@@ -169,8 +170,9 @@ static void record(PGconn *conn, int subscription, const char *subjects[], int c
 static void in_order(struct receiver *receiver, const char *subject) {
     int count = receiver_count(receiver), last = -1;
     for (int i = 0; i < count; i++) {
-        if (strcmp(subject_of(receiver, i), subject) != 0)
+        if (strcmp(subject_of(receiver, i), subject) != 0) {
             continue;
+        }
         int n = atoi(strstr(receiver_get(receiver, i).body, "\"n\": ") + 5);
         ck_assert_msg(n >= last, "%s: %d after %d", subject, n, last);
         last = n;

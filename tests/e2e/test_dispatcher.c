@@ -230,14 +230,16 @@ START_TEST(shards_are_spread_and_taken_over) { // G9
     wait_shards(conn, "32 32", WAIT_MS);
     struct daemon *third = start(webhook_only);
     wait_shards(conn, "20 22 22", WAIT_MS);
-    for (int i = 0; i < 8; i++)
+    for (int i = 0; i < 8; i++) {
         queue(conn, subscriptions[i], 20);
+    }
     sql_wait(conn, WAIT_MS, NO_JOBS);
     ck_assert_int_eq(receiver_count(receiver), 160);
     daemon_signal(second, SIGKILL);
     wait_shards(conn, "32 32", HANG_MS);
-    for (int i = 0; i < 8; i++)
+    for (int i = 0; i < 8; i++) {
         queue(conn, subscriptions[i], 5);
+    }
     sql_wait(conn, WAIT_MS, NO_JOBS);
     ck_assert_int_eq(receiver_count(receiver), 200);
     ck_assert_int_eq(distinct_ids(receiver), 200);

@@ -60,15 +60,17 @@ START_TEST(row_security_ends_each_program_and_doctor_names_each_table) {
     static const char *const tables[] = {"events", "migrations", "stream_log"};
     five_events();
     const char *urls[GROUPS], *operator_url = fixture_login("rowbell_operator");
-    for (int g = 0; g < GROUPS; g++)
+    for (int g = 0; g < GROUPS; g++) {
         urls[g] = fixture_login(groups[g][1]);
+    }
     for (size_t i = 0; i < sizeof tables / sizeof *tables; i++) {
         char sql[200], says[100];
         snprintf(sql, sizeof sql, "alter table rowbell.%s enable row level security", tables[i]);
         sql_run(conn, sql);
         snprintf(says, sizeof says, "row security is on for rowbell.%s", tables[i]);
-        for (int g = 0; g < GROUPS; g++)
+        for (int g = 0; g < GROUPS; g++) {
             expect_end(groups[g][0], urls[g], 4, says);
+        }
         expect_status(RUN("status", "--database-url", operator_url), 4);
         expect_text(err, says);
         expect_status(RUN("migrate"), 4);
@@ -115,8 +117,9 @@ static const struct {
 START_TEST(other_disturbances_are_named_and_the_remedy_helps) {
     five_events();
     sql_run(conn, disturbances[_i].sql);
-    if (!disturbances[_i].starts)
+    if (!disturbances[_i].starts) {
         expect_end("rowbell-relay", database_url, 4, disturbances[_i].says);
+    }
     follow_doctor(disturbances[_i].problem);
     ck_assert_int_eq(ONCE("rowbell-relay", database_url), 0);
     ck_assert_int_eq(pending(), 0);
@@ -171,13 +174,14 @@ START_TEST(revoked_rights_are_named_and_come_back_by_migrate) {
     expect_end(program, url, revocations[_i].status, revocations[_i].says);
     expect_status(RUN("migrate"), 0);
     expect_text(out, "nothing to do");
-    if (revocations[_i].group == 0)
+    if (revocations[_i].group == 0) {
         ck_assert_int_eq(ONCE(program, url), 0);
-    else if (revocations[_i].group == 2)
+    } else if (revocations[_i].group == 2) {
         gateway_start(WITH("--database-url", url));
-    else
+    } else {
         ck_assert_int_eq(
             sql_int(conn, "select has_table_privilege('rowbell_dispatcher', 'rowbell.jobs', 'select')::int"), 1);
+    }
 }
 END_TEST
 
@@ -241,8 +245,9 @@ START_TEST(a_login_that_is_read_only_is_told_where_that_was_set) {
     for (size_t i = 0; i < sizeof writing / sizeof *writing; i++) {
         const char *arguments[10];
         int count = 0;
-        for (; count < 6 && writing[i][count]; count++)
+        for (; count < 6 && writing[i][count]; count++) {
             arguments[count] = writing[i][count];
+        }
         arguments[count++] = "--database-url";
         arguments[count++] = url;
         arguments[count] = NULL;
@@ -311,8 +316,9 @@ START_TEST(a_failover_is_waited_for_and_said) {
     daemon_wait_log(dispatcher, "dispatcher_started", SOON_MS); // all of its sessions were there
     cluster_wait_caught_up(standby, primary);
     cluster_kill(primary);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         daemon_wait_log(processes[i], "the server is a hot standby", SOON_MS);
+    }
     cluster_promote(standby);
     conn = cluster_connect(standby);
     sql_run(conn, "insert into posts values ('after')");
@@ -360,8 +366,9 @@ START_TEST(a_parameter_of_another_tool_is_named) {
     char url[300];
     snprintf(url, sizeof url, "postgres://%s:hunter2@%s:%s/%s?%s", PQuser(conn), PQhost(conn), PQport(conn), PQdb(conn),
              queries[_i].query);
-    for (int g = 0; g < GROUPS; g++)
+    for (int g = 0; g < GROUPS; g++) {
         expect_end(groups[g][0], url, 2, queries[_i].says);
+    }
     expect_status(RUN("status", "--database-url", url), 2);
     expect_text(err, queries[_i].says);
     ck_assert_ptr_null(strstr(err, "hunter2"));

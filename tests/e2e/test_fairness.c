@@ -203,11 +203,12 @@ START_TEST(a_process_with_secrets_leaves_no_core_file) {
     FILE *limits = fopen(path, "r");
     ck_assert_ptr_nonnull(limits);
     bool found = false;
-    while (fgets(line, sizeof line, limits))
+    while (fgets(line, sizeof line, limits)) {
         if (strncmp(line, "Max core file size", 18) == 0) {
             found = true;
             ck_assert_msg(strtol(line + 18, NULL, 10) == 0 && !strstr(line, "unlimited"), "%s", line);
         }
+    }
     fclose(limits);
     ck_assert(found);
 }

@@ -65,9 +65,10 @@ static struct search_fake *add_index(PGconn *conn, int target, const char *scope
     const struct target *t = &targets[target];
     char sql[800], url[200] = "";
     struct search_fake *fake = t->fake ? search_fake_start(t->kind, t->authorization) : NULL;
-    if (fake)
+    if (fake) {
         snprintf(url, sizeof url, ", \"allow_http\": true, \"url\": \"%s\", \"authorization\": \"%s\"",
                  search_fake_url(fake), t->authorization);
+    }
     snprintf(sql, sizeof sql, "select rowbell.add_index('%s', '{posts.*}', %s, '{\"target\": \"%s\"%s%s}')", t->name,
              scope, t->name, url, more_options);
     sql_run(conn, sql);
@@ -105,7 +106,7 @@ static void compare(PGconn *conn, int target, struct search_fake *fake, const ch
             continue;
         }
         const char *found = search_fake_field(fake, "posts", key, "title");
-        ck_assert_msg(found != NULL, "%s: no document of %s", targets[target].name, key);
+        ck_assert_msg(found, "%s: no document of %s", targets[target].name, key);
         ck_assert_msg(strcmp(found, title) == 0, "%s: %s is '%s' and not '%s'", targets[target].name, key, found,
                       title);
         ck_assert_str_eq(search_fake_field(fake, "posts", key, "rowbell_scope"), tenant);
@@ -113,8 +114,9 @@ static void compare(PGconn *conn, int target, struct search_fake *fake, const ch
     }
     ck_assert_int_eq(documents(conn, target, fake), PQntuples(rows));
     PQclear(rows);
-    if (fake)
+    if (fake) {
         ck_assert_str_eq(search_fake_complaint(fake), "");
+    }
 }
 
 struct expectation {
@@ -157,8 +159,9 @@ START_TEST(an_import_is_searchable_in_seconds) { // at most one job a row; updat
     sql_wait(conn, WAIT_MS, QUIET);
     ck_assert_int_lt(attempts_of_index(conn) - before, 200);
     compare(conn, _i, fake, "null");
-    if (fake)
+    if (fake) {
         ck_assert_int_gt(search_fake_largest_batch(fake), 20);
+    }
     ck_assert_int_eq(sql_int(conn, POISONED), 0);
 }
 END_TEST
@@ -191,10 +194,11 @@ START_TEST(one_bad_document_does_not_fail_its_batch) {
     sql_wait(conn, WAIT_MS, QUIET);
     sql_run(conn, "insert into posts select 'r' || i, case when i <> 50 then 'row ' || i else 'unindexable' end "
                   "from generate_series(1, 100) i");
-    if (!fake) // more words than a tsvector can hold
+    if (!fake) { // more words than a tsvector can hold
         sql_run(conn,
                 "update posts set title = (select string_agg(md5(i::text), ' ') from generate_series(1, 60000) i) "
                 "where id = 'r50'");
+    }
     sql_wait(conn, WAIT_MS, POISONED);
     sql_wait(conn, WAIT_MS, QUIET);
     ck_assert_int_eq(
@@ -206,8 +210,9 @@ START_TEST(one_bad_document_does_not_fail_its_batch) {
     ck_assert_int_ge(documents(conn, _i, fake), 99);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.attempts where class = 'rejected' and attempt > 1"),
                      0);
-    if (fake)
+    if (fake) {
         ck_assert_str_eq(search_fake_complaint(fake), "");
+    }
 }
 END_TEST
 
@@ -379,7 +384,7 @@ START_TEST(the_command_line_seals_indexes_and_rebuilds) {
     ck_assert_msg(strstr(err, "1500 of about 1500 rows, 1 of 1 tables ready") ||
                       strstr(err, "1499 of about 1499 rows, 1 of 1 tables ready"),
                   "%s", err);
-    ck_assert_msg(strstr(out, "\"posts\"") != NULL, "%s", out);
+    ck_assert_msg(strstr(out, "\"posts\""), "%s", out);
     compare(conn, _i, fake, "null");
     ck_assert_int_eq(program_run("rowbell", (const char *const[]){"index", "rebuild", "nobody", NULL}, &out, &err), 1);
     ck_assert_ptr_nonnull(strstr(err, "no subscription named 'nobody'"));
@@ -621,8 +626,9 @@ static void *write_at_random(void *arg) {
                  rand_r(&writer->seed), rand_r(&writer->seed) % 3, rand_r(&writer->seed) % ROWS);
 #pragma GCC diagnostic pop
         PQclear(PQexec(conn, sql)); // a key that is taken, or a deadlock, is part of the game
-        if (PQtransactionStatus(conn) != PQTRANS_IDLE)
+        if (PQtransactionStatus(conn) != PQTRANS_IDLE) {
             PQclear(PQexec(conn, "rollback"));
+        }
         // However fast the machine is: what is left to do in the end must be done in time.
         struct timespec pause = {.tv_nsec = 5000000L};
         nanosleep(&pause, NULL);
@@ -641,22 +647,25 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
     fprintf(stderr, "ROWBELL_TEST_SEED=%u\n", seed);
     for (int target = 0; target < TARGETS; target++) {
         fakes[target] = add_index(conn, target, target == ELASTICSEARCH ? "'t1'" : "null", "");
-        if (fakes[target]) // so that requests overtake each other
+        if (fakes[target]) { // so that requests overtake each other
             search_fake_jitter(fakes[target], 100, seed);
+        }
     }
     sql_run(
         conn,
         "update rowbell.subscriptions set settings = settings || "
         "'{\"retry\": [1000, 2000, 2000, 2000, 2000, 2000, 2000]}' where kind = 'index'"); // quiet comes after the last
     start_relay();
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 2; i++) {
         daemons[i] = start_dispatcher();
+    }
     for (int i = 0; i < WRITERS; i++) {
         snprintf(writers[i].url, sizeof writers[i].url, "postgresql://%s@%s:%s/%s", PQuser(conn), PQhost(conn),
                  PQport(conn), PQdb(conn));
-        if (PQpass(conn) && PQpass(conn)[0])
+        if (PQpass(conn) && PQpass(conn)[0]) {
             snprintf(writers[i].url, sizeof writers[i].url, "postgresql://%s:%s@%s:%s/%s", PQuser(conn), PQpass(conn),
                      PQhost(conn), PQport(conn), PQdb(conn));
+        }
         writers[i].seed = seed + (unsigned)i;
         ck_assert_int_eq(pthread_create(&writers[i].thread, NULL, write_at_random, &writers[i]), 0);
     }
@@ -666,21 +675,24 @@ START_TEST(whatever_happens_the_index_equals_the_tables) {
         kill_hard(daemons[i % 2]);
         if (i == 2) { // an event of the whole table in the middle of it
             PQclear(PQexec(conn, "begin; set local rowbell.capture = 'collection'; update posts set n = 0; commit"));
-            if (PQtransactionStatus(conn) != PQTRANS_IDLE)
+            if (PQtransactionStatus(conn) != PQTRANS_IDLE) {
                 PQclear(PQexec(conn, "rollback"));
+            }
         }
         daemons[i % 2] = start_dispatcher();
     }
     atomic_store(&kills_are_over, true);
-    for (int i = 0; i < WRITERS; i++)
+    for (int i = 0; i < WRITERS; i++) {
         pthread_join(writers[i].thread, NULL);
+    }
     sql_wait(conn, HANG_MS, QUIET); // the leases of those that were killed run out first
     fprintf(stderr, "attempts: %s\n",
             sql_text(conn, "select string_agg(c.class || ' ' || c.n, ', ') from (select class, count(*) as n from "
                            "rowbell.attempts group by class) c"));
     ck_assert_int_eq(sql_int(conn, POISONED), 0);
-    for (int target = 0; target < TARGETS; target++)
+    for (int target = 0; target < TARGETS; target++) {
         compare(conn, target, fakes[target], target == ELASTICSEARCH ? "'t1'" : "null");
+    }
 }
 END_TEST
 
@@ -744,8 +756,9 @@ static void add_tests(Suite *suite) {
     tcase_add_test(postgres, bad_options_are_refused);
     tcase_add_test(postgres, a_subscription_is_removed_beside_a_walk);
     tcase_add_test(postgres, a_walk_that_waits_lets_the_process_end);
-    if (!all)
+    if (!all) {
         return;
+    }
     tcase_add_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
     tcase_add_test(engines, without_versions_one_write_at_a_time);
     tcase_add_loop_test(engines, one_job_per_subject_is_in_flight, OPENSEARCH, MEILISEARCH);

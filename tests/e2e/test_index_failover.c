@@ -45,8 +45,9 @@ static void kill_hard(struct daemon *daemon) {
 static PGconn *world_start(int target) {
     char sql[300];
     const char *out, *err;
-    for (int i = 0; i < SERVERS; i++)
+    for (int i = 0; i < SERVERS; i++) {
         servers[i] = cluster_new();
+    }
     cluster_start_primary(servers[0]);
     writable_url = clusters_url(servers, SERVERS, "read-write");
     ck_assert_msg(program_run("rowbell", WITH("migrate", "--database-url", writable_url), &out, &err) == 0, "%s", err);
@@ -59,8 +60,9 @@ static PGconn *world_start(int target) {
     sql_run(conn, "create table posts (id text primary key, title text); select rowbell.publish('posts')");
     sql_run(conn, "insert into posts values ('same', 's'), ('changed', 'old'), ('removed', 'r')");
     sql_run(conn, sql);
-    for (int i = 1; i < SERVERS; i++)
+    for (int i = 1; i < SERVERS; i++) {
         cluster_start_standby(servers[i], servers[0]);
+    }
     daemon_start("rowbell-relay", WITH("--database-url", writable_url));
     return conn;
 }
@@ -134,8 +136,9 @@ START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
 
     write_and_lose(conn, "lost too");
     lost = sql_int(conn, LAST_SEQ);
-    for (int i = 0; i < 2; i++) // nobody remembers anything
+    for (int i = 0; i < 2; i++) { // nobody remembers anything
         kill_hard(daemons[i]);
+    }
     conn = fail_over(1, 2, &before);
     ck_assert_int_lt(before, lost - INT64_C(4294967296));
     start_dispatcher();

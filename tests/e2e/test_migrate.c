@@ -18,7 +18,7 @@ static void expect_status(int status, int expected) {
 }
 
 static void expect_text(const char *text, const char *part) {
-    ck_assert_msg(strstr(text, part) != NULL, "no '%s' in:\n%.2000s", part, text);
+    ck_assert_msg(strstr(text, part), "no '%s' in:\n%.2000s", part, text);
 }
 
 // A program of PostgreSQL's; what it prints must be freed.
@@ -29,10 +29,12 @@ static char *shell(const char *command) {
     size_t length = 0;
     FILE *all = open_memstream(&text, &length);
     char line[4096];
-    while (fgets(line, sizeof(line), pipe) != NULL)
+    while (fgets(line, sizeof line, pipe)) {
         // Newer pg_dumps put a random word into these.
-        if (strncmp(line, "\\restrict", 9) != 0 && strncmp(line, "\\unrestrict", 11) != 0)
+        if (strncmp(line, "\\restrict", 9) != 0 && strncmp(line, "\\unrestrict", 11) != 0) {
             fputs(line, all);
+        }
+    }
     fclose(all);
     int status = pclose(pipe);
     ck_assert_msg(status == 0, "status %d: %s\n%.2000s", status, command, text);
@@ -42,14 +44,15 @@ static char *shell(const char *command) {
 // Check cannot report two whole dumps.
 static void expect_same(const char *a, const char *b) {
     size_t same = 0;
-    while (a[same] != 0 && a[same] == b[same])
+    while (a[same] != 0 && a[same] == b[same]) {
         same++;
+    }
     ck_assert_msg(a[same] == b[same], "they differ: '%.200s' and '%.200s'", a + same, b + same);
 }
 
 static char *schema_of(const char *url) {
     char command[1000];
-    snprintf(command, sizeof(command), "pg_dump --schema-only --dbname='%s'", url);
+    snprintf(command, sizeof command, "pg_dump --schema-only --dbname='%s'", url);
     return shell(command);
 }
 
@@ -90,8 +93,9 @@ END_TEST
 START_TEST(test_migrate_at_once) {
     fixture_empty_database();
     struct daemon *daemons[4];
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 4; i++) {
         daemons[i] = daemon_start("rowbell", (const char *const[]){"migrate", NULL});
+    }
     int applied = 0;
     for (int i = 0; i < 4; i++) {
         int status = daemon_wait_exit(daemons[i], HANG_MS);
@@ -182,9 +186,10 @@ START_TEST(test_migrate_prints_the_same_schema) {
     ck_assert_int_eq(write(fd, out, strlen(out)), (ssize_t)strlen(out));
     close(fd);
     char command[1000];
-    snprintf(command, sizeof(command), "psql -X -f %s '%s' 2>&1", path, printed);
-    for (int i = 0; i < 2; i++)
+    snprintf(command, sizeof command, "psql -X -f %s '%s' 2>&1", path, printed);
+    for (int i = 0; i < 2; i++) {
         free(shell(command)); // the second time changes nothing
+    }
     unlink(path);
     char *a = schema_of(migrated), *b = schema_of(printed);
     expect_same(a, b);
@@ -201,10 +206,10 @@ START_TEST(test_migrate_without_roles_as_the_database_owner) {
     PGconn *superuser = fixture_connect();
     char sql[300], owner_url[1000];
     const char *database = sql_text(superuser, "select current_database()");
-    snprintf(sql, sizeof(sql), "create role owner_of_%s login password 'plain'; alter database %s owner to owner_of_%s",
+    snprintf(sql, sizeof sql, "create role owner_of_%s login password 'plain'; alter database %s owner to owner_of_%s",
              database, database, database);
     sql_run(superuser, sql);
-    snprintf(owner_url, sizeof(owner_url), "%s%cuser=owner_of_%s&password=plain", url, strchr(url, '?') ? '&' : '?',
+    snprintf(owner_url, sizeof owner_url, "%s%cuser=owner_of_%s&password=plain", url, strchr(url, '?') ? '&' : '?',
              database);
     expect_status(RUN("migrate", "--no-roles", "--database-url", owner_url), 0);
     ck_assert_ptr_null(strstr(out, "grants"));
@@ -236,7 +241,7 @@ START_TEST(test_migrate_without_roles_as_the_database_owner) {
     // What it was made as, it stays.
     expect_status(RUN("migrate"), 4);
     expect_text(err, "give --no-roles again");
-    snprintf(sql, sizeof(sql), "reassign owned by owner_of_%s to current_user; drop role owner_of_%s", database,
+    snprintf(sql, sizeof sql, "reassign owned by owner_of_%s to current_user; drop role owner_of_%s", database,
              database);
     sql_run(superuser, sql);
 }

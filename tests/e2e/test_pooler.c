@@ -37,8 +37,9 @@ static void expect_nothing_left(const char *by) {
         size_t length = strcspn(a, "\n"), other = strcspn(b, "\n");
         ck_assert_msg(length == other && memcmp(a, b, length) == 0, "%s left '%.*s', which was '%.*s'", by, (int)other,
                       b, (int)length, a);
-        if (a[length] == '\0')
+        if (a[length] == '\0') {
             break;
+        }
         a += length + 1;
         b += other + 1;
     }
@@ -111,8 +112,9 @@ static const char *const lasting[] = {"tail", "console", "dev"};
 static const char *line_text(const char *const *words) {
     static char text[300];
     text[0] = '\0';
-    for (; *words; words++)
+    for (; *words; words++) {
         snprintf(text + strlen(text), sizeof text - strlen(text), "%s%s", text[0] ? " " : "", *words);
+    }
     return text;
 }
 
@@ -121,8 +123,9 @@ START_TEST(no_command_leaves_anything_on_a_pooled_connection) {
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         const char *arguments[16];
         int count = 0;
-        for (; lines[i].words[count]; count++)
+        for (; lines[i].words[count]; count++) {
             arguments[count] = lines[i].words[count];
+        }
         arguments[count++] = "--database-url";
         arguments[count++] = pooled;
         arguments[count] = NULL;
@@ -145,8 +148,9 @@ START_TEST(every_command_is_among_them) {
             const char *text = line_text(lines[i].words);
             found = found || (strncmp(text, command->path, length) == 0 && (!text[length] || text[length] == ' '));
         }
-        for (size_t i = 0; i < sizeof lasting / sizeof *lasting; i++)
+        for (size_t i = 0; i < sizeof lasting / sizeof *lasting; i++) {
             found = found || strcmp(command->path, lasting[i]) == 0;
+        }
         ck_assert_msg(found, "rowbell %s is not run through a pooler here", command->path);
     }
 }
@@ -270,8 +274,9 @@ START_TEST(dev_and_tail_leave_nothing) {
         snprintf(sql, sizeof sql, "select count(*) from rowbell.events where key = 'new-%d' and fanned_out_at < now()",
                  i);
         sql_wait(conn, SOON_MS, sql);
-        if (i >= 3)
+        if (i >= 3) {
             break;
+        }
     }
     end(dev);
     expect_nothing_left("dev");
@@ -290,8 +295,9 @@ static void expect_refusal(const char *direct_url, const char *says, size_t firs
     for (size_t i = first; i < sizeof programs / sizeof *programs; i++) {
         const char *arguments[10];
         int count = 0;
-        for (const char *const *word = programs[i] + 1; *word; word++)
+        for (const char *const *word = programs[i] + 1; *word; word++) {
             arguments[count++] = *word;
+        }
         arguments[count++] = "--database-url";
         arguments[count++] = pooled;
         if (direct_url) {
@@ -373,8 +379,9 @@ static void add_tests(Suite *suite) {
         an_isolation_that_a_pooler_cannot_change_is_named,
     };
     TCase *tcase = suite_case(suite, "pooler", 120);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
+    }
 }
 
 int main(void) {

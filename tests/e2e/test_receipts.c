@@ -89,7 +89,7 @@ static const char *answer(int fd) {
     return text;
 }
 
-#define HAS(body, text) ck_assert_msg(strstr(body, text) != NULL, "%s lacks %s", body, text)
+#define HAS(body, text) ck_assert_msg(strstr(body, text), "%s lacks %s", body, text)
 
 START_TEST(a_receipt_tells_what_became_of_a_transaction) {
     PGconn *conn = fresh();
@@ -209,8 +209,9 @@ END_TEST
 
 static int answers(const int *waiters) {
     int count = 0;
-    for (int i = 0; i < CAP + OVER; i++)
+    for (int i = 0; i < CAP + OVER; i++) {
         count += answered(waiters[i], 0);
+    }
     return count;
 }
 static bool as_many_as_are_over(void *waiters) {
@@ -224,8 +225,9 @@ START_TEST(over_the_cap_the_answer_comes_at_once) {
     PGconn *conn = fresh();
     int port = start_gateway(), waiters[CAP + OVER];
     const char *receipt = write_post(conn, "insert into posts values (1)");
-    for (int i = 0; i < CAP + OVER; i++)
+    for (int i = 0; i < CAP + OVER; i++) {
         waiters[i] = open_get(port, receipt, "?wait=30s");
+    }
     wait_for(as_many_as_are_over, waiters, WAIT_MS, "answers to those who are too many");
     ck_assert_int_eq(answers(waiters), OVER); // the others still wait, though they all asked for as long
     ck_assert_int_eq(
@@ -233,16 +235,18 @@ START_TEST(over_the_cap_the_answer_comes_at_once) {
                       "datname = current_database()"),
         1); // one LISTEN for all
     int over = 0;
-    while (!answered(waiters[over], 0))
+    while (!answered(waiters[over], 0)) {
         over++;
+    }
     char text[1000] = "";
     ck_assert_int_gt(recv(waiters[over], text, sizeof text - 1, MSG_PEEK), 0);
     HAS(text, "\"fanned_out\":false");
     start_relay();
     wait_for(all_of_them, waiters, WAIT_MS, "answers to all");
     int fanned_out = 0; // what is not said when a wait ends
-    for (int i = 0; i < CAP + OVER; i++)
+    for (int i = 0; i < CAP + OVER; i++) {
         fanned_out += strstr(answer(waiters[i]), "\"fanned_out\":true") != NULL;
+    }
     ck_assert_int_eq(fanned_out, CAP);
 }
 END_TEST

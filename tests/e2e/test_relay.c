@@ -105,8 +105,9 @@ START_TEST(sixteen_writers_with_rollbacks_and_a_long_one_lose_nothing) { // G2
     relay();
     enum { WRITERS = 16, ROUNDS = 30 };
     PGconn *writers[WRITERS];
-    for (int i = 0; i < WRITERS; i++)
+    for (int i = 0; i < WRITERS; i++) {
         writers[i] = fixture_connect();
+    }
     for (int round = 0; round < ROUNDS; round++) {
         for (int i = 0; i < WRITERS; i++) {
             char sql[200];
@@ -207,8 +208,9 @@ START_TEST(four_relays_fan_out_once_and_count_a_failing_round_once) { // G3
     PGconn *conn = fresh();
     webhook(conn, "w", "{*}", "null");
     refuse_jobs_of(conn, "(select key = '-7' from rowbell.events where seq = new.event_seq)");
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 4; i++) {
         relay();
+    }
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 5000) i; insert into posts values "
                   "(-7, 'bad', null);"
                   "insert into posts select i, 'x', null from generate_series(5001, 10000) i");
@@ -257,8 +259,9 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
     struct daemon *daemon =
         daemon_start("rowbell-relay", (const char *const[]){"--poll-ms", "20ms", "--database-url", url, NULL});
     daemon_wait_log(daemon, "relay_started", 10000);
-    if (conditions)
+    if (conditions) {
         look_at_events(conn);
+    }
     sql_run(other, "select pg_advisory_lock(4242)");
     sql_run(
         conn,
@@ -286,9 +289,10 @@ START_TEST(a_locked_event_holds_back_no_other) {
     enum { PLAIN, CONDITIONS, ONE_BY_ONE };
     PGconn *conn = fresh();
     PGconn *other = fixture_connect();
-    if (_i == CONDITIONS)
+    if (_i == CONDITIONS) {
         sql_run(conn, "select rowbell.add_webhook('picky', 'https://example.com/', '{posts.*}', null, "
                       "'{\"condition\": \"$.key != \\\"0\\\"\"}')");
+    }
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     if (_i == ONE_BY_ONE) {
         refuse_jobs_of(conn, "true");
@@ -296,11 +300,12 @@ START_TEST(a_locked_event_holds_back_no_other) {
         sql_wait(conn, 10000, "select count(*) = 3 from rowbell.events where fanout_attempts = 1");
     }
     sql_run(other, "begin; select from rowbell.events where key = '2' for update");
-    if (_i == ONE_BY_ONE)
+    if (_i == ONE_BY_ONE) {
         sql_run(conn, "drop trigger refuse on rowbell.jobs; update rowbell.events_set_aside set retry_at = now() - "
                       "interval '1 min' + event_seq % 1000 * interval '1 ms'");
-    else
+    } else {
         relay();
+    }
     sql_wait(conn, 60000, "select count(*) = 2 from rowbell.events where fanned_out_at is not null");
     sql_run(other, "commit");
     sql_wait(conn, 60000, ALL_FANNED);
@@ -380,8 +385,7 @@ END_TEST
 static bool has_counted_250(void *url) {
     const char *body;
     ck_assert_int_eq(http_get(url, &body), 200);
-    return strstr(body, "\nrowbell_fanout_events_total 250\n") != NULL &&
-           strstr(body, "\nrowbell_fanout_jobs_total 250\n") != NULL;
+    return strstr(body, "\nrowbell_fanout_events_total 250\n") && strstr(body, "\nrowbell_fanout_jobs_total 250\n");
 }
 
 START_TEST(metrics_and_readiness_tell) {
@@ -416,13 +420,14 @@ START_TEST(a_failure_at_each_step_of_the_pass_leaves_all_or_nothing) { // G3
             "create function full_disk() returns trigger language plpgsql as $$ begin raise exception 'no room' using "
             "errcode = 'disk_full'; end $$");
         char sql[300];
-        if (strcmp(steps[i], "deferred") == 0)
+        if (strcmp(steps[i], "deferred") == 0) {
             snprintf(
                 sql, sizeof sql,
                 "create constraint trigger t after insert on rowbell.jobs deferrable initially deferred for each row "
                 "execute function full_disk()");
-        else
+        } else {
             snprintf(sql, sizeof sql, "create trigger t %s for each row execute function full_disk()", steps[i]);
+        }
         sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 10) i");
         sql_run(conn, sql);
         struct daemon *daemon = relay();
@@ -584,8 +589,9 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
     sql_wait(conn, 10000, ALL_FANNED);
     // A write that rolls back, or changes nothing, announces nothing.
     sql_wait(conn, 10000, SLEEPS);
-    for (PGnotify *earlier; PQconsumeInput(conn) && (earlier = PQnotifies(conn)) != NULL;)
+    for (PGnotify *earlier; PQconsumeInput(conn) && (earlier = PQnotifies(conn));) {
         PQfreemem(earlier);
+    }
     sql_run(conn, "begin; insert into posts values (9, 'x', null); rollback; update posts set title = title");
     sql_run(conn, "select pg_notify('rowbell_events', 'last')");
     PGnotify *notify = NULL;
@@ -758,8 +764,9 @@ static void add_tests(Suite *suite) {
         behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock,
     };
     TCase *tcase = suite_case(suite, "relay", 90);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
+    }
     tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 2);
     tcase_add_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
 }

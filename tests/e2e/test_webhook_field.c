@@ -42,10 +42,12 @@ static int distinct_of(struct receiver *receiver, int count) {
         ck_assert_int_gt(asprintf(&seen[i], "%s %s", got.path, received_header(&got, "webhook-id")), 0);
     }
     qsort(seen, (size_t)count, sizeof *seen, compare_texts);
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         distinct += i == 0 || strcmp(seen[i - 1], seen[i]) != 0;
-    for (int i = 0; i < count; i++)
+    }
+    for (int i = 0; i < count; i++) {
         free(seen[i]);
+    }
     free(seen);
     return distinct;
 }
@@ -244,8 +246,9 @@ START_TEST(field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_se
         daemon_wait_exit(daemon, WAIT_MS);
     }
     sql_run(conn, "drop function fault() cascade");
-    if (faults[_i].killed)
+    if (faults[_i].killed) {
         start(webhook_only);
+    }
     receiver_wait(receiver, 2, WAIT_MS);
     receiver_answer(receiver, 200, NULL, 0);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
@@ -355,8 +358,9 @@ static void *writer_run(void *arg) {
             conn = PQconnectdb(writer->url);
         }
         PGresult *result = PQexec(conn, sql);
-        if (PQresultStatus(result) == PGRES_COMMAND_OK)
+        if (PQresultStatus(result) == PGRES_COMMAND_OK) {
             atomic_fetch_add(&writer->written, 1);
+        }
         PQclear(result);
         nanosleep(&(struct timespec){.tv_nsec = 4 * 1000 * 1000}, NULL); // its pace
     }
@@ -372,10 +376,12 @@ struct fleet {
 static bool ready_is(const struct fleet *fleet, int status) {
     for (int i = 0; i < 3; i++) {
         const char *body;
-        if (http_get(fleet->ready_urls[i], &body) != status)
+        if (http_get(fleet->ready_urls[i], &body) != status) {
             return false;
-        if (status == 503 && !strstr(body, "database") && !strstr(body, "log"))
+        }
+        if (status == 503 && !strstr(body, "database") && !strstr(body, "log")) {
             ck_abort_msg("%s says: %s", fleet->ready_urls[i], body);
+        }
     }
     return true;
 }
@@ -429,9 +435,10 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
             daemon_start("rowbell-relay", WITH("--database-url", url)),
             daemon_start("rowbell-dispatcher", WITH("--database-url", url, "--allow-egress", "127.0.0.1")),
             daemon_start("rowbell-gateway", WITH("--database-url", url, "--listen", "127.0.0.1:0", "--auth", "none"))}};
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         snprintf(fleet.ready_urls[i], sizeof fleet.ready_urls[i], "http://127.0.0.1:%d/readyz",
                  daemon_log_port(fleet.daemons[i], "admin"));
+    }
     wait_for(all_ready, &fleet, WAIT_MS, "all are ready");
     struct writer writer = {0};
     snprintf(writer.url, sizeof writer.url, "%s", direct);
@@ -447,8 +454,9 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
         wait_for(none_ready, &fleet, HANG_MS, "none is ready");
         wait_for(has_passed, &until_ms, HANG_MS, "it is away for long enough");
     }
-    if (_i == STOPPED || _i == KILLED)
+    if (_i == STOPPED || _i == KILLED) {
         cluster_start_again(cluster);
+    }
     tcp_proxy_pass(proxy);
     wait_for(all_ready, &fleet, HANG_MS, "all are ready again");
     conn = _i == REFUSED ? conn : cluster_connect(cluster);
@@ -476,8 +484,9 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
     for (int i = 0; i < 3; i++) {
         int lines = 0;
         daemon_wait_log(fleet.daemons[i], "\n", HANG_MS);
-        for (const char *at = fleet.daemons[i]->log; (at = strchr(at, '\n')) != NULL; at++)
+        for (const char *at = fleet.daemons[i]->log; (at = strchr(at, '\n')); at++) {
             lines++;
+        }
         ck_assert_msg(lines < 30 + 5 * seconds, "%d lines:\n%s", lines, fleet.daemons[i]->log);
     }
     tcp_proxy_stop(proxy);
@@ -530,12 +539,14 @@ static int64_t blocks_read(struct json_object *node) {
     ck_assert(json_object_object_get_ex(node, "Shared Hit Blocks", &hit));
     ck_assert(json_object_object_get_ex(node, "Shared Read Blocks", &read));
     const char *name = json_object_get_string(type);
-    if ((strstr(name, "Index") || strstr(name, "Seq") || strstr(name, "Bitmap")) && strstr(name, "Scan"))
+    if ((strstr(name, "Index") || strstr(name, "Seq") || strstr(name, "Bitmap")) && strstr(name, "Scan")) {
         return json_object_get_int64(hit) + json_object_get_int64(read);
+    }
     int64_t blocks = 0;
     size_t count = json_object_object_get_ex(node, "Plans", &below) ? json_object_array_length(below) : 0;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         blocks += blocks_read(json_object_array_get_idx(below, i));
+    }
     return blocks;
 }
 
@@ -590,8 +601,9 @@ START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
     queue_vacuumed(conn, subscription, READY);
     sql_run(conn, "analyze");
     int64_t before[MODES];
-    for (int mode = 0; mode < MODES; mode++)
+    for (int mode = 0; mode < MODES; mode++) {
         before[mode] = claim_blocks(conn, _i, subscription, modes[mode]);
+    }
     // Delivered long ago: events and attempts are there, the jobs went as they do, by being deleted; others wait behind
     // them.
     char sql[1200];

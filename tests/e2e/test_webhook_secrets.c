@@ -43,8 +43,9 @@ static bool verifies(const struct received *received, const char *secret) {
 
 static int signatures(const struct received *received) {
     int count = 1;
-    for (const char *at = received_header(received, "webhook-signature"); (at = strchr(at, ' ')) != NULL; at++)
+    for (const char *at = received_header(received, "webhook-signature"); (at = strchr(at, ' ')); at++) {
         count++;
+    }
     return count;
 }
 
@@ -303,8 +304,9 @@ static const struct {
 
 START_TEST(receivers_verify_as_the_page_says) {
     char directory[] = "/tmp/rowbell-test-docs-XXXXXX", old[100], new[100], headers[1000], command[200];
-    if (_i == 0 && system("command -v node >/dev/null") != 0)
+    if (_i == 0 && system("command -v node >/dev/null") != 0) {
         return; // dev/test does not ask for node unless a browser is wanted
+    }
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     int subscription = add(conn, receiver, old);

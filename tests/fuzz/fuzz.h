@@ -25,8 +25,9 @@ static inline _Noreturn void require_failed(const char *file, int line, const ch
 static inline char *input_copy(const void *bytes, size_t length) {
     char *copy = malloc(length > 0 ? length : 1);
     require(copy != NULL);
-    if (length > 0)
+    if (length > 0) {
         memcpy(copy, bytes, length);
+    }
     return copy;
 }
 
@@ -34,16 +35,18 @@ static inline char *input_copy(const void *bytes, size_t length) {
 static inline char *input_text(const void *bytes, size_t length) {
     char *text = malloc(length + 1);
     require(text != NULL);
-    if (length > 0)
+    if (length > 0) {
         memcpy(text, bytes, length);
+    }
     text[length] = '\0';
     return text;
 }
 
 // The input as several texts: takes the next line of it. NULL: there is none. Owned by the caller.
 static inline char *input_line(const uint8_t **bytes, size_t *length) {
-    if (*length == 0)
+    if (*length == 0) {
         return NULL;
+    }
     const uint8_t *end = memchr(*bytes, '\n', *length);
     size_t line = end ? (size_t)(end - *bytes) : *length;
     char *text = input_text(*bytes, line);

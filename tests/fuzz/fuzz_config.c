@@ -31,11 +31,13 @@ static void check_texts(const char *text) {
     int port;
     long ms;
     unsigned char address[16];
-    if (config_parse_duration_ms(text, &ms, &error))
+    if (config_parse_duration_ms(text, &ms, &error)) {
         require(ms >= 0 && ms <= 3650L * 86400000);
-    if (config_parse_address(text, host, sizeof host, &port, &error))
+    }
+    if (config_parse_address(text, host, sizeof host, &port, &error)) {
         require(port >= 0 && port <= 65535 &&
                 (inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1));
+    }
 }
 
 static bool set_variable(const char *line) {
@@ -54,15 +56,17 @@ FUZZ_TARGET(config) {
     char *lines[ARGUMENTS_MOST + 1] = {name}; // the last is NULL
     int count = 1;
     bool asks = false;
-    for (size_t i = 0; i < VARIABLES; i++)
+    for (size_t i = 0; i < VARIABLES; i++) {
         unsetenv(variables[i]);
+    }
     for (char *line; count < ARGUMENTS_MOST && (line = input_line(&bytes, &length));) {
         check_texts(line);
         asks = asks || strcmp(line, "--help") == 0 || strcmp(line, "--version") == 0; // they print
-        if (set_variable(line))
+        if (set_variable(line)) {
             free(line);
-        else
+        } else {
             lines[count++] = line;
+        }
     }
     struct sample sample;
     struct error error = {0};
@@ -71,15 +75,18 @@ FUZZ_TARGET(config) {
     if (!asks && config_parse(&program, count, lines, &sample, &exits, &error)) {
         require(!exits && sample.count >= 0 && sample.count <= INT32_MAX && sample.pause_ms >= 0);
         require(strcmp(sample.auth, "none") == 0 || strcmp(sample.auth, "jwt") == 0);
-        for (size_t i = 0; i < sample.egress.count; i++)
+        for (size_t i = 0; i < sample.egress.count; i++) {
             require(sample.egress.items[i] != NULL);
+        }
         config_free(&program, &sample);
     } else if (!asks) {
         require(error.code == ERROR_USAGE && error.text[0] != '\0');
-        for (int i = 1; i < count; i++)
-            require(strlen(lines[i]) < 4 || strchr(lines[i], '@') == NULL || strstr(error.text, lines[i]) == NULL);
+        for (int i = 1; i < count; i++) {
+            require(strlen(lines[i]) < 4 || !strchr(lines[i], '@') || !strstr(error.text, lines[i]));
+        }
     }
-    for (int i = 1; i < count; i++)
+    for (int i = 1; i < count; i++) {
         free(lines[i]);
+    }
     return 0;
 }

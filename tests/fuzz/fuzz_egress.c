@@ -40,8 +40,9 @@ static void check_address(const unsigned char *address) {
         require(i > 0 || allows_ipv6(&none, embedding) == ipv4);
     }
     static const unsigned char zero[8];
-    if (allows_ipv6(&none, address))
+    if (allows_ipv6(&none, address)) {
         require(address[0] >> 5 == 1 || memcmp(address, zero, 8) == 0);
+    }
     // NAT64 and 6to4 lead to any IPv4 address.
     unsigned char leading[16] = {0x00, 0x64, 0xff, 0x9b};
     memcpy(leading + 12, address + 12, 4);
@@ -64,8 +65,9 @@ static void check_range(const char *text, const unsigned char *address) {
     require(egress_policy_lists(&policy, host));
     const struct egress_range *range = &policy.allowed[0];
     bool inside = true;
-    for (unsigned bit = 0; bit < range->bits; bit++)
+    for (unsigned bit = 0; bit < range->bits; bit++) {
         inside = inside && !((range->prefix[bit / 8] ^ address[bit / 8]) & (0x80 >> bit % 8));
+    }
     require(inet_ntop(AF_INET6, address, host, sizeof host));
     require(egress_policy_lists(&policy, host) == inside);
     require(!inside || allows_ipv6(&policy, address));
@@ -74,8 +76,9 @@ static void check_range(const char *text, const unsigned char *address) {
 
 FUZZ_TARGET(egress) {
     unsigned char address[16];
-    if (length < sizeof address)
+    if (length < sizeof address) {
         return 0;
+    }
     memcpy(address, bytes, sizeof address);
     char *text = input_text(bytes + sizeof address, length - sizeof address);
     check_address(address);

@@ -21,7 +21,9 @@ static void require_same(struct client_address one, struct client_address other)
 
 static void check_forwarded(const char *text) {
     static const char *const proxies[] = {"10.0.0.0/8"};
-    static const struct { const char *header, *before; } ways[] = {{"x-forwarded-for", ""}, {"forwarded", "for="}};
+    static const struct {
+        const char *header, *before;
+    } ways[] = {{"x-forwarded-for", ""}, {"forwarded", "for="}};
     static const struct egress_policy none;
     struct egress_policy trusted;
     struct config_list list = {(const char **)proxies, 1};
@@ -45,8 +47,9 @@ static void check_forwarded(const char *text) {
 static void check_host(const char *host) {
     static const char *const names[] = {"app.example"};
     struct config_list list = {(const char **)names, 1};
-    if (!allowed_host(&list, host))
+    if (!allowed_host(&list, host)) {
         return;
+    }
     // No part of it is of another host: name or address, then at most a port.
     const char *port = host[0] == '[' ? strchr(host, ']') : host + strcspn(host, ":");
     require(port != NULL);
@@ -79,12 +82,15 @@ FUZZ_TARGET(gateway) {
     int pairs = 0;
     char *forwarded = input_line(&bytes, &length), *host = input_line(&bytes, &length);
     char *position = input_line(&bytes, &length), *query = input_text(bytes, length);
-    if (forwarded)
+    if (forwarded) {
         check_forwarded(forwarded);
-    if (host)
+    }
+    if (host) {
         check_host(host);
-    if (position)
+    }
+    if (position) {
         check_position(position);
+    }
     if (length <= HTTP_TARGET_MAX_BYTES) {
         http_query_each(query, count_pair, &pairs);
         require(pairs <= 256);

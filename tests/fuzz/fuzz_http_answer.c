@@ -13,8 +13,9 @@ static struct buffer read_as(const uint8_t *bytes, size_t length, size_t cut, si
         free(copy);
         at += piece;
     }
-    if (state == HTTP_ANSWER_MORE)
+    if (state == HTTP_ANSWER_MORE) {
         state = http_answer_end(&answer);
+    }
     struct buffer text = {0};
     require(state != HTTP_ANSWER_MORE && (state == HTTP_ANSWER_BAD) == (answer.reason[0] != '\0'));
     buffer_format(&text, "%d %d", state, answer.status);

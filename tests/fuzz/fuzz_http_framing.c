@@ -20,8 +20,9 @@ static bool line_is_folded(const char *line_end, const char *end) {
 
 static bool ends_with_chunked(const char *value, size_t length) {
     static const char word[] = "chunked";
-    while (length > 0 && strchr(" \t\r\n", value[length - 1]))
+    while (length > 0 && strchr(" \t\r\n", value[length - 1])) {
         length--;
+    }
     size_t from = length - (sizeof word - 1);
     return length >= sizeof word - 1 && strncasecmp(value + from, word, sizeof word - 1) == 0 &&
            (from == 0 || strchr(", \t\r\n", value[from - 1]));
@@ -30,29 +31,35 @@ static bool ends_with_chunked(const char *value, size_t length) {
 // The head at text; end NULL: none.
 static struct head read_head(const char *text, const char *end) {
     struct head head = {.length = NONE};
-    while (text < end && strchr("\r\n", *text))
+    while (text < end && strchr("\r\n", *text)) {
         text++;
+    }
     const char *line = memmem(text, (size_t)(end - text), "\r\n", 2);
     const char *space = line ? memchr(text, ' ', (size_t)(line - text)) : NULL;
-    if (!space)
+    if (!space) {
         return head;
+    }
     head.status = atoi(space);
     for (line += 2;;) {
         const char *line_end = memmem(line, (size_t)(end - line), "\r\n", 2);
-        if (!line_end)
+        if (!line_end) {
             return head;
+        }
         if (line_end == line) {
             head.end = line + 2;
             return head;
         }
-        while (line_end && line_is_folded(line_end, end))
+        while (line_end && line_is_folded(line_end, end)) {
             line_end = memmem(line_end + 2, (size_t)(end - line_end - 2), "\r\n", 2);
+        }
         const char *colon = line_end ? memchr(line, ':', (size_t)(line_end - line)) : NULL;
-        if (!colon)
+        if (!colon) {
             return head;
+        }
         size_t name = (size_t)(colon - line);
-        if (name == 14 && strncasecmp(line, "content-length", name) == 0)
+        if (name == 14 && strncasecmp(line, "content-length", name) == 0) {
             head.length = strtoll(colon + 1, NULL, 10);
+        }
         if (name == 17 && strncasecmp(line, "transfer-encoding", name) == 0) {
             head.coded = true;
             head.chunked = ends_with_chunked(colon + 1, (size_t)(line_end - colon - 1));
@@ -66,40 +73,50 @@ static const char *chunks_end(const char *at, const char *end) {
         char *digits_end;
         unsigned long long size = strtoull(at, &digits_end, 16);
         const char *line = memmem(at, (size_t)(end - at), "\r\n", 2);
-        if (!line || digits_end == at)
+        if (!line || digits_end == at) {
             return NULL;
+        }
         at = line + 2;
-        if (size > (size_t)(end - at))
+        if (size > (size_t)(end - at)) {
             return NULL;
-        if (size == 0)
+        }
+        if (size == 0) {
             break;
+        }
         at += size;
-        if (end - at < 2 || memcmp(at, "\r\n", 2) != 0)
+        if (end - at < 2 || memcmp(at, "\r\n", 2) != 0) {
             return NULL;
+        }
         at += 2;
     }
     for (;;) { // trailers
         const char *line = memmem(at, (size_t)(end - at), "\r\n", 2);
-        if (!line)
+        if (!line) {
             return NULL;
+        }
         bool last = line == at;
         at = line + 2;
-        if (last)
+        if (last) {
             return at;
+        }
     }
 }
 
 // Where the answer ends by its own framing; NULL: it does not.
 static const char *answer_end(const char *text, const char *end) {
     struct head head = read_head(text, end);
-    while (head.end && head.status < 200)
+    while (head.end && head.status < 200) {
         head = read_head(head.end, end);
-    if (!head.end)
+    }
+    if (!head.end) {
         return NULL;
-    if (head.status == 204 || head.status == 304)
+    }
+    if (head.status == 204 || head.status == 304) {
         return head.end;
-    if (head.coded)
+    }
+    if (head.coded) {
         return head.chunked ? chunks_end(head.end, end) : NULL;
+    }
     return head.length >= 0 && head.length <= end - head.end ? head.end + head.length : NULL;
 }
 
@@ -111,8 +128,9 @@ static enum http_answer_state read_pieces(struct http_answer *answer, const char
     while (at < length && state == HTTP_ANSWER_MORE) {
         size_t piece = sizes == 0 ? 1 : 1 + sizes % 61;
         sizes = sizes == 0 ? 0 : sizes * 1664525 + 1013904223;
-        if (piece > length - at)
+        if (piece > length - at) {
             piece = length - at;
+        }
         char *copy = input_copy(bytes + at, piece);
         state = http_answer_read(answer, copy, piece);
         free(copy);
@@ -134,8 +152,9 @@ static void read_next(struct http_answer *answer, uint32_t sizes) {
 FUZZ_TARGET(http_framing) {
     struct http_answer answer = {0};
     size_t end, taken;
-    if (length < 4)
+    if (length < 4) {
         return 0;
+    }
     uint32_t sizes;
     memcpy(&sizes, bytes, sizeof sizes);
     sizes |= 1;

@@ -14,14 +14,15 @@ static void check_request(const struct http_request *request) {
     require(request->header_count <= HTTP_HEADERS_MAX && request->body_length <= HTTP_BODY_MAX_BYTES);
     require(request->path[0] == '/' || strcmp(request->path, "*") == 0);
     require(strlen(request->path) + strlen(request->query) <= HTTP_TARGET_MAX_BYTES);
-    for (const char *c = request->path; *c != '\0'; c++)
+    for (const char *c = request->path; *c != '\0'; c++) {
         require((unsigned char)*c >= 0x20 && *c != 0x7f);
+    }
     require(request->body[request->body_length] == '\0');
     for (size_t i = 0; i < request->header_count; i++) {
         const char *value = request->headers[i].value;
-        require(request->headers[i].name[0] != '\0' && strpbrk(request->headers[i].name, " \t:\r\n") == NULL);
-        require(strpbrk(value, "\r\n") == NULL);
-        require(*value == '\0' || (strchr(" \t", value[0]) == NULL && strchr(" \t", value[strlen(value) - 1]) == NULL));
+        require(request->headers[i].name[0] != '\0' && !strpbrk(request->headers[i].name, " \t:\r\n"));
+        require(!strpbrk(value, "\r\n"));
+        require(*value == '\0' || (!strchr(" \t", value[0]) && !strchr(" \t", value[strlen(value) - 1])));
     }
     http_query_each(request->query, accept_pair, NULL);
 }
@@ -29,8 +30,9 @@ static void check_request(const struct http_request *request) {
 static void append_request(struct buffer *text, const struct http_request *request) {
     check_request(request);
     buffer_format(text, "%s %s ?%s %d\n", request->method, request->path, request->query, request->keep_alive);
-    for (size_t i = 0; i < request->header_count; i++)
+    for (size_t i = 0; i < request->header_count; i++) {
         buffer_format(text, "%s=%s\n", request->headers[i].name, request->headers[i].value);
+    }
     buffer_append(text, request->body, request->body_length);
 }
 

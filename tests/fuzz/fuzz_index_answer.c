@@ -31,8 +31,9 @@ FUZZ_TARGET(index_answer) {
     judge_as(&index_meilisearch, answer, true);
     index_bulk.judge_sweep(answer, &more);
     require(index_meilisearch.judge_list(answer, &keys, &count) || count == 0);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         free(keys[i]);
+    }
     free(keys);
     free(answer);
     return 0;

@@ -14,8 +14,9 @@ FUZZ_TARGET(pem) {
     if (jwt_keys_from_pem(&keys, exact, length, &error)) {
         require(keys.count > 0 && keys.count <= JWT_KEYS_MAX && !keys.named);
         require(strncmp(text, "-----BEGIN PRIVATE KEY-----\n", 28) != 0);
-        for (size_t i = 0; i < keys.count; i++)
+        for (size_t i = 0; i < keys.count; i++) {
             require(keys.keys[i].public_key && keys.keys[i].algorithm != JWT_HS256);
+        }
     } else {
         require(keys.count == 0 && !keys.keys);
     }

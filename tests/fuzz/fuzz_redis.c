@@ -46,10 +46,11 @@ static void run(int listener, const uint8_t *bytes, size_t length, bool subscrib
     redis_guard_attach(&client.guard, context, subscriber ? channel : NULL);
     int peer = accept(listener, NULL, NULL);
     require(peer >= 0);
-    if (subscriber)
+    if (subscriber) {
         redisAsyncCommand(context, on_reply, NULL, "SUBSCRIBE %s", channel);
-    else
+    } else {
         redisAsyncCommand(context, on_reply, NULL, "PING");
+    }
     redisAsyncHandleWrite(context);
     for (size_t at = 0; at < length && !client.gone;) {
         size_t piece = length - at < cut ? length - at : cut;
@@ -62,10 +63,12 @@ static void run(int listener, const uint8_t *bytes, size_t length, bool subscrib
         }
     }
     close(peer);
-    if (!client.gone)
+    if (!client.gone) {
         redisAsyncHandleRead(context); // the end
-    if (!client.gone)
+    }
+    if (!client.gone) {
         redisAsyncFree(context);
+    }
 }
 
 FUZZ_TARGET(redis) {
@@ -75,8 +78,9 @@ FUZZ_TARGET(redis) {
         listener = server();
         owner = (int)getpid();
     }
-    if (length < 1 || length > SENT_MOST_BYTES)
+    if (length < 1 || length > SENT_MOST_BYTES) {
         return 0;
+    }
     size_t cut = bytes[0] == 0 ? SENT_MOST_BYTES : bytes[0];
     run(listener, bytes + 1, length - 1, false, cut);
     run(listener, bytes + 1, length - 1, true, cut);

@@ -9,12 +9,13 @@ enum { SEED_MOST_BYTES = 1 << 16, BEGINNINGS = 64 };
 static void run_file(const char *path, int (*target)(const uint8_t *bytes, size_t length)) {
     static uint8_t bytes[SEED_MOST_BYTES];
     FILE *file = fopen(path, "rb");
-    ck_assert_msg(file != NULL, "%s", path);
+    ck_assert_msg(file, "%s", path);
     size_t length = fread(bytes, 1, sizeof bytes, file);
     fclose(file);
     target(bytes, length);
-    for (size_t i = 0; i < BEGINNINGS; i++)
+    for (size_t i = 0; i < BEGINNINGS; i++) {
         target(bytes, length * i / BEGINNINGS);
+    }
 }
 
 static void run_seeds(const char *name, int (*target)(const uint8_t *bytes, size_t length)) {
@@ -22,10 +23,11 @@ static void run_seeds(const char *name, int (*target)(const uint8_t *bytes, size
     int count = 0;
     snprintf(directory, sizeof directory, "%s/tests/fuzz/seeds/%s", SOURCE_ROOT, name);
     DIR *seeds = opendir(directory);
-    ck_assert_msg(seeds != NULL, "%s", directory);
+    ck_assert_msg(seeds, "%s", directory);
     for (const struct dirent *entry; (entry = readdir(seeds));) {
-        if (entry->d_name[0] == '.')
+        if (entry->d_name[0] == '.') {
             continue;
+        }
         snprintf(path, sizeof path, "%s/%s", directory, entry->d_name);
         run_file(path, target);
         count++;

@@ -3,8 +3,8 @@
 #include "tests/fuzz/fuzz.h"
 
 static void on_event(void *arg, const struct sse_event *event) {
-    require(strpbrk(event->type, "\r\n") == NULL);
-    require(strpbrk(event->id, "\r\n") == NULL && strchr(event->data, '\r') == NULL);
+    require(!strpbrk(event->type, "\r\n"));
+    require(!strpbrk(event->id, "\r\n") && !strchr(event->data, '\r'));
     buffer_format(arg, "%s|%s|%s\n", event->type, event->id, event->data);
 }
 
@@ -18,10 +18,11 @@ static struct buffer read_as(const uint8_t *bytes, size_t length, size_t cut) {
         bool more = sse_parser_feed(&parser, copy, piece);
         free(copy);
         at += piece;
-        if (!more)
+        if (!more) {
             break;
+        }
     }
-    require(memchr(buffer_cstr(&parser.last_id), '\0', parser.last_id.length) == NULL);
+    require(!memchr(buffer_cstr(&parser.last_id), '\0', parser.last_id.length));
     require(parser.retry_ms >= -1);
     buffer_format(&text, "%s %ld", buffer_cstr(&parser.last_id), parser.retry_ms);
     // A new connection begins with nothing of the old one's block.

@@ -11,12 +11,12 @@ struct copied {
 static void each(void *arg, const struct stream_entry *entry) {
     struct copied *copied = arg;
     require(copied->count < STREAM_MESSAGE_MAX_ENTRIES);
-    require(entry->prev >= 0 && entry->prev < entry->position && entry->name != NULL && entry->op != NULL);
+    require(entry->prev >= 0 && entry->prev < entry->position && entry->name && entry->op);
     copied->entries[copied->count++] = *entry;
 }
 
 static int same(const char *a, const char *b) {
-    return a == NULL || b == NULL ? a == b : strcmp(a, b) == 0;
+    return !a || !b ? a == b : strcmp(a, b) == 0;
 }
 
 static const char channel[] = "rowbell:0123abcd:stream:1";
@@ -46,8 +46,9 @@ FUZZ_TARGET(stream_message) {
         require(first.count > 0);
         struct buffer again = {0};
         stream_message_begin(&again, first.entries[0].prev, first.entries[0].position, first.count);
-        for (int i = 0; i < first.count; i++)
+        for (int i = 0; i < first.count; i++) {
             stream_message_entry(&again, &first.entries[i]);
+        }
         require(stream_message_sign(&again, &keys.keys[0], channel));
         struct copied second = {0};
         require(stream_message_read(again.bytes, again.length, &keys, channel, each, &second) == STREAM_MESSAGE_GOOD &&

@@ -10,8 +10,9 @@
 static void require_element(const char *literal, const char *text) {
     require(literal[0] == '{' && literal[1] == '"');
     for (literal += 2; *literal != '"'; literal++, text++) {
-        if (*literal == '\\')
+        if (*literal == '\\') {
             literal++;
+        }
         require(*literal != '\0' && *literal == *text);
     }
     require(*text == '\0' && strcmp(literal, "\"}") == 0);
@@ -22,11 +23,12 @@ static void check_json(const char *text, size_t length) {
     struct error error;
     buffer_json_string(&json, text, length);
     struct json_document *document = json_read(json.bytes, json.length, &error);
-    bool whole = length < JSON_TEXT_MAX_BYTES / 8 && memchr(text, '\0', length) == NULL;
+    bool whole = length < JSON_TEXT_MAX_BYTES / 8 && !memchr(text, '\0', length);
     require(!whole || document);
-    if (document && utf8_is_valid(text, length))
+    if (document && utf8_is_valid(text, length)) {
         require(json_is(json_root(document), JSON_STRING) && strlen(json_root(document)->text) == length &&
                 memcmp(json_root(document)->text, text, length) == 0);
+    }
     json_free(document);
     buffer_free(&json);
 }
@@ -52,8 +54,9 @@ FUZZ_TARGET(text) {
     check_json(exact, length);
     plain_text_make(text, length);
     require(strlen(text) == length && utf8_is_valid(text, length));
-    for (const char *c = text; *c; c++)
+    for (const char *c = text; *c; c++) {
         require(((unsigned char)*c >= ' ' && *c != 0x7f) || strchr("\t\r\n", *c));
+    }
     free(exact);
     free(text);
     return 0;

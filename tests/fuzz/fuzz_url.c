@@ -9,7 +9,7 @@
 
 static char *part(CURLU *url, CURLUPart which, unsigned flags) {
     char *text = NULL;
-    require(curl_url_get(url, which, &text, flags) == CURLUE_OK && text != NULL);
+    require(curl_url_get(url, which, &text, flags) == CURLUE_OK && text);
     return text;
 }
 
@@ -27,7 +27,7 @@ static void check_host(const struct http_target *target) {
         return;
     }
     require(host[0] != '\0' && strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_") == strlen(host));
-    require(strstr(host, "..") == NULL && host[0] != '.' && host[strlen(host) - 1] != '.');
+    require(!strstr(host, "..") && host[0] != '.' && host[strlen(host) - 1] != '.');
     // No reader of old forms (127.1, 0x7f000001, 017700000001) takes it for an address.
     struct in_addr old;
     require(inet_aton(host, &old) == 0);
@@ -61,15 +61,16 @@ FUZZ_TARGET(url) {
     if (http_target_parse(text, true, &target, &error)) {
         check_host(&target);
         compare(text, &target);
-        require(target.resource[0] == '/' && strpbrk(target.resource, " \r\n\t#") == NULL);
-        require(strpbrk(target.authority, " \r\n\t@/?#\\") == NULL);
+        require(target.resource[0] == '/' && !strpbrk(target.resource, " \r\n\t#"));
+        require(!strpbrk(target.authority, " \r\n\t@/?#\\"));
         require(target.secure || !http_target_parse(text, false, &target, &error));
     } else {
         require(error.code == ERROR_USAGE && error.text[0] != '\0');
     }
     error = (struct error){0};
-    if (!redis_url_check(text, &error))
-        require(error.code == ERROR_USAGE && (strlen(text) < 20 || strstr(error.text, text) == NULL));
+    if (!redis_url_check(text, &error)) {
+        require(error.code == ERROR_USAGE && (strlen(text) < 20 || !strstr(error.text, text)));
+    }
     free(text);
     return 0;
 }

@@ -16,12 +16,15 @@ static void check_call(const struct webhook_endpoint *endpoint) {
     size_t count = 0;
     for (; list[count]; count++) {
         require(count < HTTP_CALL_MAX_HEADERS && strchr(list[count], ':') && !strpbrk(list[count], "\r\n"));
-        for (const char *c = list[count]; *c; c++)
+        for (const char *c = list[count]; *c; c++) {
             require((*c >= ' ' && *c < 0x7f) || *c == '\t');
+        }
     }
-    for (size_t i = 0; i < endpoint->header_count; i++)
-        for (size_t j = 0; j < sizeof ours / sizeof *ours; j++)
+    for (size_t i = 0; i < endpoint->header_count; i++) {
+        for (size_t j = 0; j < sizeof ours / sizeof *ours; j++) {
             require(strncasecmp(endpoint->headers[i], ours[j], strlen(ours[j])) != 0);
+        }
+    }
     buffer_free(&body);
     buffer_free(&headers);
 }
@@ -42,12 +45,13 @@ FUZZ_TARGET(webhook) {
     if (webhook_endpoint_init(&endpoint, settings, secrets, 2, "id", &none, false, &error)) {
         require(endpoint.deadline_ms >= 100 && endpoint.deadline_ms <= WEBHOOK_DEADLINE_MS);
         require(endpoint.header_count <= WEBHOOK_HEADERS_MAX);
-        for (int status = 0; status < 700; status += 7)
+        for (int status = 0; status < 700; status += 7) {
             status_policy_find(&endpoint.statuses, status);
+        }
         check_call(&endpoint);
     } else {
-        require(error.text[0] != '\0' && strpbrk(error.text, "\r\n") == NULL);
-        require(strlen(secret) < 16 || strstr(error.text, secret) == NULL);
+        require(error.text[0] != '\0' && !strpbrk(error.text, "\r\n"));
+        require(strlen(secret) < 16 || !strstr(error.text, secret));
     }
     webhook_endpoint_close(&endpoint);
     free(settings);

@@ -62,8 +62,9 @@ static double now_ms(void) {
 
 static PGconn *connect_client(void) {
     PGconn *conn = PQconnectdb(url);
-    if (PQstatus(conn) == CONNECTION_OK)
+    if (PQstatus(conn) == CONNECTION_OK) {
         return conn;
+    }
     fprintf(stderr, "connect: %s", PQerrorMessage(conn));
     failed++;
     PQfinish(conn);
@@ -78,8 +79,9 @@ static bool run(PGconn *conn, const char *sql, const char *row) {
     const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     bool good = status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK ||
                 (sqlstate && strcmp(sqlstate, expected_refusal) == 0);
-    if (!good)
+    if (!good) {
         fprintf(stderr, "%s: %s", sql, PQresultErrorMessage(result));
+    }
     PQclear(result);
     statements++;
     failed += !good;
@@ -93,8 +95,9 @@ static bool run(PGconn *conn, const char *sql, const char *row) {
 }
 
 static void wait_ms(int ms) {
-    for (; ms > 0 && !stopping; ms -= 50)
+    for (; ms > 0 && !stopping; ms -= 50) {
         nanosleep(&(struct timespec){.tv_nsec = 50000000}, NULL);
+    }
 }
 
 static void *client(void *arg) {
@@ -110,15 +113,18 @@ static void *client(void *arg) {
         snprintf(row, sizeof row, "%d", rand_r(&seed) % ROWS + 1);
         bool good = true;
         for (int i = 0; good && i < MOST_STATEMENTS && transaction[i]; i++) {
-            if (transaction[i] == two_seconds)
+            if (transaction[i] == two_seconds) {
                 wait_ms(2000);
-            else
+            } else {
                 good = run(conn, transaction[i], row);
+            }
         }
-        if (slow)
+        if (slow) {
             wait_ms(1500);
-        if (!good && PQtransactionStatus(conn) != PQTRANS_IDLE)
+        }
+        if (!good && PQtransactionStatus(conn) != PQTRANS_IDLE) {
             PQclear(PQexec(conn, "rollback"));
+        }
         if (PQstatus(conn) != CONNECTION_OK) {
             PQfinish(conn);
             conn = connect_client();
@@ -146,13 +152,15 @@ int main(int argc, char **argv) {
     int signal;
     for (int i = 0; i < count; i++) {
         seeds[i] = (unsigned)i + 1;
-        if (pthread_create(&threads[i], NULL, client, &seeds[i]) != 0)
+        if (pthread_create(&threads[i], NULL, client, &seeds[i]) != 0) {
             abort();
+        }
     }
     sigwait(&signals, &signal);
     stopping = true;
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         pthread_join(threads[i], NULL);
+    }
     printf("statements=%ld failed=%ld slowest_ms=%.0f slowest=%s\n", statements, failed, slowest_ms, slowest);
     return failed > 0;
 }

@@ -82,9 +82,10 @@ START_TEST(what_is_not_linear_in_the_data_is_refused) {
     };
     PGconn *admin = fresh(), *app = application();
     sql_run(app, "create temp sequence n");
-    for (size_t i = 0; i < sizeof hostile / sizeof *hostile; i++)
+    for (size_t i = 0; i < sizeof hostile / sizeof *hostile; i++) {
         ck_assert_msg(strcmp(add_error(app, hostile[i]), "22023") == 0, "%s: '%s'", hostile[i],
                       add_error(app, hostile[i]));
+    }
     static const char *const generated[] = {
         "select repeat('exists($.** ? (', 18) || '@ == 1' || repeat('))', 18)", // 312 characters
         "select repeat('(', 400) || '$.a == 1' || repeat(')', 400) || repeat(' ', 1000)",
@@ -349,8 +350,9 @@ static void add_tests(Suite *suite) {
         a_pass_looks_at_a_bounded_number_of_bytes,
     };
     TCase *tcase = suite_case(suite, "conditions", 180);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
+    }
 }
 
 int main(void) {

@@ -16,8 +16,9 @@ static void read_list(void) {
     sql_run(conn, "create temp table listed (name text primary key, callers text, reason text)");
     while (fgets(line, sizeof line, file)) {
         line[strcspn(line, "\n")] = '\0';
-        if (strncmp(line, "| `", 3) != 0)
+        if (strncmp(line, "| `", 3) != 0) {
             continue;
+        }
         PGresult *result = PQexecParams(conn,
                                         "insert into listed select btrim(p[2], ' `'), btrim(p[3]), btrim(p[4]) "
                                         "from string_to_array($1, '|') p where cardinality(p) = 5",

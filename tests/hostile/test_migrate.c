@@ -16,7 +16,7 @@ static void expect_status(int status, int expected) {
 }
 
 static void expect_text(const char *text, const char *part) {
-    ck_assert_msg(strstr(text, part) != NULL, "no '%s' in:\n%.3000s", part, text);
+    ck_assert_msg(strstr(text, part), "no '%s' in:\n%.3000s", part, text);
 }
 
 static PGconn *admin, *hostile;
@@ -234,8 +234,9 @@ START_TEST(settings_of_the_database_do_not_reach_the_migration) {
         "transaction_timeout = '30s'", // of PostgreSQL 17
     };
     size_t count = sizeof settings / sizeof *settings - (PQserverVersion(admin) < 170000);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         run_as_admin("alter database %s set %s", PQdb(admin), settings[i]);
+    }
     expect_status(RUN("migrate"), 0);
     expect_no_loot();
     ck_assert_str_eq(sql_text(admin, "select nspowner::regrole from pg_namespace where nspname = 'rowbell'"),
@@ -280,11 +281,13 @@ static void run_remedies(PGconn *superuser) {
     for (char *line; (line = strsep(&rest, "\n"));) {
         char *remedy = strstr(line, ": revoke "), *alter = strstr(line, ": alter role ");
         remedy = remedy ? remedy : alter;
-        if (!remedy)
+        if (!remedy) {
             continue;
+        }
         char *end = strstr(remedy, ", or, ");
-        if (end)
+        if (end) {
             *end = '\0';
+        }
         sql_run(superuser, remedy + 2);
     }
     free(lines);
@@ -357,8 +360,9 @@ START_TEST(who_cannot_become_the_owner_is_told_the_grant) {
     bool options = PQserverVersion(superuser) >= 160000;
     sql_run(superuser, "create role deploy login; grant create on database postgres to deploy");
     sql_run(superuser, "create database second owner deploy");
-    if (options) // a member that may use the rights, but not become the role
+    if (options) { // a member that may use the rights, but not become the role
         sql_run(superuser, "grant rowbell_owner to deploy with inherit true, set false");
+    }
     static const char *const names[] = {"postgres", "second"};
     char url[300];
     for (size_t i = 0; i < 2; i++) {
@@ -379,8 +383,9 @@ END_TEST
 // PostgreSQL 17 ends a session whose transaction takes longer than transaction_timeout says.
 START_TEST(a_transaction_timeout_of_the_database_does_not_end_a_migration) {
     set_up();
-    if (PQserverVersion(admin) < 170000)
+    if (PQserverVersion(admin) < 170000) {
         return;
+    }
     run_as_admin("alter database %s set transaction_timeout = '3s'", PQdb(admin));
     PGconn *holder = fixture_connect();
     sql_run(holder, "set transaction_timeout = 0; begin; select pg_advisory_xact_lock(x'726f7762656c6c'::bigint)");

@@ -31,8 +31,9 @@ static const char flood_sql[] =
 static void *flood_run(void *arg) {
     while (!atomic_load(&flood.end)) {
         PGresult *result = PQexec(flood.conn, flood_sql);
-        if (PQresultStatus(result) != PGRES_COMMAND_OK)
+        if (PQresultStatus(result) != PGRES_COMMAND_OK) {
             abort();
+        }
         PQclear(result);
         atomic_fetch_add(&flood.sent, 4000);
     }

@@ -75,10 +75,11 @@ static const char anns_state[] =
 static void attack(PGconn *attacker) {
     const char *before = sql_text(admin, anns_state);
     for (size_t i = 0; i < sizeof attempts_on_anns / sizeof *attempts_on_anns; i++) {
-        if (attempts_on_anns[i].sqlstate != NULL)
+        if (attempts_on_anns[i].sqlstate) {
             expect_error(attacker, attempts_on_anns[i].sql, attempts_on_anns[i].sqlstate);
-        else
+        } else {
             expect(attacker, attempts_on_anns[i].sql, attempts_on_anns[i].answer);
+        }
         ck_assert_msg(strcmp(sql_text(admin, anns_state), before) == 0, "changed by: %s", attempts_on_anns[i].sql);
     }
 }
@@ -344,8 +345,9 @@ START_TEST(an_operator_sees_no_credentials) {
         "select settings from rowbell.subscriptions", "select secrets from rowbell.subscriptions",
         "select s from rowbell.subscriptions s",      "select receipt_key from rowbell.installation",
         "select document from rowbell.search",        "table rowbell.subscriptions"};
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         expect_error(operator, refused[i], "42501");
+    }
     expect(operator,
            "select settings -> 'headers' ->> 'Authorization' from rowbell.subscription_health where name = 'w'", "...");
     expect(operator, "select rowbell.subscription_settings('w') -> 'headers' ->> 'Authorization'", "...");
@@ -364,7 +366,7 @@ static char *read_file(const char *name) {
     char path[1000];
     snprintf(path, sizeof path, "%s/tests/hostile/%s", SOURCE_ROOT, name);
     FILE *file = fopen(path, "r");
-    ck_assert_msg(file != NULL, "%s", path);
+    ck_assert_msg(file, "%s", path);
     char *text = calloc(1, 100001);
     ck_assert_ptr_nonnull(text);
     ck_assert_uint_lt(fread(text, 1, 100000, file), 100000);
@@ -376,16 +378,18 @@ START_TEST(each_role_may_do_what_is_listed) {
     fixture_database();
     char *sql = read_file("rights.sql"), *listed = read_file("rights.txt");
     const char *actual = sql_text(fixture_connect(), sql);
-    if (getenv("ROWBELL_TEST_WRITE_DOCS") != NULL) {
+    if (getenv("ROWBELL_TEST_WRITE_DOCS")) {
         FILE *file = fopen(SOURCE_ROOT "/tests/hostile/rights.txt", "w");
         ck_assert_ptr_nonnull(file);
         fputs(actual, file);
         fclose(file);
     } else {
         size_t line = 0, at = 0;
-        for (; actual[at] != 0 && actual[at] == listed[at]; at++)
-            if (actual[at] == '\n')
+        for (; actual[at] != 0 && actual[at] == listed[at]; at++) {
+            if (actual[at] == '\n') {
                 line = at + 1;
+            }
+        }
         ck_assert_msg(actual[at] == listed[at],
                       "rights differ from tests/hostile/rights.txt: is\n%.*s\nlisted\n%.*s\nIf it is meant, run this "
                       "test with ROWBELL_TEST_WRITE_DOCS=1.",

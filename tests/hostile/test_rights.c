@@ -101,15 +101,15 @@ static void try_everything(const char *role, const PGresult *attempts) {
         const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
         ck_assert_msg(PQstatus(conn) == CONNECTION_OK, "%s ended the session of %s", key, role);
         // A mistake of this test's SQL is no right.
-        ck_assert_msg(sqlstate == NULL || (strncmp(sqlstate, "42", 2) != 0 || strcmp(sqlstate, "42501") == 0 ||
-                                           strncmp(key, "EXECUTE", 7) == 0 || strncmp(key, "CALL", 4) == 0),
+        ck_assert_msg(!sqlstate || (strncmp(sqlstate, "42", 2) != 0 || strcmp(sqlstate, "42501") == 0 ||
+                                    strncmp(key, "EXECUTE", 7) == 0 || strncmp(key, "CALL", 4) == 0),
                       "%s: %s", key, message);
-        bool refused =
-            message != NULL && strcmp(sqlstate, "42501") == 0 && strncmp(message, refusal, strlen(refusal)) == 0;
+        bool refused = message && strcmp(sqlstate, "42501") == 0 && strncmp(message, refusal, strlen(refusal)) == 0;
         PQclear(result);
-        if (!refused)
+        if (!refused) {
             PQclear(PQexecParams(admin, "insert into got values ($1, $2)", 2, NULL, (const char *const[]){role, key},
                                  NULL, NULL, 0));
+        }
     }
     PQfinish(conn);
 }
@@ -130,8 +130,9 @@ START_TEST(each_login_gets_what_is_listed_and_nothing_else) {
     PGresult *roles = PQexec(admin, "select distinct role from expected");
     ck_assert_int_gt(PQntuples(attempts), 500);
     ck_assert_int_ge(PQntuples(roles), 10);
-    for (int i = 0; i < PQntuples(roles); i++)
+    for (int i = 0; i < PQntuples(roles); i++) {
         try_everything(PQgetvalue(roles, i, 0), attempts);
+    }
     const char *more =
         sql_text(admin, "select string_agg(role || ' ' || key, e'\\n' order by role, key) from (table got "
                         "except table expected) x");

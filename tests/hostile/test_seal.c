@@ -64,7 +64,7 @@ START_TEST(a_sealed_secret_of_another_is_refused_or_does_not_open) {
     sql_run(operator, "select rowbell.add_webhook('mine', 'https://b.example/', '{*}')");
     sql_run(operator, formatted("select rowbell.rotate_secret('mine', '0', '%s')", form, ""));
     ck_assert_int_ne(RUN("subscription", "test", "mine"), 0);
-    ck_assert_msg(strstr(out, "sealed for another subscription or use") != NULL, "%s", out);
+    ck_assert_msg(strstr(out, "sealed for another subscription or use"), "%s", out);
 }
 END_TEST
 
@@ -113,13 +113,14 @@ START_TEST(a_url_that_leads_to_another_host_takes_no_credentials_along) {
     set_up();
     char sql[400];
     snprintf(sql, sizeof sql, "select rowbell.set_webhook('victim', '%s')", redirects[_i].changes);
-    if (redirects[_i].sqlstate != NULL)
+    if (redirects[_i].sqlstate) {
         ck_assert_str_eq(sql_error(operator, sql), redirects[_i].sqlstate);
-    else
+    } else {
         sql_run(operator, sql);
-    bool told = strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"),
-                       "Bearer theirs") != NULL &&
-                strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "evil");
+    }
+    bool told =
+        strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "Bearer theirs") &&
+        strstr(sql_text(admin, "select settings from rowbell.subscriptions where name = 'victim'"), "evil");
     ck_assert(!told);
 }
 END_TEST

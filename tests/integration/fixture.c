@@ -27,7 +27,7 @@ END_TEST
 START_TEST(receiver_answers_and_records) {
     struct receiver *receiver = receiver_start();
     char url[100];
-    snprintf(url, sizeof(url), "%s/hook?x=1", receiver_url(receiver));
+    snprintf(url, sizeof url, "%s/hook?x=1", receiver_url(receiver));
     const char *body;
     ck_assert_int_eq(http_get(url, &body), 200);
     ck_assert_str_eq(body, "ok");

@@ -28,8 +28,9 @@ static void play(PGconn *conn, const struct step *steps, size_t count) {
                  expected);
         PQfreemem(expected);
         const char *wanted = sql_text(conn, sort);
-        if (strcmp(got, wanted) != 0)
+        if (strcmp(got, wanted) != 0) {
             ck_abort_msg("%s\n  left:\n%s\n  instead of:\n%s", steps[i].sql, got, wanted);
+        }
     }
 }
 #define PLAY(conn, ...)                                                                                                \
@@ -251,8 +252,9 @@ END_TEST
 START_TEST(merge_with_returning_is_captured) {
     PGconn *conn = fresh("create table a (id int primary key, v int); select rowbell.publish('a');"
                          "insert into a values (1, 1), (2, 2), (3, 3)");
-    if (PQserverVersion(conn) < 170000)
+    if (PQserverVersion(conn) < 170000) {
         return;
+    }
     PLAY(conn,
          {"with done as (merge into a using (values (1), (4)) as s(id) on a.id = s.id "
           "when matched then update set v = 9 when not matched then insert values (s.id, 0) "
@@ -316,8 +318,9 @@ END_TEST
 // PostgreSQL 18: no trigger sees what a virtual column is, so nothing may be taken from one.
 START_TEST(virtual_generated_columns_are_never_read) {
     PGconn *conn = fresh("");
-    if (PQserverVersion(conn) < 180000)
+    if (PQserverVersion(conn) < 180000) {
         return;
+    }
     sql_run(conn, "create table p (id int primary key, v int, odd int generated always as (v % 2) virtual)");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p', scope => 'odd')"), "0A000");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p', soft_delete => 'odd')"), "0A000");
@@ -427,9 +430,10 @@ START_TEST(publish_refuses_with_a_reason) {
         {"select rowbell.publish('p', name => 'a b')", "22023"},
         {"select rowbell.publish('p', name => '')", "22023"},
     };
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         ck_assert_msg(strcmp(sql_error(conn, refused[i][0]), refused[i][1]) == 0, "%s: not %s", refused[i][0],
                       refused[i][1]);
+    }
     sql_run(conn, "insert into p values (1, 1, 1, 1)");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 0);
 }
@@ -569,8 +573,9 @@ static void add_tests(Suite *suite) {
         with_the_event_trigger_migrations_of_the_application_are_followed,
     };
     TCase *tcase = suite_case(suite, "capture", 60);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
+    }
 }
 
 int main(void) {

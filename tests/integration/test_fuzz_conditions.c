@@ -76,17 +76,19 @@ static const char *const odd[] = {
 static void put_path(struct text *text, const char *root, unsigned depth) {
     put(text, draw(text, 30) == 0 ? "$" : root);
     for (unsigned i = draw(text, 6); i > 0; i--) {
-        if (draw(text, 12) == 0)
+        if (draw(text, 12) == 0) {
             PUT_ONE(text, steps);
-        else if (depth < DEPTH_MOST && draw(text, 8) == 0 && (*root == '$' || draw(text, 10) == 0)) {
+        } else if (depth < DEPTH_MOST && draw(text, 8) == 0 && (*root == '$' || draw(text, 10) == 0)) {
             put(text, " ? (");
             put_condition(text, "@", depth + 1);
             put(text, ")");
-        } else
+        } else {
             put(text, steps[draw(text, 12)]);
+        }
     }
-    if (draw(text, 10) == 0)
+    if (draw(text, 10) == 0) {
         put(text, draw(text, 2) ? ".size()" : ".type()");
+    }
 }
 
 static void put_value(struct text *text) {
@@ -136,22 +138,26 @@ static void put_condition(struct text *text, const char *root, unsigned depth) {
         put(text, draw(text, 2) ? " && " : " || ");
         put_condition(text, root, depth + 1);
     }
-    if (draw(text, 60) == 0)
+    if (draw(text, 60) == 0) {
         PUT_ONE(text, odd);
+    }
 }
 
 static void make_condition(struct text *text) {
     text->length = 0;
     text->bytes[0] = '\0';
-    if (draw(text, 4) == 0)
+    if (draw(text, 4) == 0) {
         put(text, "strict ");
-    if (draw(text, 6) == 0)
+    }
+    if (draw(text, 6) == 0) {
         put_path(text, "$", 0);
-    else
+    } else {
         put_condition(text, "$", 0);
+    }
     // Or any bytes in it.
-    if (draw(text, 20) == 0 && text->length > 0)
+    if (draw(text, 20) == 0 && text->length > 0) {
         text->bytes[draw(text, (unsigned)text->length)] = (char)(1 + draw(text, 255));
+    }
 }
 
 // "" when it went well, else the SQLSTATE.
@@ -195,8 +201,9 @@ START_TEST(a_condition_is_refused_or_linear) {
         const char *state = state_of(conn, "select rowbell.condition_check($1)", text.bytes);
         ck_assert_msg(*state == '\0' || is_refusal(state), "%s: %s", state, text.bytes);
         refused += *state != '\0';
-        if (*state != '\0')
+        if (*state != '\0') {
             continue;
+        }
         allowed++;
         state =
             state_of(conn, "select rowbell.condition_alone(data, rowbell.condition_check($1)) from data", text.bytes);

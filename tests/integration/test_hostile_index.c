@@ -255,9 +255,10 @@ START_TEST(a_stranger_s_function_does_not_run_while_a_trusted_table_is_read) {
     sql_run(admin, traps[_i].make);
     sql_run(admin, "select rowbell.publish('posts') where not exists (select from pg_class where relname = 'posts' and "
                    "relispartition)");
-    if (sql_int(admin, "select count(*) from rowbell.published") == 0) // it became a partition after it was published
+    if (sql_int(admin, "select count(*) from rowbell.published") == 0) { // it became a partition after it was published
         sql_run(admin, "alter table base detach partition posts; select rowbell.publish('posts'); alter table posts "
                        "disable trigger user; alter table base attach partition posts for values in (true)");
+    }
     sql_run(admin, "grant select on posts to rowbell_dispatcher");
     sql_run(admin, add_posts);
     sql_run(admin, "insert into rowbell.events (type_id, subject, key, op) select id, 'posts/1', '1', 'create' from "
@@ -266,10 +267,11 @@ START_TEST(a_stranger_s_function_does_not_run_while_a_trusted_table_is_read) {
     const char *said = index_all(dispatcher);
     char expected[100];
     snprintf(expected, sizeof expected, "rowbell: the owner of %s own.", traps[_i].named);
-    if (traps[_i].named)
+    if (traps[_i].named) {
         ck_assert_msg(strncmp(said, expected, strlen(expected)) == 0, "%s", said);
-    else
+    } else {
         ck_assert_str_eq(said, "");
+    }
     assert_no_loot(admin);
     PQfinish(hostile);
     PQfinish(dispatcher);

@@ -14,11 +14,11 @@
 #include <unistd.h>
 #include <uv.h>
 
-#include "common/daemon/admin_endpoint.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
-#include "common/http/http_server.h"
 #include "common/base/metrics.h"
+#include "common/daemon/admin_endpoint.h"
+#include "common/http/http_server.h"
 #include "tests/support/fixture.h"
 
 static uv_loop_t loop;
@@ -57,10 +57,10 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
 static void start_server(struct http_server_options options) {
     struct error error = {0};
     uv_loop_init(&loop);
-    options.listen = options.listen == NULL ? "127.0.0.1:0" : options.listen;
+    options.listen = !options.listen ? "127.0.0.1:0" : options.listen;
     options.handle = handle;
     server = http_server_new(&loop, &options, &error);
-    ck_assert_msg(server != NULL, "%s", error.text);
+    ck_assert_msg(server, "%s", error.text);
 }
 
 static void on_closed(void *arg) {
@@ -85,8 +85,9 @@ static void settle(void) {
     struct pollfd backend = {.fd = uv_backend_fd(&loop), .events = POLLIN};
     for (int quiet = 0; quiet < 2; quiet++) {
         uv_run(&loop, UV_RUN_NOWAIT);
-        if (poll(&backend, 1, 0) > 0)
+        if (poll(&backend, 1, 0) > 0) {
             quiet = -1;
+        }
     }
 }
 
@@ -94,11 +95,13 @@ static void settle(void) {
 static void stop_server(void) {
     uint64_t until_ms = clock_ms() + HANG_MS;
     http_server_close(server, on_closed, NULL);
-    while (!closed && clock_ms() < until_ms)
+    while (!closed && clock_ms() < until_ms) {
         turn();
+    }
     ck_assert_msg(closed, "the server is not closed in time");
-    while (uv_loop_alive(&loop) && clock_ms() < until_ms)
+    while (uv_loop_alive(&loop) && clock_ms() < until_ms) {
         turn();
+    }
     ck_assert_int_eq(uv_loop_close(&loop), 0);
 }
 
@@ -121,10 +124,12 @@ static struct client client_open(int port) {
 static void client_read(struct client *client) {
     char bytes[65536];
     ssize_t count;
-    while ((count = read(client->fd, bytes, sizeof bytes)) > 0)
+    while ((count = read(client->fd, bytes, sizeof bytes)) > 0) {
         buffer_append(&client->got, bytes, (size_t)count);
-    if (count == 0 || errno == ECONNRESET)
+    }
+    if (count == 0 || errno == ECONNRESET) {
         client->ended = true;
+    }
 }
 
 static void client_send(struct client *client, const char *text) {
@@ -133,8 +138,9 @@ static void client_send(struct client *client, const char *text) {
 
 static int times(const char *text, const char *part) {
     int count = 0;
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at += strlen(part))
+    for (const char *at = text; (at = strstr(at, part)); at += strlen(part)) {
         count++;
+    }
     return count;
 }
 
@@ -144,10 +150,11 @@ static void client_wait(struct client *client, const char *text, int count) {
     do {
         turn_or(client->fd);
         client_read(client);
-        if (text == NULL ? client->ended : times(buffer_cstr(&client->got), text) >= count)
+        if (!text ? client->ended : times(buffer_cstr(&client->got), text) >= count) {
             return;
+        }
     } while (clock_ms() < until_ms);
-    ck_abort_msg("no %s in time; got: %.500s", text == NULL ? "close" : text, buffer_cstr(&client->got));
+    ck_abort_msg("no %s in time; got: %.500s", !text ? "close" : text, buffer_cstr(&client->got));
 }
 
 static void client_close(struct client *client) {
@@ -240,8 +247,9 @@ START_TEST(pipelined_requests_are_answered_in_order) {
     struct client client = client_open(http_server_port(server));
     client_send(&client, GET("/1") GET("/later") GET("/3") GET("/later") GET("/5"));
     client_wait(&client, "GET /1", 1);
-    while (waiting == NULL)
+    while (!waiting) {
         turn();
+    }
     ck_assert_int_eq(handled, 2); // the third waits for the second
     struct http_exchange *exchange = waiting;
     waiting = NULL;
@@ -276,8 +284,9 @@ START_TEST(a_large_answer_waits_for_its_reader) {
     start_server((struct http_server_options){0});
     struct client client = client_open(http_server_port(server));
     client_send(&client, GET("/big?20000000") GET("/after"));
-    while (handled == 0)
+    while (handled == 0) {
         turn();
+    }
     settle();
     ck_assert_int_eq(handled, 1); // what follows is not read while the socket is full
     client_wait(&client, "GET /after", 1);
@@ -297,15 +306,17 @@ START_TEST(a_reader_may_be_slow_but_not_stand_still) {
     size_t got = 0;
     client_send(&still, GET("/big?30000000"));
     client_send(&slow, GET("/big?30000000"));
-    while (recv(still.fd, piece, 1, MSG_PEEK) <= 0) // it has begun
+    while (recv(still.fd, piece, 1, MSG_PEEK) <= 0) { // it has begun
         turn();
+    }
     // So slow that it outlives the other twice over; then it takes the rest.
     bool hurries = false;
     while (got < LENGTH) {
         turn();
         hurries = hurries || clock_ms() - before_ms > 3000;
-        if (clock_ms() < next_ms && !hurries)
+        if (clock_ms() < next_ms && !hurries) {
             continue;
+        }
         ssize_t count = read(slow.fd, piece, PIECE);
         ck_assert_msg(count > 0 || errno == EAGAIN, "cut after %zu bytes", got);
         got += count > 0 ? (size_t)count : 0;
@@ -323,19 +334,22 @@ START_TEST(limits_are_answered_with_their_status) {
     start_server((struct http_server_options){0});
     struct buffer wire = {0};
     buffer_text(&wire, "GET / HTTP/1.1\r\nHost: a\r\nX: ");
-    for (int i = 0; i < 60000; i++)
+    for (int i = 0; i < 60000; i++) {
         buffer_char(&wire, 'x');
+    }
     expect_refusal(wire.bytes, wire.length, "HTTP/1.1 431 Request Header Fields Too Large\r\n");
     buffer_clear(&wire);
     buffer_text(&wire, "GET /");
-    for (int i = 0; i < 60000; i++)
+    for (int i = 0; i < 60000; i++) {
         buffer_char(&wire, 'x');
+    }
     expect_refusal(wire.bytes, wire.length, "HTTP/1.1 414 URI Too Long\r\n");
     buffer_clear(&wire);
     // The whole body is sent before the answer is read: a reset must not destroy the answer.
     buffer_text(&wire, "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100000\r\n\r\n");
-    for (int i = 0; i < 100000; i++)
+    for (int i = 0; i < 100000; i++) {
         buffer_char(&wire, 'x');
+    }
     expect_refusal(wire.bytes, wire.length, "HTTP/1.1 413 Content Too Large\r\n");
     buffer_free(&wire);
     static const char *const refused[][2] = {
@@ -343,8 +357,9 @@ START_TEST(limits_are_answered_with_their_status) {
         {"GET / HTTP/2.0\r\n\r\n", "HTTP/1.1 505 HTTP Version Not Supported\r\n"},
         {"GET /\r\n", "HTTP/1.1 400 Bad Request\r\n"},
     };
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < 3; i++) {
         expect_refusal(refused[i][0], strlen(refused[i][0]), refused[i][1]);
+    }
     ck_assert_int_eq(handled, 0);
     stop_server();
 }
@@ -373,8 +388,9 @@ START_TEST(slow_and_idle_clients_are_closed) {
     uint64_t started_ms = clock_ms();
     size_t sent = 0;
     while (!slow.ended && clock_ms() - started_ms < HANG_MS) { // a byte now and then does not extend the time
-        if (clock_ms() - started_ms > sent * 100 && sent < sizeof head - 1)
+        if (clock_ms() - started_ms > sent * 100 && sent < sizeof head - 1) {
             send(slow.fd, head + sent++, 1, MSG_NOSIGNAL);
+        }
         turn();
         client_read(&slow);
     }
@@ -419,8 +435,9 @@ START_TEST(a_taken_connection_is_the_takers_and_no_longer_counts) {
     start_server((struct http_server_options){.max_connections = 1});
     struct client stream = client_open(http_server_port(server));
     client_send(&stream, GET("/stream") "dropped");
-    while (taken == NULL)
+    while (!taken) {
         turn();
+    }
     uv_buf_t frame = uv_buf_init("data: 1\n\n", 9);
     ck_assert_int_eq(uv_try_write((uv_stream_t *)taken, &frame, 1), 9);
     client_wait(&stream, "data: 1\n\n", 1);
@@ -429,13 +446,15 @@ START_TEST(a_taken_connection_is_the_takers_and_no_longer_counts) {
     client_send(&other, GET("/other"));
     client_wait(&other, "GET /other", 1);
     http_server_close(server, on_closed, NULL); // the taken one lives on
-    while (!closed)
+    while (!closed) {
         turn();
+    }
     ck_assert_int_eq(uv_try_write((uv_stream_t *)taken, &frame, 1), 9);
     client_wait(&stream, "data: 1\n\n", 2);
     uv_close((uv_handle_t *)taken, on_taken_closed);
-    while (taken != NULL)
+    while (taken) {
         turn();
+    }
     client_wait(&stream, NULL, 1);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     client_close(&stream);
@@ -447,8 +466,9 @@ START_TEST(a_connection_may_be_taken_later) {
     start_server((struct http_server_options){0});
     struct client client = client_open(http_server_port(server));
     client_send(&client, GET("/later") GET("/never"));
-    while (waiting == NULL)
+    while (!waiting) {
         turn();
+    }
     taken = http_exchange_take(waiting);
     ck_assert_ptr_null(taken->data);
     uv_close((uv_handle_t *)taken, on_taken_closed);
@@ -461,8 +481,9 @@ END_TEST
 
 static int open_descriptors(void) {
     int count = 0;
-    for (int fd = 0; fd < 1000; fd++)
+    for (int fd = 0; fd < 1000; fd++) {
         count += fcntl(fd, F_GETFD) >= 0;
+    }
     return count;
 }
 
@@ -513,8 +534,9 @@ START_TEST(a_handler_may_pause_the_server_that_accepts) {
     client_wait(&clients[0], NULL, 1);
     ck_assert_ptr_nonnull(strstr(clients[0].got.bytes, "Connection: close\r\n\r\nlast"));
     ck_assert_int_eq(handled, 1); // the others were not accepted any more
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         client_close(&clients[i]);
+    }
     stop_server();
 }
 END_TEST
@@ -543,8 +565,9 @@ START_TEST(connections_beyond_the_cap_are_told_so_when_all_are_answered) {
     start_server((struct http_server_options){.max_connections = 1});
     struct client first = client_open(http_server_port(server));
     client_send(&first, GET("/later"));
-    while (waiting == NULL)
+    while (!waiting) {
         turn();
+    }
     expect_refusal(GET("/3"), strlen(GET("/3")), "HTTP/1.1 503 Service Unavailable\r\n");
     http_exchange_respond(waiting, 200, "text/plain", NULL, "late", 4);
     waiting = NULL;
@@ -592,8 +615,9 @@ static int serve_without_descriptors(void) {
     client_send(&late, GET("/3"));
     client_wait(&late, "GET /3", 1);
     fprintf(stderr, "%d turns, %d turned away\n", turns, turned_away);
-    for (int i = 0; i < WAITING; i++)
+    for (int i = 0; i < WAITING; i++) {
         client_close(&clients[i]);
+    }
     client_close(&served);
     client_close(&late);
     stop_server();
@@ -603,8 +627,9 @@ static int serve_without_descriptors(void) {
 START_TEST(out_of_descriptors_the_server_rests_and_recovers) {
     pid_t pid = fork();
     ck_assert_int_ge(pid, 0);
-    if (pid == 0)
+    if (pid == 0) {
         _exit(serve_without_descriptors());
+    }
     int status = 0;
     ck_assert_int_eq(waitpid(pid, &status, 0), pid);
     ck_assert_msg(WIFEXITED(status) && WEXITSTATUS(status) == 0, "status %x", (unsigned)status);
@@ -639,7 +664,7 @@ START_TEST(several_servers_share_a_port) {
     snprintf(listen, sizeof listen, "%s", http_server_address(server));
     options.listen = listen;
     struct http_server *second = http_server_new(&loop, &options, &error);
-    ck_assert_msg(second != NULL, "%s", error.text);
+    ck_assert_msg(second, "%s", error.text);
     http_server_close(second, NULL, NULL);
     struct client client = client_open(http_server_port(server)); // the closed one takes no client any more
     client_send(&client, GET("/1"));
@@ -664,8 +689,9 @@ START_TEST(a_paused_server_finishes_what_it_has) {
     client_wait(&idle, "GET /idle", 1);
     client_send(&halfway, "GET /half HTTP/1.1\r\n");
     client_send(&handling, GET("/later"));
-    while (waiting == NULL)
+    while (!waiting) {
         turn();
+    }
     settle();
     http_server_pause(server);
     http_server_pause(server); // twice is once
@@ -685,8 +711,9 @@ START_TEST(a_paused_server_finishes_what_it_has) {
     client_wait(&handling, NULL, 1);
     ck_assert_ptr_nonnull(strstr(handling.got.bytes, "owed"));
     client_close(&handling);
-    while (!closed)
+    while (!closed) {
         turn();
+    }
     client_close(&idle);
     client_close(&halfway);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -712,10 +739,12 @@ START_TEST(clients_that_vanish_leave_nothing) {
     for (int i = 0; i < 300; i++) {
         struct client client = client_open(http_server_port(server));
         client_send(&client, i % 3 == 0 ? "GET /cut" : i % 3 == 1 ? GET("/big?3000000") : GET("/1") GET("/2"));
-        if (i % 2 == 0)
+        if (i % 2 == 0) {
             setsockopt(client.fd, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-        if (i % 5 != 0)
+        }
+        if (i % 5 != 0) {
             turn();
+        }
         client_close(&client);
     }
     struct client client = client_open(http_server_port(server));
@@ -737,7 +766,7 @@ static void expect_admin(int port, const char *request, const char *status_line,
     client_wait(&client, NULL, 1);
     ck_assert_msg(strncmp(client.got.bytes, status_line, strlen(status_line)) == 0, "%s: %s", request,
                   client.got.bytes);
-    ck_assert_msg(strstr(client.got.bytes, part) != NULL, "%s: %s", request, client.got.bytes);
+    ck_assert_msg(strstr(client.got.bytes, part), "%s: %s", request, client.got.bytes);
     client_close(&client);
 }
 
@@ -747,7 +776,7 @@ START_TEST(admin_says_how_the_process_is) {
     metrics_init(table, 1);
     uv_loop_init(&loop);
     struct admin_endpoint *admin = admin_endpoint_new(&loop, "127.0.0.1:0", &error);
-    ck_assert_msg(admin != NULL, "%s", error.text);
+    ck_assert_msg(admin, "%s", error.text);
     int port = atoi(strrchr(admin_endpoint_address(admin), ':') + 1);
     expect_admin(port, "GET /healthz", "HTTP/1.1 200 OK\r\n", "\r\n\r\nok\n");
     expect_admin(port, "GET /readyz", "HTTP/1.1 503 Service Unavailable\r\n", "\r\n\r\nstarting\n");
@@ -765,8 +794,9 @@ START_TEST(admin_says_how_the_process_is) {
     expect_admin(port, "POST /nothing", "HTTP/1.1 404 Not Found\r\n", "/healthz");
     admin_endpoint_close(admin);
     uint64_t until_ms = clock_ms() + HANG_MS;
-    while (uv_loop_alive(&loop) && clock_ms() < until_ms)
+    while (uv_loop_alive(&loop) && clock_ms() < until_ms) {
         turn();
+    }
     ck_assert_int_eq(uv_loop_close(&loop), 0);
     metrics_free();
 }

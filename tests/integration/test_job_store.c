@@ -1,8 +1,8 @@
 // job_store_pg on real PostgreSQL: what a round may and may not do to the tables (G4), and ownership by session locks.
 #include "common/base/clock.h"
 #include "common/base/metrics.h"
-#include "dispatcher/store/job_store_pg.h"
 #include "dispatcher/lane/shard.h"
+#include "dispatcher/store/job_store_pg.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,8 +45,9 @@ static void on_down(void *arg, const struct error *error, bool first) {
 static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest) {
     struct bench *bench = arg;
     bool wide = shards == UINT64_MAX;
-    if (strcmp(lane, "webhook") == 0 && !wide)
+    if (strcmp(lane, "webhook") == 0 && !wide) {
         bench->heard |= shards;
+    }
     bench->hints += !wide;
 }
 
@@ -115,16 +116,18 @@ static void round_answered(void *arg, const struct job_round_result *result, con
     struct bench *bench = arg;
     bench->answered = true;
     bench->error = error ? *error : (struct error){0};
-    if (!result)
+    if (!result) {
         return;
+    }
     ck_assert_uint_le(result->claimed_count, MOST);
     bench->claimed_count = result->claimed_count;
     bench->ended_count = result->ended_count;
     bench->renewed_count = result->renewed_count;
     for (size_t i = 0; i < result->claimed_count; i++) {
         bench->claimed[i] = result->claimed[i];
-        if (bench->no_events)
+        if (bench->no_events) {
             continue;
+        }
         ck_assert_ptr_nonnull(result->claimed[i].event_id);
         ck_assert_str_eq(result->claimed[i].type, "posts.create");
         ck_assert_int_eq(result->claimed[i].occurred_at[26], 'Z');
@@ -139,10 +142,12 @@ static void round_answered(void *arg, const struct job_round_result *result, con
         ck_assert_str_eq(expected + 36, result->claimed[i].occurred_at);
         ck_assert_ptr_nonnull(strstr(result->claimed[i].data, "{\"table\":\"posts\",\"key\":\""));
     }
-    for (size_t i = 0; i < result->ended_count; i++)
+    for (size_t i = 0; i < result->ended_count; i++) {
         bench->ended[i] = result->ended[i];
-    for (size_t i = 0; i < result->renewed_count; i++)
+    }
+    for (size_t i = 0; i < result->renewed_count; i++) {
         bench->renewed[i] = result->renewed[i];
+    }
 }
 
 static struct job_claim claim_of(struct bench *bench, const char *name, int slots) {
@@ -253,8 +258,9 @@ static const char *claimed_of(struct bench *bench) {
     int a = 0, b = 0, left = 0;
     for (size_t i = 0; i < bench->claimed_count; i++) {
         left += bench->claimed[i].attempt == 0;
-        if (bench->claimed[i].attempt > 0)
+        if (bench->claimed[i].attempt > 0) {
             *(bench->claimed[i].subscription_id == id_of(bench, "a") ? &a : &b) += 1;
+        }
     }
     snprintf(text, sizeof text, "%d of a, %d of b, %d left", a, b, left);
     return text;
@@ -307,8 +313,9 @@ START_TEST(an_end_counts_only_with_its_lease) {
     const struct job_end *pointers[] = {&ends[0], &ends[1], &ends[2], &ends[3]};
     run(bench, (struct job_round){.ends = pointers, .end_count = 4});
     ck_assert_uint_eq(bench->ended_count, 3);
-    for (size_t i = 0; i < 3; i++)
+    for (size_t i = 0; i < 3; i++) {
         ck_assert_int_ne(bench->ended[i].event_seq, ends[1].ref.event_seq);
+    }
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs"), 1);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.attempts"), 3);
     ck_assert_str_eq(sql_text(bench->conn,
@@ -499,8 +506,9 @@ START_TEST(running_leases_of_others_are_counted) {
     claim(bench, "a", 9, 10);
     ck_assert_uint_eq(bench->claimed_count, 4); // three of those, and the one that was free
     int alone = 0;
-    for (size_t i = 0; i < 4; i++)
+    for (size_t i = 0; i < 4; i++) {
         alone += bench->claimed[i].lost_alone;
+    }
     ck_assert_int_eq(alone, 3);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.attempts where class = 'lost' and alone"), 3);
     close_bench(bench);
@@ -513,9 +521,10 @@ static void changes_answered(void *arg, const struct subscription_change *change
     ck_assert_ptr_null(error);
     bench->answered = true;
     bench->change_count = (int)count;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         snprintf(bench->names[i], sizeof bench->names[i], "%s %s", changes[i].name ? changes[i].name : "gone",
                  changes[i].version ? changes[i].version : "");
+    }
 }
 
 START_TEST(only_changed_subscriptions_are_read) {

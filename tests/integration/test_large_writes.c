@@ -60,8 +60,9 @@ static const char *const statements[] = {
 // Puts the table in each place of a `?`.
 static void fill_in(char *sql, const char *statement, const char *table) {
     char *end = sql;
-    for (const char *at = statement; *at != '\0'; at++)
+    for (const char *at = statement; *at != '\0'; at++) {
         end = *at == '?' ? stpcpy(end, table) : stpncpy(end, at, 1);
+    }
     *end = '\0';
 }
 

@@ -113,9 +113,10 @@ static const char *const steps[] = {
 
 START_TEST(each_statement_leaves_lastval_as_it_would_be) {
     PGconn *owner = fresh(), *conns[2];
-    if (_i == 1) // captured as a collection
+    if (_i == 1) { // captured as a collection
         sql_run(owner, "select rowbell.publish(t::regclass, capture => 'collection') from "
                        "unnest('{told.orders,told.items,told.p,told.noisy}'::text[]) as t");
+    }
     for (int i = 0; i < 2; i++) {
         conns[i] = login_connect();
         char sql[100];
@@ -129,8 +130,9 @@ START_TEST(each_statement_leaves_lastval_as_it_would_be) {
         ck_assert_msg(strcmp(expected, got) == 0, "%s\n  lastval() is %s and not %s", steps[s], got, expected);
     }
     ck_assert_int_gt(sql_int(owner, "select count(*) from rowbell.events"), 40);
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 2; i++) {
         PQfinish(conns[i]);
+    }
 }
 END_TEST
 
@@ -141,8 +143,9 @@ START_TEST(copy_leaves_lastval_as_it_would_be) {
     PQclear(result);
     ck_assert_int_eq(PQputCopyData(conn, "1\n2\n3\n", 6), 1);
     ck_assert_int_eq(PQputCopyEnd(conn, NULL), 1);
-    while ((result = PQgetResult(conn)) != NULL)
+    while ((result = PQgetResult(conn))) {
         PQclear(result);
+    }
     ck_assert_str_eq(lastval(conn), "3");
     ck_assert_int_eq(sql_int(owner, "select count(*) from rowbell.events"), 3);
     PQfinish(conn);

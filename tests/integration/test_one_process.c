@@ -112,7 +112,7 @@ static struct client client_open(int64_t position) {
 
 static void client_wait(struct client *client, const char *text) {
     uint64_t end_ms = clock_ms() + HANG_MS;
-    while (strstr(client->text, text) == NULL) {
+    while (!strstr(client->text, text)) {
         ck_assert_msg(clock_ms() < end_ms, "no %s in:\n%s", text, client->text);
         turn();
         ssize_t n =
@@ -123,7 +123,7 @@ static void client_wait(struct client *client, const char *text) {
 
 static int count_of(const char *text, const char *part) {
     int count = 0;
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at += strlen(part)) {
+    for (const char *at = text; (at = strstr(at, part)); at += strlen(part)) {
         count++;
     }
     return count;

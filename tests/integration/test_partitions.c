@@ -77,8 +77,9 @@ static const struct {
 static void run_each(PGconn *conn, const char *commands) {
     char copy[400];
     snprintf(copy, sizeof copy, "%s", commands);
-    for (char *rest = copy, *one = strsep(&rest, ";"); one; one = rest ? strsep(&rest, ";") : NULL)
+    for (char *rest = copy, *one = strsep(&rest, ";"); one; one = rest ? strsep(&rest, ";") : NULL) {
         sql_run(conn, one);
+    }
 }
 
 // Only a superuser may: the others who own a database go without, or ask.
@@ -100,8 +101,9 @@ START_TEST(partitions_that_come_and_go_are_told) {
         run_each(owner, moves[i].command);
         const char *got = told(owner);
         ck_assert_msg(strcmp(got, moves[i].told) == 0, "%s:\n%s\ninstead of\n%s", moves[i].command, got, moves[i].told);
-        if (!strstr(moves[i].command, "drop table p cascade"))
+        if (!strstr(moves[i].command, "drop table p cascade")) {
             ck_assert_msg(strcmp(problems(owner), "none") == 0, "%s: %s", moves[i].command, problems(owner));
+        }
     }
 }
 END_TEST
@@ -150,8 +152,9 @@ START_TEST(what_was_detached_rings_no_more) {
     fixture_database();
     PGconn *owner = fixture_connect();
     sql_run(owner, tree);
-    if (_i == 1)
+    if (_i == 1) {
         follow();
+    }
     sql_run(
         owner,
         "alter table p detach partition p_2; alter table p detach partition p_3; alter table child no inherit base");
@@ -291,13 +294,15 @@ START_TEST(a_foreign_partition_is_written_as_before) {
     sql_run(owner, "create table p (id int, tenant text, v int) partition by range (id); create table p_1 partition of "
                    "p for values "
                    "from (0) to (10)");
-    if (_i == 0)
+    if (_i == 0) {
         sql_run(owner, attach);
-    else if (_i == 1)
+    } else if (_i == 1) {
         follow();
+    }
     sql_run(owner, "select rowbell.publish('p', scope => 'tenant')");
-    if (_i > 0)
+    if (_i > 0) {
         sql_run(owner, attach);
+    }
     if (_i == 2) {
         // PostgreSQL lets it be attached, and then refuses the statements that reach it.
         ck_assert_str_eq(sql_error(owner, "insert into p values (11, 'a', 0)"), "0A000");
@@ -314,8 +319,9 @@ START_TEST(a_foreign_partition_is_written_as_before) {
     ck_assert_str_eq(problems(owner), "none");
     // Without it all is as before.
     sql_run(owner, "drop foreign table p_far");
-    if (_i != 1)
+    if (_i != 1) {
         sql_run(owner, "select rowbell.publish('p', scope => 'tenant')");
+    }
     told(owner);
     sql_run(owner, "insert into p values (3, 'c', 0)");
     ck_assert_str_eq(told(owner), "create c -");

@@ -49,9 +49,10 @@ static const char *plan_of(PGconn *conn, const struct db_statement *statement) {
     free(prepare);
     int64_t parameters =
         sql_int(conn, "select cardinality(parameter_types) from pg_prepared_statements where name = 'it'");
-    for (int64_t i = 0; i < parameters; i++)
+    for (int64_t i = 0; i < parameters; i++) {
         strcat(nulls, i > 0 ? ", null" : "(null");
-    snprintf(sql, sizeof(sql), "explain (format json) execute it%s%s", nulls, parameters > 0 ? ")" : "");
+    }
+    snprintf(sql, sizeof sql, "explain (format json) execute it%s%s", nulls, parameters > 0 ? ")" : "");
     const char *plan = sql_text(conn, sql);
     sql_run(conn, "deallocate it");
     return plan;
@@ -60,12 +61,13 @@ static const char *plan_of(PGconn *conn, const struct db_statement *statement) {
 // A node of the plan of this kind on this table.
 static bool plan_has(const char *plan, const char *kind, const char *table) {
     char node[80], relation[80];
-    snprintf(node, sizeof(node), "\"Node Type\": \"%s\"", kind);
-    snprintf(relation, sizeof(relation), "\"Relation Name\": \"%s\"", table);
-    for (const char *at = plan; (at = strstr(at, node)) != NULL; at++) {
+    snprintf(node, sizeof node, "\"Node Type\": \"%s\"", kind);
+    snprintf(relation, sizeof relation, "\"Relation Name\": \"%s\"", table);
+    for (const char *at = plan; (at = strstr(at, node)); at++) {
         const char *next = strstr(at + 1, "\"Node Type\""), *name = strstr(at, relation);
-        if (name != NULL && (next == NULL || name < next))
+        if (name && (!next || name < next)) {
             return true;
+        }
     }
     return false;
 }
@@ -73,12 +75,14 @@ static bool plan_has(const char *plan, const char *kind, const char *table) {
 static void check_plans(const struct db_statement *const *statements) {
     static const char *const kinds[] = {"Seq Scan", "Bitmap Heap Scan"};
     PGconn *conn = tables_that_seem_empty();
-    for (; *statements != NULL; statements++) {
+    for (; *statements; statements++) {
         const char *plan = plan_of(conn, *statements);
-        for (size_t i = 0; i < sizeof(large) / sizeof(*large); i++)
-            for (size_t k = 0; k < sizeof(kinds) / sizeof(*kinds); k++)
+        for (size_t i = 0; i < sizeof large / sizeof *large; i++) {
+            for (size_t k = 0; k < sizeof kinds / sizeof *kinds; k++) {
                 ck_assert_msg(!plan_has(plan, kinds[k], large[i]), "%s: %s on %s\n%.3000s", (*statements)->name,
                               kinds[k], large[i], plan);
+            }
+        }
     }
 }
 
@@ -102,9 +106,9 @@ START_TEST(test_claims_pass_history_by) {
     static const struct db_statement *const claims[] = {&sql_pass, &sql_pass_plain, &sql_waiting, &sql_isolate,
                                                         &sql_job_claim_ordered};
     PGconn *conn = tables_that_seem_empty();
-    for (size_t i = 0; i < sizeof(claims) / sizeof(*claims); i++) {
+    for (size_t i = 0; i < sizeof claims / sizeof *claims; i++) {
         const char *plan = plan_of(conn, claims[i]);
-        ck_assert_msg(strstr(plan, "\"events_claim\"") != NULL, "%s: %.3000s", claims[i]->name, plan);
+        ck_assert_msg(strstr(plan, "\"events_claim\""), "%s: %.3000s", claims[i]->name, plan);
     }
 }
 END_TEST

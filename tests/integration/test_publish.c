@@ -42,9 +42,11 @@ static void wait_blocked(PGconn *looker, PGconn *waiter) {
 static const char *ended(PGconn *conn) {
     static char sqlstate[8];
     sqlstate[0] = '\0';
-    for (PGresult *result; (result = PQgetResult(conn)) != NULL; PQclear(result))
-        if (PQresultStatus(result) == PGRES_FATAL_ERROR)
+    for (PGresult *result; (result = PQgetResult(conn)); PQclear(result)) {
+        if (PQresultStatus(result) == PGRES_FATAL_ERROR) {
             snprintf(sqlstate, sizeof sqlstate, "%s", PQresultErrorField(result, PG_DIAG_SQLSTATE));
+        }
+    }
     return sqlstate;
 }
 

@@ -33,25 +33,28 @@ struct probe {
 static void on_up(void *arg) {
     struct probe *probe = arg;
     probe->ups++;
-    if (probe->on_up)
+    if (probe->on_up) {
         probe->on_up(probe);
+    }
 }
 
 static void on_down(void *arg, const struct error *error) {
     struct probe *probe = arg;
     probe->downs++;
     probe->down = *error;
-    if (probe->on_down)
+    if (probe->on_down) {
         probe->on_down(probe);
+    }
 }
 
 static void on_message(void *arg, const char *bytes, size_t length) {
     struct probe *probe = arg;
     probe->messages++;
     probe->length = length;
-    memcpy(probe->bytes, bytes, length < sizeof(probe->bytes) ? length : sizeof(probe->bytes));
-    if (probe->on_message)
+    memcpy(probe->bytes, bytes, length < sizeof probe->bytes ? length : sizeof probe->bytes);
+    if (probe->on_message) {
         probe->on_message(probe);
+    }
 }
 
 static void on_closed(void *arg) {
@@ -91,7 +94,7 @@ static void probe_close(struct probe *probe) {
 // Tests run at once on one Redis.
 static const char *channel(void) {
     static char name[40];
-    snprintf(name, sizeof(name), "test:%d", (int)getpid());
+    snprintf(name, sizeof name, "test:%d", (int)getpid());
     return name;
 }
 
@@ -149,7 +152,7 @@ END_TEST
 
 START_TEST(server_away_for_a_while) {
     char url[100];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, url, channel());
     probe_up(&publisher, url, NULL);
@@ -173,14 +176,15 @@ END_TEST
 
 START_TEST(silent_link_is_dead_after_three_seconds) {
     char url[100];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, url, channel());
     probe_up(&publisher, url, NULL);
     tcp_proxy_silence(proxy);
     uint64_t start = clock_ms();
-    for (int i = 0; i < 1000; i++)
+    for (int i = 0; i < 1000; i++) {
         ck_assert(redis_conn_publish(publisher.conn, channel(), "x", 1));
+    }
     ck_assert(!redis_conn_publish(publisher.conn, channel(), "x", 1)); // bounded
     turn_until(&subscriber.downs, 1, HANG_MS, "on_down");
     turn_until(&publisher.downs, 1, HANG_MS, "on_down");
@@ -198,7 +202,7 @@ END_TEST
 
 START_TEST(silent_server_is_given_up) {
     char url[100];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     tcp_proxy_silence(proxy);
     struct probe probe = {0};
     probe_start(&probe, url, channel());
@@ -228,7 +232,7 @@ START_TEST(connect_tells_why_it_failed) {
     assert_down("redis://localhost:1", ERROR_CONNECT, "Connection refused");
     assert_down("redis://no-such-host.invalid", ERROR_CONNECT, "no-such-host.invalid");
     char url[100];
-    snprintf(url, sizeof(url), "%s/99999", fixture_redis());
+    snprintf(url, sizeof url, "%s/99999", fixture_redis());
     assert_down(url, ERROR_CONNECT, "refuses SELECT");
 }
 END_TEST
@@ -237,14 +241,14 @@ START_TEST(password_opens) {
     struct redis redis = {.password = "hunter2"};
     redis_start(&redis);
     char url[100];
-    snprintf(url, sizeof(url), "redis://:hunter2@127.0.0.1:%d", redis.port);
+    snprintf(url, sizeof url, "redis://:hunter2@127.0.0.1:%d", redis.port);
     struct probe probe = {0};
     probe_up(&probe, url, channel());
     probe_close(&probe);
-    snprintf(url, sizeof(url), "redis://default:hunter%%32@localhost:%d/3", redis.port);
+    snprintf(url, sizeof url, "redis://default:hunter%%32@localhost:%d/3", redis.port);
     probe = (struct probe){0};
     probe_up(&probe, url, NULL);
-    snprintf(url, sizeof(url), "redis://:wrong@127.0.0.1:%d", redis.port);
+    snprintf(url, sizeof url, "redis://:wrong@127.0.0.1:%d", redis.port);
     assert_down(url, ERROR_AUTH, "refuses AUTH");
     assert_down(redis.url, ERROR_AUTH, "NOAUTH");
     redis_kill(&redis);
@@ -275,9 +279,10 @@ START_TEST(urls_are_checked) {
         "redis://h/1/2",
     };
     struct error error;
-    for (size_t i = 0; i < sizeof(good) / sizeof(*good); i++)
+    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         ck_assert_msg(redis_url_check(good[i], &error), "%s", good[i]);
-    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++) {
+    }
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         ck_assert_msg(!redis_url_check(bad[i], &error), "%s", bad[i]);
         ck_assert_int_eq(error.code, ERROR_USAGE);
         ck_assert(!strstr(error.text, "hunter2"));
@@ -286,8 +291,9 @@ START_TEST(urls_are_checked) {
 END_TEST
 
 static void reset_once(struct probe *probe) {
-    if (probe->downs == 0)
+    if (probe->downs == 0) {
         redis_conn_reset(probe->conn, "from inside");
+    }
 }
 
 START_TEST(reset_and_close_from_callbacks) {
@@ -331,8 +337,9 @@ START_TEST(close_at_any_time_before_it_is_up) {
     for (int turns = 0; turns < 30; turns++) {
         struct probe probe = {0};
         probe_start(&probe, urls[turns % 3], turns % 2 ? channel() : NULL);
-        for (int i = 0; i < turns / 3 && probe.ups == 0; i++)
+        for (int i = 0; i < turns / 3 && probe.ups == 0; i++) {
             uv_run(&loop, UV_RUN_NOWAIT);
+        }
         probe_close(&probe);
     }
     redis_conn_close(NULL, NULL, NULL);
@@ -471,12 +478,14 @@ static void *serve_hostile(void *arg) {
     char received[1000];
     memset(filler, 'x', sizeof filler);
     server->client = accept(server->listener, NULL, NULL);
-    if (recv(server->client, received, sizeof received, 0) > 0)
+    if (recv(server->client, received, sizeof received, 0) > 0) {
         send(server->client, server->answer, strlen(server->answer), MSG_NOSIGNAL);
+    }
     while (server->floods && server->sent < 64 << 20) { // the other side ends it
         ssize_t now = send(server->client, filler, sizeof filler, MSG_NOSIGNAL);
-        if (now <= 0)
+        if (now <= 0) {
             break;
+        }
         server->sent += (size_t)now;
     }
     while (recv(server->client, received, sizeof received, 0) > 0) {

@@ -33,7 +33,7 @@ static void teardown(void) {
 
 static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {
     struct looked_up *result = arg;
-    ck_assert((answer == NULL) != (error == NULL));
+    ck_assert((!answer) != (!error));
     result->calls++;
     result->count = answer ? answer->count : 0;
     snprintf(result->error, sizeof result->error, "%s", error ? error->text : "");
@@ -49,8 +49,9 @@ static struct looked_up look_up(const char *host) {
     struct looked_up result = {0};
     resolver_lookup(resolver, host, false, on_looked_up, &result);
     ck_assert_int_eq(result.calls, 0); // never from inside
-    while (result.calls == 0)
+    while (result.calls == 0) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     ck_assert_int_eq(result.calls, 1);
     return result;
 }
@@ -104,8 +105,9 @@ END_TEST
 
 START_TEST(many_addresses_are_bounded) {
     char addresses[1000] = "2001:db8::1";
-    for (int i = 0; i < 60; i++)
+    for (int i = 0; i < 60; i++) {
         snprintf(addresses + strlen(addresses), sizeof addresses - strlen(addresses), " 192.0.2.%d", i);
+    }
     dns_server_set(server, "many.example", DNS_ANSWER, addresses, 60);
     ck_assert_uint_le(look_up("many.example").count, RESOLVER_MAX_ADDRESSES);
 }
@@ -120,8 +122,9 @@ START_TEST(what_needs_no_name_server_asks_none) {
         ck_assert_str_eq(look_up(known[i]).error, "");
     }
     static const char *const bad[] = {"", "a b", "a/b", "a:b", "%31", "no-such.invalid"};
-    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++)
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         ck_assert_str_ne(look_up(bad[i]).error, "");
+    }
     char longest[300] = "";
     memset(longest, 'a', 255);
     ck_assert_str_ne(look_up(longest).error, "");
@@ -138,10 +141,12 @@ START_TEST(one_look_up_serves_all_who_wait) {
         second = i == 1 ? wait : second;
     }
     resolver_cancel(second);
-    while (results[99].calls == 0)
+    while (results[99].calls == 0) {
         uv_run(&loop, UV_RUN_ONCE);
-    for (int i = 0; i < 100; i++)
+    }
+    for (int i = 0; i < 100; i++) {
         ck_assert_int_eq(results[i].calls, i == 1 ? 0 : 1);
+    }
     ck_assert_int_eq(dns_server_count(server, "name.example"), 1);
 }
 END_TEST
@@ -159,8 +164,9 @@ START_TEST(silent_names_hold_up_no_other) {
     }
     ck_assert_str_eq(look_up("name.example").first, "192.0.2.1");
     ck_assert_int_eq(silent.calls, 0); // none of them is over
-    for (int i = 0; i < 2000; i++)
+    for (int i = 0; i < 2000; i++) {
         resolver_cancel(waits[i]);
+    }
 }
 END_TEST
 
@@ -179,8 +185,9 @@ END_TEST
 START_TEST(servers_are_read) {
     static const char *const good[] = {"192.0.2.53", "192.0.2.53:5353,192.0.2.54", "[2001:db8::53]:53", ""};
     static const char *const bad[] = {"name.example", "192.0.2.53:x"};
-    for (size_t i = 0; i < sizeof good / sizeof *good; i++)
+    for (size_t i = 0; i < sizeof good / sizeof *good; i++) {
         ck_assert_msg(resolver_set_servers(good[i], NULL), "%s", good[i]);
+    }
     for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         struct error error;
         ck_assert_msg(!resolver_set_servers(bad[i], &error), "%s", bad[i]);

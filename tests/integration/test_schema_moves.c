@@ -46,8 +46,9 @@ START_TEST(numbers_become_texts) {
         ck_assert_str_eq(
             remedies(conn),
             way == 1 ? "none" : "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
-        if (way == 2)
+        if (way == 2) {
             sql_run(conn, remedies(conn));
+        }
         for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
             sql_run(conn, "truncate t; insert into t values ('1', '7', 0)");
             told(conn);
@@ -162,8 +163,9 @@ static PGconn *fresh(bool follow) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "create schema app");
-    if (follow)
+    if (follow) {
         sql_run(fixture_admin(), "select rowbell.follow_ddl()");
+    }
     return conn;
 }
 
@@ -199,8 +201,9 @@ START_TEST(what_drifted_is_followed) {
         move(conn, i);
         sql_run(conn, moves[i].write);
         expect(i, "events", told(conn), moves[i].followed ? moves[i].followed : moves[i].events);
-        if (strncmp(moves[i].remedy, "select ", 7) == 0)
+        if (strncmp(moves[i].remedy, "select ", 7) == 0) {
             expect(i, "doctor", remedies(conn), "none");
+        }
     }
 }
 END_TEST

@@ -162,9 +162,11 @@ static const char *const settings_sql =
 static bool left_out(const char *name, const char *value) {
     char both[200];
     snprintf(both, sizeof both, "%s=%s", name, value ? value : "");
-    for (int i = 0; i < VALUES; i++)
-        if (values[i].value == NULL && (strcmp(values[i].name, name) == 0 || strcmp(values[i].name, both) == 0))
+    for (int i = 0; i < VALUES; i++) {
+        if (!values[i].value && (strcmp(values[i].name, name) == 0 || strcmp(values[i].name, both) == 0)) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -198,9 +200,11 @@ START_TEST(every_setting_leaves_the_same_events) {
     const char *url = fixture_login("rowbell_record");
     PQconninfoOption *options = PQconninfoParse(url, NULL);
     const char *login = NULL;
-    for (PQconninfoOption *option = options; option->keyword; option++)
-        if (strcmp(option->keyword, "user") == 0)
+    for (PQconninfoOption *option = options; option->keyword; option++) {
+        if (strcmp(option->keyword, "user") == 0) {
             login = option->val;
+        }
+    }
     PGconn *admin = fixture_admin();
     const char *expected = events_of(owner, admin, url, "nothing set");
     ck_assert_ptr_nonnull(strstr(expected, "t.create pg_class 2026-12-01%2012%3A34%3A56.789%2B00"));
@@ -213,8 +217,9 @@ START_TEST(every_setting_leaves_the_same_events) {
         const char *name = PQgetvalue(settings, row, 0), *value = PQgetvalue(settings, row, 1);
         if (PQgetisnull(settings, row, 1)) { // a text: must be in the table
             bool known = left_out(name, NULL);
-            for (int i = 0; i < VALUES; i++)
+            for (int i = 0; i < VALUES; i++) {
                 known |= strcmp(values[i].name, name) == 0;
+            }
             ck_assert_msg(known, "%s: add a hostile value to the table", name);
         } else if (!left_out(name, value)) {
             try_value(owner, admin, url, login, name, value, expected);
@@ -223,8 +228,9 @@ START_TEST(every_setting_leaves_the_same_events) {
     for (int i = _i; i < VALUES; i += PARTS) {
         char known[200];
         snprintf(known, sizeof known, "select count(*) from pg_settings where name = '%s'", values[i].name);
-        if (values[i].value && (strncmp(values[i].name, "rowbell.", 8) == 0 || sql_int(admin, known) == 1))
+        if (values[i].value && (strncmp(values[i].name, "rowbell.", 8) == 0 || sql_int(admin, known) == 1)) {
             try_value(owner, admin, url, login, values[i].name, values[i].value, expected);
+        }
     }
     ck_assert_int_gt(tried, 200 / PARTS / 2);
     PQclear(settings);
@@ -285,13 +291,17 @@ START_TEST(every_function_means_the_same) {
         {"select rowbell.publish('public.p', name => 'a b')", "22023"},
     };
     bool strings = strstr(meanings[_i], "standard_conforming") != NULL;
-    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++)
-        if (!strings || strchr(taken[i], '\\') == NULL)
+    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
+        if (!strings || !strchr(taken[i], '\\')) {
             sql_run(owner, taken[i]);
-    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
-        if (!strings || strchr(refused[i][0], '\\') == NULL || strstr(refused[i][0], "E'"))
+        }
+    }
+    for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
+        if (!strings || !strchr(refused[i][0], '\\') || strstr(refused[i][0], "E'")) {
             ck_assert_msg(strcmp(sql_error(owner, refused[i][0]), refused[i][1]) == 0, "%s: %s: not %s", meanings[_i],
                           refused[i][0], refused[i][1]);
+        }
+    }
 }
 END_TEST
 

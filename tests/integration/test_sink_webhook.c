@@ -112,8 +112,9 @@ static struct result send_delivery(const struct delivery *delivery) {
     struct result result = {0};
     sink.send(sink.arg, delivery, on_done, &result);
     ck_assert_int_eq(result.calls, 0); // never from inside
-    while (result.calls == 0)
+    while (result.calls == 0) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     ck_assert_int_eq(result.calls, 1);
     return result;
 }
@@ -418,12 +419,15 @@ static bool prepare_tls(int port, const char *ca, const char *certificate, const
     char url[64];
     snprintf(url, sizeof url, "https://127.0.0.1:%d/", port);
     json_object_object_add(object, "url", json_object_new_string(url));
-    if (ca)
+    if (ca) {
         json_object_object_add(object, "ca", json_object_new_string(ca));
-    if (certificate)
+    }
+    if (certificate) {
         json_object_object_add(object, "client_certificate", json_object_new_string(certificate));
-    if (key)
+    }
+    if (key) {
         json_object_object_add(object, "client_key", json_object_new_string(key));
+    }
     text = strdup(json_object_to_json_string(object));
     json_object_put(object);
     subscription.settings = text;
@@ -600,8 +604,9 @@ START_TEST(settings_may_go_while_a_send_is_in_flight) {
     struct result result = {0};
     sink.send(sink.arg, &usual, on_done, &result);
     sink.forget(sink.arg, &subscription);
-    while (result.calls == 0)
+    while (result.calls == 0) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     ck_assert_int_eq(result.outcome.verdict, VERDICT_DELIVERED);
     stop();
 }
@@ -612,13 +617,15 @@ START_TEST(closing_loses_what_is_in_flight) {
     prepare_usual();
     receiver_hold(receiver, "");
     struct result results[3] = {0};
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         sink.send(sink.arg, &usual, on_done, &results[i]);
+    }
     bool closed = false;
     sink.forget(sink.arg, &subscription);
     sink.close(sink.arg, on_sink_closed, &closed);
-    while (!closed)
+    while (!closed) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     for (int i = 0; i < 3; i++) {
         ck_assert_int_eq(results[i].calls, 1);
         ck_assert_int_eq(results[i].outcome.verdict, VERDICT_RETRY);
@@ -670,10 +677,12 @@ START_TEST(field_7_ports_are_not_used_up) {
     start(false);
     prepare_usual();
     struct many many = {.left = REQUESTS - CONCURRENT, .in_flight = CONCURRENT};
-    for (int i = 0; i < CONCURRENT; i++)
+    for (int i = 0; i < CONCURRENT; i++) {
         sink.send(sink.arg, &usual, on_one_of_many, &many);
-    while (many.done < REQUESTS)
+    }
+    while (many.done < REQUESTS) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     ck_assert_int_eq(many.failed, 0);
     ck_assert_msg(many.connected < REQUESTS / 20, "%d connections for %d requests", many.connected, REQUESTS);
     ck_assert_int_eq(receiver_count(receiver), REQUESTS);
@@ -696,21 +705,26 @@ START_TEST(field_8_nobody_waits_for_the_slowest_of_a_batch) {
     struct delivery to_slow = usual;
     to_slow.subscription = &slow_one;
     struct result late[5] = {0}, quick[50] = {0};
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 5; i++) {
         sink.send(sink.arg, &to_slow, on_done, &late[i]);
-    for (int i = 0; i < 50; i++)
-        sink.send(sink.arg, &usual, on_done, &quick[i]);
+    }
     for (int i = 0; i < 50; i++) {
-        while (quick[i].calls == 0)
+        sink.send(sink.arg, &usual, on_done, &quick[i]);
+    }
+    for (int i = 0; i < 50; i++) {
+        while (quick[i].calls == 0) {
             uv_run(&loop, UV_RUN_DEFAULT);
+        }
         ck_assert_int_eq(quick[i].outcome.class, CLASS_DELIVERED);
     }
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 5; i++) {
         ck_assert_int_eq(late[i].calls, 0); // still on their way when the others are done
+    }
     receiver_release(slow);
     for (int i = 0; i < 5; i++) {
-        while (late[i].calls == 0)
+        while (late[i].calls == 0) {
             uv_run(&loop, UV_RUN_DEFAULT);
+        }
         ck_assert_int_eq(late[i].outcome.class, CLASS_DELIVERED);
     }
     sink.forget(sink.arg, &slow_one);
@@ -720,8 +734,9 @@ START_TEST(field_8_nobody_waits_for_the_slowest_of_a_batch) {
     ck_assert(sink.prepare(sink.arg, &slow_one, &error));
     receiver_hold(slow, "");
     struct result timed[5] = {0};
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 5; i++) {
         sink.send(sink.arg, &to_slow, on_done, &timed[i]);
+    }
     loop_turn_until(&loop, &timed[4].calls, 1, 600, "the last one's end");
     for (int i = 0; i < 5; i++) {
         ck_assert_int_eq(timed[i].calls, 1);

@@ -178,7 +178,7 @@ START_TEST(what_a_full_socket_gets_is_whole) {
     uint64_t start = uv_now(&loop);
     char last[40];
     snprintf(last, sizeof last, "id: %lld\n", (long long)position);
-    while (strstr(all + (length > 2000 ? length - 2000 : 0), last) == NULL) {
+    while (!strstr(all + (length > 2000 ? length - 2000 : 0), last)) {
         uv_run(&loop, UV_RUN_NOWAIT);
         length += client_read(client, all + length, MOST - 1 - length);
         uv_update_time(&loop);
@@ -186,7 +186,7 @@ START_TEST(what_a_full_socket_gets_is_whole) {
     }
     int64_t expected = position - EVENTS;
     int count = 0;
-    for (const char *at = all; (at = strstr(at, "event: change\nid: ")) != NULL; at++) {
+    for (const char *at = all; (at = strstr(at, "event: change\nid: ")); at++) {
         ck_assert_int_eq(strtoll(at + 18, NULL, 10), ++expected);
         count++;
     }

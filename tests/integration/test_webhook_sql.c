@@ -91,7 +91,7 @@ START_TEST(options_are_checked_when_they_are_stored) {
         ck_assert_msg(PQresultStatus(result) == PGRES_FATAL_ERROR, "accepted: %s", options[_i].options);
         ck_assert_str_eq(PQresultErrorField(result, PG_DIAG_SQLSTATE), "22023");
         const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-        ck_assert_msg(strstr(message, options[_i].says) != NULL, "'%s' lacks '%s'", message, options[_i].says);
+        ck_assert_msg(strstr(message, options[_i].says), "'%s' lacks '%s'", message, options[_i].says);
         ck_assert_ptr_null(strstr(message, "MfKQ9r8G")); // never a secret
         ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.subscriptions where name = 'w'"), 0);
     }
@@ -189,8 +189,9 @@ START_TEST(rotations_have_limits) {
     ck_assert_str_eq(sql_error(conn, "select rowbell.rotate_secret('w', '1 hour', 'plain:x')"), "22023");
     ck_assert_str_eq(sql_error(conn, "select rowbell.rotate_secret('none')"), "42704");
     ck_assert_str_eq(sql_error(conn, "select rowbell.rotate_secret('stream')"), "42704");
-    for (int i = 0; i < 7; i++)
+    for (int i = 0; i < 7; i++) {
         sql_run(conn, "select rowbell.rotate_secret('w')");
+    }
     ck_assert_str_eq(sql_error(conn, "select rowbell.rotate_secret('w')"), "55000");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.subscription_secrets('w')"), 8);
 }
@@ -229,10 +230,12 @@ static const char *url_problem(const char *url) {
 // The same table as in C (tests/unit/common/test_http_target.c).
 START_TEST(a_url_that_is_read_in_two_ways_is_refused) {
     set_up();
-    for (size_t i = 0; i < sizeof good_urls / sizeof *good_urls; i++)
+    for (size_t i = 0; i < sizeof good_urls / sizeof *good_urls; i++) {
         ck_assert_msg(!url_problem(good_urls[i]), "refused: %s", good_urls[i]);
-    for (size_t i = 0; i < sizeof bad_urls / sizeof *bad_urls; i++)
+    }
+    for (size_t i = 0; i < sizeof bad_urls / sizeof *bad_urls; i++) {
         ck_assert_msg(url_problem(bad_urls[i]), "accepted: %s", bad_urls[i]);
+    }
     ck_assert_str_eq(sql_error(conn, "select rowbell.add_webhook('w', 'https://080/', '{*}')"), "22023");
     add("w", "{}");
     ck_assert_str_eq(sql_error(conn, "select rowbell.set_webhook('w', '{\"url\": \"https://127.1/\"}')"), "22023");

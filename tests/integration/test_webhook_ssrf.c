@@ -23,10 +23,12 @@ static struct subscription subscription;
 static void start(const char *allowed) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
     ck_assert(egress_policy_init(&egress, &(struct config_list){&allowed, allowed ? 1 : 0}, NULL));
-    if (!receiver)
+    if (!receiver) {
         receiver = receiver_start();
-    if (!names)
+    }
+    if (!names) {
         names = dns_server_start();
+    }
     ck_assert(resolver_set_servers(dns_server_address(names), NULL));
     ck_assert(sink_webhook_init(&sink, &loop,
                                 &(struct sink_webhook_options){.egress = &egress, .clock = &clock_unknown}, NULL));
@@ -85,8 +87,9 @@ static struct result deliver(const char *authority, int port) {
                                 .data = "{}"};
     ck_assert_msg(prepare(authority, port, &error), "%s: %s", authority, error.text);
     sink.send(sink.arg, &delivery, on_done, &result);
-    while (!result.done)
+    while (!result.done) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     return result;
 }
 
@@ -132,8 +135,9 @@ static void check_forms(const struct form *forms, size_t count) {
     start("127.0.0.1");
     int reached = 0;
     for (size_t i = 0; i < count; i++) {
-        if (!forms[i].reaches)
+        if (!forms[i].reaches) {
             continue;
+        }
         struct result result = deliver(forms[i].authority, port_of(receiver));
         ck_assert_msg(result.outcome.class == CLASS_DELIVERED, "%s: %s", forms[i].authority, result.error);
         sink.forget(sink.arg, &subscription);

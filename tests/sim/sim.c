@@ -72,8 +72,9 @@ void sim_after(uint64_t delay_ms, void (*step)(void *arg), void *arg) {
     }
     struct step added = {run.now_ms + delay_ms, run.serial++, step, arg};
     size_t at = run.step_count++;
-    for (; at > 0 && is_earlier(&added, &run.steps[(at - 1) / 2]); at = (at - 1) / 2)
+    for (; at > 0 && is_earlier(&added, &run.steps[(at - 1) / 2]); at = (at - 1) / 2) {
         run.steps[at] = run.steps[(at - 1) / 2];
+    }
     run.steps[at] = added;
 }
 
@@ -82,8 +83,9 @@ static struct step take_step(void) {
     size_t at = 0;
     for (size_t child = 1; child < run.step_count; at = child, child = 2 * at + 1) {
         child += child + 1 < run.step_count && is_earlier(&run.steps[child + 1], &run.steps[child]);
-        if (is_earlier(&last, &run.steps[child]))
+        if (is_earlier(&last, &run.steps[child])) {
             break;
+        }
         run.steps[at] = run.steps[child];
     }
     run.steps[at] = last;
@@ -110,8 +112,9 @@ bool sim_chance(double probability) {
 }
 
 void sim_trace(const char *format, ...) {
-    if (!report->tracing)
+    if (!report->tracing) {
         return;
+    }
     char *line = report->trace[report->trace_count++ % TRACE_LINES];
     int length = snprintf(line, LINE_BYTES, "%7" PRIu64 " ms  ", run.now_ms);
     va_list arguments;
@@ -141,8 +144,9 @@ static void on_strike(void *arg) {
 static void run_seed(const struct sim_world *world, uint64_t seed, unsigned removed) {
     run = (struct run){.random = {seed}};
     size_t kinds = 0;
-    while (world->faults[kinds].name)
+    while (world->faults[kinds].name) {
         kinds++;
+    }
     report->seed = seed;
     report->fault_count = sim_between(0, MOST_FAULTS);
     for (size_t i = 0; i < report->fault_count; i++) {
@@ -150,8 +154,9 @@ static void run_seed(const struct sim_world *world, uint64_t seed, unsigned remo
         strike->at_ms = sim_between(0, world->load_ms - 1);
         strike->fault = &world->faults[sim_between(0, kinds - 1)];
         strike->choice = (uint32_t)sim_between(0, UINT32_MAX);
-        if (!(removed & 1u << i))
+        if (!(removed & 1u << i)) {
             sim_after(strike->at_ms, on_strike, strike);
+        }
     }
     world->start();
     while (run.now_ms < world->load_ms || !world->drained()) {
@@ -177,8 +182,9 @@ static bool seeds_pass(const struct sim_world *world, uint64_t first, uint64_t l
     pid_t child = fork();
     if (child == 0) {
         log_init("sim", LOG_OFF, LOG_LOGFMT);
-        for (uint64_t seed = first; seed <= last; seed++)
+        for (uint64_t seed = first; seed <= last; seed++) {
             run_seed(world, seed, removed);
+        }
         exit(EXIT_SUCCESS);
     }
     int status;
@@ -192,9 +198,11 @@ static unsigned shrink(const struct sim_world *world, uint64_t seed) {
     unsigned removed = 0, before;
     do {
         before = removed;
-        for (size_t i = 0; i < report->fault_count; i++)
-            if (!(removed & 1u << i) && !seeds_pass(world, seed, seed, removed | 1u << i))
+        for (size_t i = 0; i < report->fault_count; i++) {
+            if (!(removed & 1u << i) && !seeds_pass(world, seed, seed, removed | 1u << i)) {
                 removed |= 1u << i;
+            }
+        }
     } while (removed != before);
     return removed;
 }
@@ -203,13 +211,17 @@ static void print_failure(const struct sim_world *world, uint64_t seed) {
     unsigned removed = shrink(world, seed);
     report->tracing = true;
     seeds_pass(world, seed, seed, removed);
-    for (size_t i = report->trace_count > TRACE_LINES ? report->trace_count - TRACE_LINES : 0; i < report->trace_count; i++)
+    for (size_t i = report->trace_count > TRACE_LINES ? report->trace_count - TRACE_LINES : 0; i < report->trace_count;
+         i++) {
         fprintf(stderr, "%s\n", report->trace[i % TRACE_LINES]);
+    }
     fprintf(stderr, "The schedule, shrunk from %zu faults to %zu:\n", report->fault_count,
             report->fault_count - (size_t)__builtin_popcount(removed));
-    for (size_t i = 0; i < report->fault_count; i++)
-        if (!(removed & 1u << i))
+    for (size_t i = 0; i < report->fault_count; i++) {
+        if (!(removed & 1u << i)) {
             fprintf(stderr, "%7" PRIu64 " ms  %s\n", report->schedule[i].at_ms, report->schedule[i].fault->name);
+        }
+    }
     fprintf(stderr, "seed %" PRIu64 " failed: %s\n", seed, report->failure);
     fprintf(stderr, "Replay it: dev/test --suite sim --filter %s --seed %" PRIu64 "\n", world->name, seed);
 }
@@ -221,12 +233,14 @@ static uint64_t setting(const char *name, uint64_t fallback) {
 
 bool sim_run(const struct sim_world *world) {
     report = mmap(NULL, sizeof *report, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
-    if (report == MAP_FAILED)
+    if (report == MAP_FAILED) {
         abort();
+    }
     uint64_t last = setting("ROWBELL_TEST_SEED", setting("ROWBELL_TEST_SEEDS", DEFAULT_SEEDS));
     bool passed = seeds_pass(world, setting("ROWBELL_TEST_SEED", 1), last, 0);
-    if (!passed)
+    if (!passed) {
         print_failure(world, report->seed);
+    }
     munmap(report, sizeof *report);
     return passed;
 }

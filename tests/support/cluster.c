@@ -41,8 +41,9 @@ static const char *program_path(const char *program) {
     static char directory[256];
     const char *chosen = getenv("ROWBELL_PG_BIN");
     char *path = NULL;
-    if (chosen && asprintf(&path, "%s/%s", chosen, program) > 0 && access(path, X_OK) == 0)
+    if (chosen && asprintf(&path, "%s/%s", chosen, program) > 0 && access(path, X_OK) == 0) {
         return support_keep(path);
+    }
     free(path);
     if (directory[0] == '\0') {
         FILE *pipe = popen("pg_config --bindir", "r");
@@ -96,7 +97,7 @@ static void run(const struct cluster *cluster, char *const argv[]) {
 
 static void prefix_of(pid_t test, char *ret_prefix, size_t size) {
     const char *place = getenv("ROWBELL_TEST_PLACE"); // in memory, where there is room
-    snprintf(ret_prefix, size, "%s/rowbell-cluster-%d-", place != NULL ? place : "/tmp", (int)test);
+    snprintf(ret_prefix, size, "%s/rowbell-cluster-%d-", place ? place : "/tmp", (int)test);
 }
 
 // A failed test runs no code of its own at its end. This process outlives it: when the pipe closes, the test is gone

@@ -23,8 +23,9 @@ static const char *binary_path(const char *binary) {
     const char *directory = strncmp(binary, "rowbell-", 8) == 0 ? binary + 8 : "cli";
     char *path = NULL;
     ck_assert_int_gt(asprintf(&path, "%s/%s/%s", support_env("ROWBELL_TEST_BIN"), directory, binary), 0);
-    if (access(path, X_OK) != 0)
+    if (access(path, X_OK) != 0) {
         ck_abort_msg("%s: %s", path, strerror(errno));
+    }
     return support_keep(path);
 }
 
@@ -32,13 +33,14 @@ static void command_line(const char *binary, const char *const *arguments, char 
     int count = 0;
     bool has_url = false;
     argv[count++] = (char *)binary_path(binary);
-    for (; arguments != NULL && *arguments != NULL; arguments++) {
+    for (; arguments && *arguments; arguments++) {
         ck_assert_int_lt(count, MAX_ARGUMENTS - 3);
-        if (strncmp(*arguments, "--database-url", 14) == 0)
+        if (strncmp(*arguments, "--database-url", 14) == 0) {
             has_url = true;
+        }
         argv[count++] = (char *)*arguments;
     }
-    if (!has_url && support_database_url() != NULL) {
+    if (!has_url && support_database_url()) {
         argv[count++] = (char *)"--database-url";
         argv[count++] = (char *)support_database_url();
     }
@@ -49,11 +51,13 @@ static pid_t spawn(char *const argv[], int out, int err) {
     pid_t test = getpid();
     pid_t pid = fork();
     ck_assert_int_ge(pid, 0);
-    if (pid > 0)
+    if (pid > 0) {
         return pid;
+    }
     prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != test)
+    if (getppid() != test) {
         _exit(127);
+    }
     int null = open("/dev/null", O_RDONLY);
     dup2(null, STDIN_FILENO);
     dup2(out, STDOUT_FILENO);
@@ -67,8 +71,7 @@ static char *log_path_new(const char *binary) {
     const char *directory = getenv("ROWBELL_TEST_LOGS");
     char *path = NULL;
     ck_assert_int_gt(
-        asprintf(&path, "%s/%d-%d-%s.log", directory == NULL ? "/tmp" : directory, (int)getpid(), daemon_count, binary),
-        0);
+        asprintf(&path, "%s/%d-%d-%s.log", !directory ? "/tmp" : directory, (int)getpid(), daemon_count, binary), 0);
     return path;
 }
 
@@ -78,9 +81,10 @@ struct daemon *daemon_start(const char *binary, const char *const *arguments) {
     command_line(binary, arguments, argv);
     char *path = log_path_new(binary);
     int out = open(path, O_RDWR | O_CREAT | O_TRUNC | O_APPEND | O_CLOEXEC, 0600);
-    if (out < 0)
+    if (out < 0) {
         ck_abort_msg("%s: %s", path, strerror(errno));
-    struct daemon *daemon = calloc(1, sizeof(*daemon));
+    }
+    struct daemon *daemon = calloc(1, sizeof *daemon);
     ck_assert_ptr_nonnull(daemon);
     daemon->pid = spawn(argv, out, out);
     daemon->log_fd = out;
@@ -95,8 +99,9 @@ static void read_log(struct daemon *daemon) {
     struct stat stat;
     ck_assert_int_eq(fstat(daemon->log_fd, &stat), 0);
     size_t size = (size_t)stat.st_size;
-    if (size <= daemon->log_length)
+    if (size <= daemon->log_length) {
         return;
+    }
     daemon->log = realloc(daemon->log, size + 1);
     ck_assert_ptr_nonnull(daemon->log);
     ssize_t got =
@@ -111,11 +116,13 @@ static int exit_status_of(int wait_status) {
 }
 
 static bool has_ended(struct daemon *daemon) {
-    if (daemon->exit_status >= 0)
+    if (daemon->exit_status >= 0) {
         return true;
+    }
     int status;
-    if (waitpid(daemon->pid, &status, WNOHANG) == daemon->pid)
+    if (waitpid(daemon->pid, &status, WNOHANG) == daemon->pid) {
         daemon->exit_status = exit_status_of(status);
+    }
     return daemon->exit_status >= 0;
 }
 
@@ -125,8 +132,9 @@ int support_wait_child(pid_t pid, unsigned deadline_ms, const char *what) {
         int status;
         pid_t ended = waitpid(pid, &status, WNOHANG);
         ck_assert_int_ge(ended, 0);
-        if (ended == pid)
+        if (ended == pid) {
             return status;
+        }
         if (support_now_ms() >= end) {
             kill(pid, SIGKILL);
             ck_abort_msg("%s still runs after %u ms", what, deadline_ms);
@@ -140,12 +148,15 @@ void daemon_wait_log(struct daemon *daemon, const char *text, unsigned deadline_
     for (;;) {
         bool ended = has_ended(daemon); // before reading, so that the last line is not missed
         read_log(daemon);
-        if (strstr(daemon->log, text) != NULL)
+        if (strstr(daemon->log, text)) {
             return;
-        if (ended)
+        }
+        if (ended) {
             ck_abort_msg("ended with status %d and never logged '%s':\n%s", daemon->exit_status, text, daemon->log);
-        if (support_now_ms() >= end)
+        }
+        if (support_now_ms() >= end) {
             ck_abort_msg("after %u ms no '%s' in the log:\n%s", deadline_ms, text, daemon->log);
+        }
         support_pause();
     }
 }
@@ -163,8 +174,9 @@ int daemon_log_port(struct daemon *daemon, const char *key) {
         length = strcspn(value, " \n");
     }
     const char *colon = memrchr(value, ':', length);
-    if (colon == NULL)
+    if (!colon) {
         ck_abort_msg("%.*s is not an address with a port", (int)length, value);
+    }
     free(pattern);
     return atoi(colon + 1);
 }
@@ -225,9 +237,11 @@ int program_run(const char *binary, const char *const *arguments, const char **r
     pid_t pid = spawn(argv, out, err);
     int status = support_wait_child(pid, RUN_DEADLINE_MS, binary);
     const char *out_text = read_whole(out), *err_text = read_whole(err);
-    if (ret_stdout != NULL)
+    if (ret_stdout) {
         *ret_stdout = out_text;
-    if (ret_stderr != NULL)
+    }
+    if (ret_stderr) {
         *ret_stderr = err_text;
+    }
     return exit_status_of(status);
 }

@@ -48,8 +48,9 @@ static struct rule *rule_find(struct dns_server *server, const char *name, bool 
         bool below =
             rule->name[0] == '*' && length >= suffix && strcasecmp(name + length - suffix, rule->name + 1) == 0;
         bool fits = strcasecmp(rule->name, name) == 0 || (!exact && below);
-        if (fits && (!best || strlen(rule->name) > strlen(best->name)))
+        if (fits && (!best || strlen(rule->name) > strlen(best->name))) {
             best = rule;
+        }
     }
     return best;
 }
@@ -59,16 +60,18 @@ static bool question_read(const struct message *query, char *ret_name, int *ret_
     size_t at = HEAD_BYTES, out = 0;
     while (at < query->length && query->bytes[at] != 0) {
         size_t label = query->bytes[at++];
-        if (label > 63 || at + label > query->length || out + label + 2 > 255)
+        if (label > 63 || at + label > query->length || out + label + 2 > 255) {
             return false;
+        }
         memcpy(ret_name + out, query->bytes + at, label);
         at += label;
         out += label;
         ret_name[out++] = '.';
     }
     ret_name[out > 0 ? out - 1 : 0] = '\0';
-    if (at + 5 > query->length)
+    if (at + 5 > query->length) {
         return false;
+    }
     *ret_type = query->bytes[at + 1] << 8 | query->bytes[at + 2];
     *ret_end = at + 5;
     return true;
@@ -88,8 +91,9 @@ static void records_write(struct message *answer, const char *addresses, int typ
     for (char *rest = copy, *text; (text = strsep(&rest, " "));) {
         unsigned char bytes[16];
         unsigned size = type == TYPE_A ? 4 : 16;
-        if (inet_pton(type == TYPE_A ? AF_INET : AF_INET6, text, bytes) != 1)
+        if (inet_pton(type == TYPE_A ? AF_INET : AF_INET6, text, bytes) != 1) {
             continue;
+        }
         put16(answer, 0xc00c); // the name of the question
         put16(answer, (unsigned)type);
         put16(answer, 1);
@@ -107,19 +111,22 @@ static int answer_write(struct dns_server *server, const struct message *query, 
     char name[256];
     int type;
     size_t end;
-    if (query->length < HEAD_BYTES || !question_read(query, name, &type, &end))
+    if (query->length < HEAD_BYTES || !question_read(query, name, &type, &end)) {
         return 0;
+    }
     pthread_mutex_lock(&server->lock);
     struct rule *found = rule_find(server, name, false);
     struct rule rule = found ? *found : (struct rule){.action = DNS_NXDOMAIN};
-    if (found && type == TYPE_A)
+    if (found && type == TYPE_A) {
         found->questions++;
+    }
     pthread_mutex_unlock(&server->lock);
 
     static const unsigned codes[] = {
         [DNS_NXDOMAIN] = NXDOMAIN, [DNS_SERVFAIL] = 2, [DNS_REFUSED] = 5, [DNS_NO_AAAA] = 0};
-    if (rule.action == DNS_SILENT || (rule.action == DNS_NO_AAAA && type == TYPE_AAAA))
+    if (rule.action == DNS_SILENT || (rule.action == DNS_NO_AAAA && type == TYPE_AAAA)) {
         return 0;
+    }
     if (rule.action == DNS_GARBAGE) {
         memset(answers->bytes, 0xa5, 40);
         memcpy(answers->bytes, query->bytes, 2);
@@ -152,8 +159,9 @@ static void serve_udp(struct dns_server *server) {
     ssize_t length = recvfrom(server->udp, query.bytes, sizeof query.bytes, 0, (struct sockaddr *)&from, &size);
     query.length = length > 0 ? (size_t)length : 0;
     int count = answer_write(server, &query, true, answers);
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         sendto(server->udp, answers[i].bytes, answers[i].length, 0, (struct sockaddr *)&from, size);
+    }
 }
 
 static void serve_tcp(struct dns_server *server) {
@@ -165,15 +173,18 @@ static void serve_tcp(struct dns_server *server) {
     while (recv(fd, prefix, 2, MSG_WAITALL) == 2) {
         query.length = (size_t)(prefix[0] << 8 | prefix[1]);
         if (query.length > sizeof query.bytes ||
-            recv(fd, query.bytes, query.length, MSG_WAITALL) < (ssize_t)query.length)
+            recv(fd, query.bytes, query.length, MSG_WAITALL) < (ssize_t)query.length) {
             break;
-        if (answer_write(server, &query, false, answers) != 1)
+        }
+        if (answer_write(server, &query, false, answers) != 1) {
             break;
+        }
         prefix[0] = (unsigned char)(answers->length >> 8);
         prefix[1] = (unsigned char)answers->length;
         if (send(fd, prefix, 2, MSG_NOSIGNAL | MSG_MORE) != 2 ||
-            send(fd, answers->bytes, answers->length, MSG_NOSIGNAL) < 0)
+            send(fd, answers->bytes, answers->length, MSG_NOSIGNAL) < 0) {
             break;
+        }
     }
     close(fd);
 }
@@ -185,12 +196,15 @@ static void *run(void *arg) {
                                  {.fd = server->udp, .events = POLLIN},
                                  {.fd = server->tcp, .events = POLLIN}};
         poll(polls, 3, -1);
-        if (polls[0].revents)
+        if (polls[0].revents) {
             return NULL;
-        if (polls[1].revents)
+        }
+        if (polls[1].revents) {
             serve_udp(server);
-        if (polls[2].revents)
+        }
+        if (polls[2].revents) {
             serve_tcp(server);
+        }
     }
 }
 

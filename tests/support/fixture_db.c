@@ -24,7 +24,7 @@ static const char *const owner_login = "rowbell_tester"; // dev/test makes it
 
 static const char *login_kind(void) {
     const char *kind = getenv("ROWBELL_TEST_LOGIN");
-    return kind != NULL ? kind : "superuser";
+    return kind ? kind : "superuser";
 }
 
 bool fixture_is_superuser(void) {
@@ -45,20 +45,23 @@ static const char *server_url(void) {
 static char *url_of(const char *database) {
     const char *base = server_url();
     const char *query = strchr(base, '?');
-    size_t length = query == NULL ? strlen(base) : (size_t)(query - base);
-    while (length > 0 && base[length - 1] == '/' && !(length > 1 && base[length - 2] == '/'))
+    size_t length = !query ? strlen(base) : (size_t)(query - base);
+    while (length > 0 && base[length - 1] == '/' && !(length > 1 && base[length - 2] == '/')) {
         length--;
+    }
     char *url = NULL;
-    if (asprintf(&url, "%.*s/%s%s", (int)length, base, database, query == NULL ? "" : query) < 0)
+    if (asprintf(&url, "%.*s/%s%s", (int)length, base, database, !query ? "" : query) < 0) {
         abort(); // not by Check: it is called outside of tests too
+    }
     return url;
 }
 
 // The same as the tests' login.
 static char *login_url_of(const char *database) {
     char *url = url_of(database), *own = NULL;
-    if (fixture_is_superuser())
+    if (fixture_is_superuser()) {
         return url;
+    }
     const char *host = strchr(url, '@');
     ck_assert_ptr_nonnull(host);
     ck_assert_int_gt(asprintf(&own, "postgres://%s:x%s", owner_login, host), 0);
@@ -68,8 +71,9 @@ static char *login_url_of(const char *database) {
 
 static PGconn *connect_to(const char *url) {
     PGconn *conn = PQconnectdb(url);
-    if (PQstatus(conn) != CONNECTION_OK)
+    if (PQstatus(conn) != CONNECTION_OK) {
         ck_abort_msg("connect to %s: %s", url, PQerrorMessage(conn));
+    }
     PQclear(PQexec(conn, "set client_min_messages = warning"));
     return conn;
 }
@@ -111,7 +115,7 @@ const char *fixture_database(void) {
     // they do in production (the tests' server knows prepared transactions, so that the migration chose to poll).
     snprintf(sql, sizeof sql,
              "update rowbell.installation set id = replace(gen_random_uuid()::text, '-', ''), wake = '%s'",
-             wake != NULL ? wake : "notify");
+             wake ? wake : "notify");
     PGconn *conn = connect_to(url);
     sql_run(conn, sql);
     PQfinish(conn);
@@ -131,14 +135,16 @@ const char *fixture_redis(void) {
 }
 
 PGconn *fixture_connect(void) {
-    if (database_count == 0)
+    if (database_count == 0) {
         fixture_database();
+    }
     return keep_connection(connect_to(support_database_url()));
 }
 
 PGconn *fixture_admin(void) {
-    if (database_count == 0)
+    if (database_count == 0) {
         fixture_database();
+    }
     char *url = url_of(databases[database_count - 1]);
     PGconn *conn = keep_connection(connect_to(url));
     free(url);
@@ -150,18 +156,21 @@ static void grant_by_hand(const char *role, const char *login) {
     enum { MOST_BYTES = 65536 };
     char *grants = calloc(1, MOST_BYTES), *rest = grants, *statement;
     FILE *file = fopen(SOURCE_ROOT "/migrations/grants.sql", "r");
-    ck_assert(grants != NULL && file != NULL && fread(grants, 1, MOST_BYTES - 1, file) > 0);
+    ck_assert(grants && file && fread(grants, 1, MOST_BYTES - 1, file) > 0);
     fclose(file);
-    for (char *comment = grants; (comment = strstr(comment, "--")) != NULL;)
+    for (char *comment = grants; (comment = strstr(comment, "--"));) {
         memset(comment, ' ', strcspn(comment, "\n"));
-    while ((statement = strsep(&rest, ";")) != NULL) {
+    }
+    while ((statement = strsep(&rest, ";"))) {
         statement += strspn(statement, " \n");
         char *to = NULL;
-        for (char *next = statement; (next = strstr(next, " to ")) != NULL; next += 4)
+        for (char *next = statement; (next = strstr(next, " to ")); next += 4) {
             to = next;
-        bool everybody = to != NULL && strcmp(to, " to public") == 0;
-        if (strncmp(statement, "grant ", 6) != 0 || to == NULL || (!everybody && strstr(to, role) == NULL))
+        }
+        bool everybody = to && strcmp(to, " to public") == 0;
+        if (strncmp(statement, "grant ", 6) != 0 || !to || (!everybody && !strstr(to, role))) {
             continue;
+        }
         char *sql = NULL;
         ck_assert_int_gt(asprintf(&sql, "%.*s to %s", (int)(to - statement), statement, login), 0);
         PGconn *owner = connect_to(support_database_url());
@@ -176,18 +185,19 @@ const char *fixture_login(const char *role) {
     ck_assert_int_lt(login_count, MAX_LOGINS);
     PGconn *conn = fixture_admin();
     char *login = logins[login_count++];
-    snprintf(login, sizeof(logins[0]), "t_%d_%d_login_%d", (int)getppid(), (int)getpid(), ++serial);
+    snprintf(login, sizeof logins[0], "t_%d_%d_login_%d", (int)getppid(), (int)getpid(), ++serial);
     char sql[200];
     bool by_hand = !fixture_has_roles() && strncmp(role, "rowbell_", 8) == 0;
-    snprintf(sql, sizeof(sql), "create role %s login password 'x'%s%s", login, by_hand ? "" : " in role ",
+    snprintf(sql, sizeof sql, "create role %s login password 'x'%s%s", login, by_hand ? "" : " in role ",
              by_hand ? "" : role);
     sql_run(conn, sql);
     if (by_hand) {
         // rowbell_app is the usual rights of an application in one group (migrations/roles.sql).
         bool all = strcmp(role, "rowbell_app") == 0;
         static const char *const parts[] = {"rowbell_app", "rowbell_record", "rowbell_subscribe"};
-        for (size_t i = 0; i < (all ? 3 : 1); i++)
+        for (size_t i = 0; i < (all ? 3 : 1); i++) {
             grant_by_hand(all ? parts[i] : role, login);
+        }
     }
     char *url = NULL;
     ck_assert_int_gt(asprintf(&url, "postgres://%s:x@%s:%s/%s", login, PQhost(conn), PQport(conn), PQdb(conn)), 0);
@@ -195,20 +205,21 @@ const char *fixture_login(const char *role) {
 }
 
 void support_stop_databases(void) {
-    for (int i = 0; i < connection_count; i++)
+    for (int i = 0; i < connection_count; i++) {
         PQfinish(connections[i]);
+    }
     connection_count = 0;
     PGconn *server = database_count > 0 ? connect_to_server() : NULL;
     for (int i = 0; i < database_count; i++) {
         char sql[200];
-        snprintf(sql, sizeof(sql), "drop database if exists %s with (force)", databases[i]);
+        snprintf(sql, sizeof sql, "drop database if exists %s with (force)", databases[i]);
         sql_run(server, sql);
         free(databases[i]);
     }
     database_count = 0;
     for (int i = 0; i < login_count; i++) { // after the databases, which have grants to them
         char sql[200];
-        snprintf(sql, sizeof(sql), "drop role if exists %s", logins[i]);
+        snprintf(sql, sizeof sql, "drop role if exists %s", logins[i]);
         sql_run(server, sql);
     }
     login_count = 0;
@@ -221,14 +232,15 @@ void support_drop_leftover_databases(void) {
     char *url = url_of("postgres");
     PGconn *server = PQconnectdb(url);
     free(url);
-    snprintf(sql, sizeof(sql),
+    snprintf(sql, sizeof sql,
              "select format('drop database %%I with (force)', datname) from pg_database where starts_with(datname, "
              "'t_%1$d_') union all select format('drop role %%I', rolname) from pg_roles where starts_with(rolname, "
              "'t_%1$d_')",
              (int)getpid());
     PGresult *names = PQexec(server, sql);
-    for (int i = 0; i < PQntuples(names); i++)
+    for (int i = 0; i < PQntuples(names); i++) {
         PQclear(PQexec(server, PQgetvalue(names, i, 0)));
+    }
     PQclear(names);
     PQfinish(server);
 }
@@ -236,8 +248,9 @@ void support_drop_leftover_databases(void) {
 static PGresult *sql_exec(PGconn *conn, const char *sql) {
     PGresult *result = PQexec(conn, sql);
     ExecStatusType status = PQresultStatus(result);
-    if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_EMPTY_QUERY)
+    if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_EMPTY_QUERY) {
         ck_abort_msg("%s\n%s", PQerrorMessage(conn), sql);
+    }
     return result;
 }
 
@@ -251,13 +264,15 @@ static bool has_value(const PGresult *result) {
 
 int64_t sql_int(PGconn *conn, const char *sql) {
     PGresult *result = sql_exec(conn, sql);
-    if (!has_value(result))
+    if (!has_value(result)) {
         ck_abort_msg("no value: %s", sql);
+    }
     char *end;
     const char *text = PQgetvalue(result, 0, 0);
     int64_t value = strtoll(text, &end, 10);
-    if (end == text || *end != '\0')
+    if (end == text || *end != '\0') {
         ck_abort_msg("not a whole number but '%s': %s", text, sql);
+    }
     PQclear(result);
     return value;
 }
@@ -271,8 +286,9 @@ const char *sql_text(PGconn *conn, const char *sql) {
 
 const char *sql_error(PGconn *conn, const char *sql) {
     PGresult *result = PQexec(conn, sql);
-    if (PQresultStatus(result) != PGRES_FATAL_ERROR)
+    if (PQresultStatus(result) != PGRES_FATAL_ERROR) {
         ck_abort_msg("did not fail: %s", sql);
+    }
     const char *sqlstate = support_keep_text(PQresultErrorField(result, PG_DIAG_SQLSTATE));
     PQclear(result);
     return sqlstate;
@@ -284,11 +300,13 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql) {
         PGresult *result = sql_exec(conn, sql);
         const char *text = has_value(result) ? PQgetvalue(result, 0, 0) : "NULL";
         bool holds = strcmp(text, "t") == 0 || strtod(text, NULL) > 0;
-        if (!holds && support_now_ms() >= end)
+        if (!holds && support_now_ms() >= end) {
             ck_abort_msg("after %u ms still %s: %s", deadline_ms, text, sql);
+        }
         PQclear(result);
-        if (holds)
+        if (holds) {
             return;
+        }
         support_pause();
     }
 }

@@ -15,16 +15,18 @@ static bool turn(uv_loop_t *loop, const int *count, int number, unsigned ms) {
     timer.data = &late;
     uv_update_time(loop);
     uv_timer_start(&timer, on_late, ms, 0);
-    while ((!count || *count < number) && !late)
+    while ((!count || *count < number) && !late) {
         uv_run(loop, UV_RUN_ONCE);
+    }
     uv_close((uv_handle_t *)&timer, NULL);
     uv_run(loop, UV_RUN_NOWAIT);
     return count && *count >= number;
 }
 
 void loop_turn_until(uv_loop_t *loop, const int *count, int number, unsigned deadline_ms, const char *what) {
-    if (!turn(loop, count, number, deadline_ms < HANG_MS ? HANG_MS : deadline_ms))
+    if (!turn(loop, count, number, deadline_ms < HANG_MS ? HANG_MS : deadline_ms)) {
         ck_abort_msg("%s: %d of %d after %u ms", what, *count, number, deadline_ms);
+    }
 }
 
 void loop_turn_for(uv_loop_t *loop, unsigned ms) {

@@ -13,7 +13,7 @@ void *support_keep(void *memory) {
     ck_assert_ptr_nonnull(memory);
     if (kept_count == kept_capacity) {
         kept_capacity = kept_capacity == 0 ? 64 : kept_capacity * 2;
-        void **larger = realloc(kept, kept_capacity * sizeof(*kept));
+        void **larger = realloc(kept, kept_capacity * sizeof *kept);
         ck_assert_ptr_nonnull(larger);
         kept = larger;
     }
@@ -22,12 +22,13 @@ void *support_keep(void *memory) {
 }
 
 const char *support_keep_text(const char *text) {
-    return support_keep(strdup(text == NULL ? "" : text));
+    return support_keep(strdup(!text ? "" : text));
 }
 
 void support_forget_memory(void) {
-    for (size_t i = 0; i < kept_count; i++)
+    for (size_t i = 0; i < kept_count; i++) {
         free(kept[i]);
+    }
     free(kept);
     kept = NULL;
     kept_count = kept_capacity = 0;
@@ -45,8 +46,9 @@ void support_pause(void) {
 
 const char *support_env(const char *name) {
     const char *value = getenv(name);
-    if (value == NULL || value[0] == '\0')
+    if (!value || value[0] == '\0') {
         ck_abort_msg("%s is not set: run this test with dev/test", name);
+    }
     return value;
 }
 
@@ -57,8 +59,9 @@ uint64_t support_end_ms(unsigned deadline_ms) {
 void wait_for(bool (*condition)(void *arg), void *arg, unsigned deadline_ms, const char *what) {
     uint64_t end = support_end_ms(deadline_ms);
     while (!condition(arg)) {
-        if (support_now_ms() >= end)
+        if (support_now_ms() >= end) {
             ck_abort_msg("after %u ms still not: %s", deadline_ms, what);
+        }
         support_pause();
     }
 }

@@ -15,9 +15,10 @@ static void run(const char *config) {
     dup2(null, STDIN_FILENO);
     dup2(null, STDOUT_FILENO);
     dup2(null, STDERR_FILENO);
-    if (geteuid() == 0) // it refuses to be root
+    if (geteuid() == 0) { // it refuses to be root
         execlp("setpriv", "setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups", "--pdeathsig=KILL",
                "pgbouncer", config, NULL);
+    }
     execlp("pgbouncer", "pgbouncer", config, NULL);
     _exit(127);
 }
@@ -44,8 +45,9 @@ const char *pgbouncer_start(const char *pool_mode, int pool_size) {
     close(file);
     pid_t pid = fork();
     ck_assert_int_ge(pid, 0);
-    if (pid == 0)
+    if (pid == 0) {
         run(path);
+    }
     char *url = NULL;
     ck_assert_int_gt(asprintf(&url, "postgres://%s@127.0.0.1:%d/%s", PQuser(database), port, PQdb(database)), 0);
     support_keep(url);

@@ -14,8 +14,9 @@ static bool reserve(int port) {
     int length = snprintf(name.sun_path + 1, sizeof name.sun_path - 1, "rowbell-test-port-%d", port) + 1;
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     ck_assert_int_ge(fd, 0);
-    if (bind(fd, (struct sockaddr *)&name, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + (size_t)length)) == 0)
+    if (bind(fd, (struct sockaddr *)&name, (socklen_t)(offsetof(struct sockaddr_un, sun_path) + (size_t)length)) == 0) {
         return true;
+    }
     close(fd);
     return false;
 }

@@ -54,8 +54,9 @@ static int receiver_total;
 
 // Called on the thread, where failing the test is impossible: running out of memory ends the process.
 static void *must(void *memory) {
-    if (memory == NULL)
+    if (!memory) {
         abort();
+    }
     return memory;
 }
 
@@ -72,21 +73,23 @@ static char *headers_of(const char *head, size_t length) {
     size_t used = 0;
     for (const char *line = head, *end = head + length; line < end;) {
         const char *eol = memmem(line, (size_t)(end - line), "\r\n", 2);
-        const char *stop = eol == NULL ? end : eol;
+        const char *stop = !eol ? end : eol;
         const char *colon = memchr(line, ':', (size_t)(stop - line));
-        if (colon != NULL) {
-            for (const char *c = line; c < colon; c++)
+        if (colon) {
+            for (const char *c = line; c < colon; c++) {
                 out[used++] = (char)tolower((unsigned char)*c);
+            }
             out[used++] = ':';
             out[used++] = ' ';
             const char *value = colon + 1;
-            while (value < stop && (*value == ' ' || *value == '\t'))
+            while (value < stop && (*value == ' ' || *value == '\t')) {
                 value++;
+            }
             memcpy(out + used, value, (size_t)(stop - value));
             used += (size_t)(stop - value);
             out[used++] = '\n';
         }
-        line = eol == NULL ? end : eol + 2;
+        line = !eol ? end : eol + 2;
     }
     out[used] = '\0';
     return out;
@@ -105,11 +108,13 @@ const char *received_header(const struct received *received, const char *lower_c
 }
 
 static void answer_prepare(struct receiver *receiver, struct connection *connection, const struct received *request) {
-    const char *extra = receiver->headers == NULL ? "" : receiver->headers;
-    if (asprintf(&connection->answer, "HTTP/1.1 %d Test\r\n%sContent-Length: 2\r\n\r\nok", receiver->status, extra) < 0)
+    const char *extra = !receiver->headers ? "" : receiver->headers;
+    if (asprintf(&connection->answer, "HTTP/1.1 %d Test\r\n%sContent-Length: 2\r\n\r\nok", receiver->status, extra) <
+        0) {
         abort();
+    }
     const char *text = receiver->hold_text;
-    bool held = receiver->holding && (strstr(request->path, text) != NULL || strstr(request->body, text) != NULL);
+    bool held = receiver->holding && (strstr(request->path, text) || strstr(request->body, text));
     connection->hold = held ? receiver->holds : 0;
     connection->answer_at_ms = support_now_ms() + receiver->delay_ms;
 }
@@ -118,18 +123,19 @@ static void answer_prepare(struct receiver *receiver, struct connection *connect
 static bool request_take(struct receiver *receiver, struct connection *connection) {
     const char *bytes = connection->bytes;
     const char *blank = connection->length == 0 ? NULL : memmem(bytes, connection->length, "\r\n\r\n", 4);
-    if (blank == NULL)
+    if (!blank) {
         return false;
+    }
     size_t head_length = (size_t)(blank - bytes) + 4;
     char *head = text_of(bytes, head_length - 2);
     const char *length_header = strcasestr(head, "\r\ncontent-length:");
-    size_t body_length = length_header == NULL ? 0 : strtoul(length_header + 17, NULL, 10);
+    size_t body_length = !length_header ? 0 : strtoul(length_header + 17, NULL, 10);
     if (connection->length < head_length + body_length) {
         free(head);
         return false;
     }
     const char *first_line_end = strstr(head, "\r\n");
-    const char *path = strchr(head, ' ') == NULL ? head : strchr(head, ' ') + 1;
+    const char *path = !strchr(head, ' ') ? head : strchr(head, ' ') + 1;
     struct received request = {
         .path = text_of(path, strcspn(path, " \r\n")),
         .headers = headers_of(first_line_end + 2, strlen(first_line_end + 2)),
@@ -138,10 +144,11 @@ static bool request_take(struct receiver *receiver, struct connection *connectio
     };
     free(head);
     pthread_mutex_lock(&receiver->lock);
-    receiver->requests = must(realloc(receiver->requests, ((size_t)receiver->count + 1) * sizeof(*receiver->requests)));
+    receiver->requests = must(realloc(receiver->requests, ((size_t)receiver->count + 1) * sizeof *receiver->requests));
     receiver->requests[receiver->count++] = request;
-    if (++receiver->in_flight > receiver->max_in_flight)
+    if (++receiver->in_flight > receiver->max_in_flight) {
         receiver->max_in_flight = receiver->in_flight;
+    }
     answer_prepare(receiver, connection, &request);
     pthread_mutex_unlock(&receiver->lock);
     size_t taken = head_length + body_length;
@@ -160,8 +167,9 @@ static void request_ended(struct receiver *receiver, struct connection *connecti
 
 static void connection_drop(struct receiver *receiver, int index) {
     struct connection *connection = &receiver->connections[index];
-    if (connection->answer != NULL)
+    if (connection->answer) {
         request_ended(receiver, connection);
+    }
     close(connection->fd);
     free(connection->bytes);
     *connection = receiver->connections[--receiver->connection_count];
@@ -169,9 +177,10 @@ static void connection_drop(struct receiver *receiver, int index) {
 
 static bool connection_read(struct connection *connection) {
     char chunk[65536];
-    ssize_t got = recv(connection->fd, chunk, sizeof(chunk), MSG_DONTWAIT);
-    if (got <= 0)
+    ssize_t got = recv(connection->fd, chunk, sizeof chunk, MSG_DONTWAIT);
+    if (got <= 0) {
         return got < 0 && (errno == EAGAIN || errno == EINTR);
+    }
     connection->bytes = must(realloc(connection->bytes, connection->length + (size_t)got + 1));
     memcpy(connection->bytes + connection->length, chunk, (size_t)got);
     connection->length += (size_t)got;
@@ -196,14 +205,17 @@ static bool is_held(struct receiver *receiver, const struct connection *connecti
 // False: the connection is over.
 static bool connection_turn(struct receiver *receiver, struct connection *connection) {
     for (;;) {
-        if (connection->answer != NULL) {
-            if (connection->answer_at_ms > support_now_ms() || is_held(receiver, connection))
+        if (connection->answer) {
+            if (connection->answer_at_ms > support_now_ms() || is_held(receiver, connection)) {
                 return true;
-            if (!connection_answer(receiver, connection))
+            }
+            if (!connection_answer(receiver, connection)) {
                 return false;
+            }
         }
-        if (!request_take(receiver, connection))
+        if (!request_take(receiver, connection)) {
             return true;
+        }
     }
 }
 
@@ -212,11 +224,13 @@ static int next_timeout_ms(struct receiver *receiver) {
     uint64_t now = support_now_ms();
     for (int i = 0; i < receiver->connection_count; i++) {
         const struct connection *connection = &receiver->connections[i];
-        if (connection->answer == NULL || is_held(receiver, connection))
+        if (!connection->answer || is_held(receiver, connection)) {
             continue;
+        }
         int wait_ms = connection->answer_at_ms > now ? (int)(connection->answer_at_ms - now) : 0;
-        if (timeout_ms < 0 || wait_ms < timeout_ms)
+        if (timeout_ms < 0 || wait_ms < timeout_ms) {
             timeout_ms = wait_ms;
+        }
     }
     return timeout_ms;
 }
@@ -231,22 +245,29 @@ static void *receiver_run(void *arg) {
                                  .events = receiver->connection_count < MAX_CONNECTIONS ? POLLIN : 0};
         fds[2] = (struct pollfd){.fd = receiver->wake, .events = POLLIN};
         int polled = receiver->connection_count;
-        for (int i = 0; i < polled; i++)
+        for (int i = 0; i < polled; i++) {
             fds[i + FIRST] = (struct pollfd){.fd = receiver->connections[i].fd, .events = POLLIN};
+        }
         poll(fds, (nfds_t)polled + FIRST, next_timeout_ms(receiver));
-        if (fds[0].revents != 0)
+        if (fds[0].revents != 0) {
             break;
+        }
         eventfd_t woken;
-        if (fds[2].revents != 0)
+        if (fds[2].revents != 0) {
             eventfd_read(receiver->wake, &woken);
+        }
         // Downwards: a drop moves the last one here. Whoever is gone goes first: what a killed client had in flight
         // does not count beside the requests of the next.
-        for (int i = polled - 1; i >= 0; i--)
-            if (fds[i + FIRST].revents != 0 && !connection_read(&receiver->connections[i]))
+        for (int i = polled - 1; i >= 0; i--) {
+            if (fds[i + FIRST].revents != 0 && !connection_read(&receiver->connections[i])) {
                 connection_drop(receiver, i);
-        for (int i = receiver->connection_count - 1; i >= 0; i--)
-            if (!connection_turn(receiver, &receiver->connections[i]))
+            }
+        }
+        for (int i = receiver->connection_count - 1; i >= 0; i--) {
+            if (!connection_turn(receiver, &receiver->connections[i])) {
                 connection_drop(receiver, i);
+            }
+        }
         if (fds[1].revents != 0) {
             int fd = accept4(receiver->listen_fd, NULL, NULL, SOCK_CLOEXEC);
             if (fd >= 0) {
@@ -257,23 +278,24 @@ static void *receiver_run(void *arg) {
             }
         }
     }
-    while (receiver->connection_count > 0)
+    while (receiver->connection_count > 0) {
         connection_drop(receiver, 0);
+    }
     return NULL;
 }
 
 struct receiver *receiver_start(void) {
     ck_assert_int_lt(receiver_total, MAX_RECEIVERS);
-    struct receiver *receiver = calloc(1, sizeof(*receiver));
+    struct receiver *receiver = calloc(1, sizeof *receiver);
     ck_assert_ptr_nonnull(receiver);
     receiver->status = 200;
     receiver->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t size = sizeof(address);
+    socklen_t size = sizeof address;
     ck_assert_int_eq(bind(receiver->listen_fd, (struct sockaddr *)&address, size), 0);
     ck_assert_int_eq(listen(receiver->listen_fd, 1024), 0);
     ck_assert_int_eq(getsockname(receiver->listen_fd, (struct sockaddr *)&address, &size), 0);
-    snprintf(receiver->url, sizeof(receiver->url), "http://127.0.0.1:%d", ntohs(address.sin_port));
+    snprintf(receiver->url, sizeof receiver->url, "http://127.0.0.1:%d", ntohs(address.sin_port));
     ck_assert_int_eq(pipe2(receiver->stop_pipe, O_CLOEXEC), 0);
     receiver->wake = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     ck_assert_int_ge(receiver->wake, 0);
@@ -290,7 +312,7 @@ const char *receiver_url(const struct receiver *receiver) {
 void receiver_answer(struct receiver *receiver, int status, const char *headers, unsigned delay_ms) {
     pthread_mutex_lock(&receiver->lock);
     free(receiver->headers);
-    receiver->headers = headers == NULL ? NULL : strdup(headers);
+    receiver->headers = !headers ? NULL : strdup(headers);
     receiver->status = status;
     receiver->delay_ms = delay_ms;
     pthread_mutex_unlock(&receiver->lock);
@@ -298,7 +320,7 @@ void receiver_answer(struct receiver *receiver, int status, const char *headers,
 
 void receiver_hold(struct receiver *receiver, const char *text) {
     pthread_mutex_lock(&receiver->lock);
-    snprintf(receiver->hold_text, sizeof(receiver->hold_text), "%s", text);
+    snprintf(receiver->hold_text, sizeof receiver->hold_text, "%s", text);
     receiver->holding = true;
     receiver->holds++;
     pthread_mutex_unlock(&receiver->lock);
@@ -334,9 +356,10 @@ int receiver_connections(struct receiver *receiver) {
 void receiver_wait(struct receiver *receiver, int count, unsigned deadline_ms) {
     uint64_t end = support_end_ms(deadline_ms);
     while (receiver_count(receiver) < count) {
-        if (support_now_ms() >= end)
+        if (support_now_ms() >= end) {
             ck_abort_msg("after %u ms the receiver has %d requests, not %d", deadline_ms, receiver_count(receiver),
                          count);
+        }
         support_pause();
     }
 }
@@ -346,8 +369,9 @@ struct received receiver_get(struct receiver *receiver, int index) {
     int count = receiver->count;
     struct received request = index >= 0 && index < count ? receiver->requests[index] : (struct received){0};
     pthread_mutex_unlock(&receiver->lock);
-    if (request.path == NULL)
+    if (!request.path) {
         ck_abort_msg("request %d of %d", index, count);
+    }
     return request;
 }
 

@@ -16,13 +16,15 @@ struct peer {
 
 static void on_closed(uv_handle_t *handle) {
     struct peer *peer = handle->data;
-    if (--peer->handles == 0)
+    if (--peer->handles == 0) {
         free(peer);
+    }
 }
 
 static void peer_close(struct peer *peer) {
-    if (uv_is_closing((uv_handle_t *)&peer->stream))
+    if (uv_is_closing((uv_handle_t *)&peer->stream)) {
         return;
+    }
     peer->server->open--;
     uv_close((uv_handle_t *)&peer->stream, on_closed);
     uv_close((uv_handle_t *)&peer->drip, on_closed);
@@ -33,15 +35,17 @@ static void peer_write(struct peer *peer, const char *bytes, size_t length, uv_w
 static void on_written(uv_write_t *write, int status) {
     struct peer *peer = write->data;
     free(write);
-    if (status < 0)
+    if (status < 0) {
         peer_close(peer);
+    }
 }
 
 static void on_flooded(uv_write_t *write, int status) {
     struct peer *peer = write->data;
     on_written(write, status);
-    if (status == 0)
+    if (status == 0) {
         peer_write(peer, peer->server->script.filler, strlen(peer->server->script.filler), on_flooded);
+    }
 }
 
 static void on_last_written(uv_write_t *write, int status) {
@@ -77,20 +81,23 @@ static void answer(struct peer *peer) {
                           : script->then == THEN_CLOSE ? on_last_written
                           : script->then == THEN_RESET ? on_last_written_reset
                                                        : on_written;
-    if (script->answer)
+    if (script->answer) {
         peer_write(peer, script->answer, script->length ? script->length : strlen(script->answer), written);
-    else if (script->then == THEN_CLOSE)
+    } else if (script->then == THEN_CLOSE) {
         peer_close(peer);
-    if (script->then == THEN_DRIP)
+    }
+    if (script->then == THEN_DRIP) {
         uv_timer_start(&peer->drip, on_drip, DRIP_MS, DRIP_MS);
+    }
 }
 
 // A request is complete with its blank line and as many bytes as its Content-Length says.
 static size_t complete_request(struct peer *peer) {
     peer->bytes[peer->length] = '\0';
     const char *blank = strstr(peer->bytes, "\r\n\r\n");
-    if (!blank)
+    if (!blank) {
         return 0;
+    }
     const char *field = strcasestr(peer->bytes, "\r\ncontent-length:");
     size_t body = field && !peer->server->script.at_head ? strtoul(field + strlen("\r\ncontent-length:"), NULL, 10) : 0;
     size_t total = (size_t)(blank - peer->bytes) + 4 + body;

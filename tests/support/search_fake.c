@@ -70,16 +70,19 @@ static int fake_count;
 // ---- Documents
 
 static struct document *find(struct search_fake *fake, const char *index, const char *id) {
-    for (size_t i = 0; i < fake->document_count; i++)
-        if (strcmp(fake->documents[i].id, id) == 0 && strcmp(fake->documents[i].index, index) == 0)
+    for (size_t i = 0; i < fake->document_count; i++) {
+        if (strcmp(fake->documents[i].id, id) == 0 && strcmp(fake->documents[i].index, index) == 0) {
             return &fake->documents[i];
+        }
+    }
     return NULL;
 }
 
 static struct document *find_or_add(struct search_fake *fake, const char *index, const char *id) {
     struct document *document = find(fake, index, id);
-    if (document)
+    if (document) {
         return document;
+    }
     fake->documents = realloc(fake->documents, (fake->document_count + 1) * sizeof *fake->documents);
     document = &fake->documents[fake->document_count++];
     *document = (struct document){.index = strdup(index), .id = strdup(id), .version = -1};
@@ -93,9 +96,11 @@ static void store(struct document *document, int64_t version, json_object *sourc
 }
 
 static bool index_exists(const struct search_fake *fake, const char *index) {
-    for (size_t i = 0; i < fake->document_count; i++)
-        if (strcmp(fake->documents[i].index, index) == 0)
+    for (size_t i = 0; i < fake->document_count; i++) {
+        if (strcmp(fake->documents[i].index, index) == 0) {
             return true;
+        }
+    }
     return false;
 }
 
@@ -116,16 +121,18 @@ static struct answer reply(int status, const char *format, ...) {
     struct answer answer = {.status = status};
     va_list arguments;
     va_start(arguments, format);
-    if (vasprintf(&answer.body, format, arguments) < 0)
+    if (vasprintf(&answer.body, format, arguments) < 0) {
         abort();
+    }
     va_end(arguments);
     return answer;
 }
 
 // A rule of the protocol was broken.
 static struct answer complain(struct search_fake *fake, int status, const char *text) {
-    if (!fake->complaint[0])
+    if (!fake->complaint[0]) {
         snprintf(fake->complaint, sizeof fake->complaint, "%s", text);
+    }
     return reply(status,
                  "{\"error\":{\"type\":\"illegal_argument_exception\",\"reason\":\"%s\"},\"message\":\"%s\","
                  "\"code\":\"bad_request\",\"type\":\"invalid_request\"}",
@@ -135,11 +142,13 @@ static struct answer complain(struct search_fake *fake, int status, const char *
 // One document and nothing else; strict, except with json-c 0.18, which then refuses every character beyond ASCII.
 static json_object *parse(const char *text, size_t length) {
     json_tokener *tokener = json_tokener_new();
-    if (JSON_C_MAJOR_VERSION > 0 || JSON_C_MINOR_VERSION != 18)
+    if (JSON_C_MAJOR_VERSION > 0 || JSON_C_MINOR_VERSION != 18) {
         json_tokener_set_flags(tokener, JSON_TOKENER_STRICT);
+    }
     json_object *object = json_tokener_parse_ex(tokener, text, (int)length);
-    if (json_tokener_get_error(tokener) == json_tokener_continue)
+    if (json_tokener_get_error(tokener) == json_tokener_continue) {
         object = json_tokener_parse_ex(tokener, "", 1);
+    }
     if (json_tokener_get_error(tokener) != json_tokener_success || json_tokener_get_parse_end(tokener) < length) {
         json_object_put(object);
         object = NULL;
@@ -154,8 +163,9 @@ static bool parameters_known(const char *query, const char *known) {
         char word[64];
         size_t length = strcspn(query, "=&");
         snprintf(word, sizeof word, " %.*s ", (int)length, query);
-        if (!strstr(known, word))
+        if (!strstr(known, word)) {
             return false;
+        }
         query += strcspn(query, "&");
         query += *query == '&';
     }
@@ -186,8 +196,9 @@ static bool metadata_known(json_object *metadata) {
         static const char known[] = " _index _id version version_type routing require_alias ";
         char word[64];
         snprintf(word, sizeof word, " %s ", name);
-        if (!strstr(known, word))
+        if (!strstr(known, word)) {
             return false;
+        }
     }
     return true;
 }
@@ -198,8 +209,9 @@ static bool overlaps(const struct search_fake *fake, const char *id) {
     int length = snprintf(item, sizeof item, "\"_id\":\"%s\"", id);
     for (int i = 0; i < fake->connection_count; i++) {
         const struct connection *other = &fake->connections[i];
-        if (other != fake->current && other->length > 0 && memmem(other->bytes, other->length, item, (size_t)length))
+        if (other != fake->current && other->length > 0 && memmem(other->bytes, other->length, item, (size_t)length)) {
             return true;
+        }
     }
     return false;
 }
@@ -235,8 +247,9 @@ static int bulk_one(struct search_fake *fake, const char *action, json_object *m
 }
 
 static struct answer bulk(struct search_fake *fake, const char *body, size_t length) {
-    if (length == 0 || body[length - 1] != '\n')
+    if (length == 0 || body[length - 1] != '\n') {
         return complain(fake, 400, "The bulk request must be terminated by a newline");
+    }
     char *out = strdup("{\"items\":[");
     size_t out_length = strlen(out);
     int count = 0;
@@ -253,20 +266,22 @@ static struct answer bulk(struct search_fake *fake, const char *body, size_t len
         }
         bool index = strcmp(action, "index") == 0;
         struct answer bad = {0};
-        if (!index && strcmp(action, "delete") != 0)
+        if (!index && strcmp(action, "delete") != 0) {
             bad = complain(fake, 400, "Malformed action/metadata line");
-        else if (!metadata_known(metadata))
+        } else if (!metadata_known(metadata)) {
             bad = complain(fake, 400, "Action/metadata line contains an unknown parameter");
-        else if (!text_of(metadata, "_index") || !text_of(metadata, "_id") || !text_of(metadata, "version") ||
-                 strcmp(text_of(metadata, "version_type") ? text_of(metadata, "version_type") : "", "external_gte") !=
-                     0)
+        } else if (!text_of(metadata, "_index") || !text_of(metadata, "_id") || !text_of(metadata, "version") ||
+                   strcmp(text_of(metadata, "version_type") ? text_of(metadata, "version_type") : "", "external_gte") !=
+                       0) {
             bad = complain(fake, 400, "an item without _index, _id or an external version");
+        }
         if (!bad.body && index) {
             eol = at < end ? memchr(at, '\n', (size_t)(end - at)) : NULL;
             source = eol ? parse(at, (size_t)(eol - at)) : NULL;
             at = eol ? eol + 1 : end;
-            if (!json_object_is_type(source, json_type_object))
+            if (!json_object_is_type(source, json_type_object)) {
                 bad = complain(fake, 400, "the source of a document is not a JSON object on one line");
+            }
         }
         if (!bad.body) {
             const char *type;
@@ -291,10 +306,12 @@ static struct answer delete_by_query(struct search_fake *fake, const char *index
     json_object *root = parse(body, length), *at = root;
     static const char *const path[] = {"query", "range", "rowbell_seq", "lt"};
     bool good = true;
-    for (size_t i = 0; i < 4 && good; i++)
+    for (size_t i = 0; i < 4 && good; i++) {
         good = json_object_is_type(at, json_type_object) && json_object_object_get_ex(at, path[i], &at);
-    if (!good || !parameters_known(query, " conflicts max_docs refresh "))
+    }
+    if (!good || !parameters_known(query, " conflicts max_docs refresh ")) {
         return complain(fake, 400, "not a delete by query");
+    }
     int64_t below = json_object_get_int64(at),
             most = strstr(query, "max_docs=") ? atoll(strstr(query, "max_docs=") + 9) : 1000;
     int64_t deleted = 0;
@@ -315,28 +332,35 @@ static struct answer delete_by_query(struct search_fake *fake, const char *index
 
 static struct answer handle_bulk(struct search_fake *fake, const char *method, char *path, const char *query,
                                  const char *type, const char *body, size_t length) {
-    if (strcmp(method, "POST") != 0)
+    if (strcmp(method, "POST") != 0) {
         return complain(fake, 405, "only POST");
+    }
     if (strcmp(path, "/_bulk") == 0) {
-        if (!parameters_known(query, " filter_path refresh timeout "))
+        if (!parameters_known(query, " filter_path refresh timeout ")) {
             return complain(fake, 400, "request [/_bulk] contains an unrecognized parameter");
-        if (strcmp(type, "application/x-ndjson") != 0 && strcmp(type, "application/json") != 0)
+        }
+        if (strcmp(type, "application/x-ndjson") != 0 && strcmp(type, "application/json") != 0) {
             return complain(fake, 406, "Content-Type header is not supported");
+        }
         fake->requests++;
         return bulk(fake, body, length);
     }
     char *verb = strrchr(path, '/');
     char *index = path + 1;
-    if (verb == path || !verb)
+    if (verb == path || !verb) {
         return complain(fake, 400, "no handler found for uri");
+    }
     *verb++ = '\0';
-    if (!index_exists(fake, index))
+    if (!index_exists(fake, index)) {
         return reply(404, "{\"error\":{\"type\":\"index_not_found_exception\"},\"status\":404}");
-    if (strcmp(verb, "_refresh") == 0)
+    }
+    if (strcmp(verb, "_refresh") == 0) {
         return length ? complain(fake, 400, "request does not support having a body")
                       : reply(200, "{\"_shards\":{\"total\":1,\"successful\":1,\"failed\":0}}");
-    if (strcmp(verb, "_delete_by_query") == 0 && strcmp(type, "application/json") == 0)
+    }
+    if (strcmp(verb, "_delete_by_query") == 0 && strcmp(type, "application/json") == 0) {
         return delete_by_query(fake, index, query, body, length);
+    }
     return complain(fake, 400, "no handler found for uri");
 }
 
@@ -362,12 +386,13 @@ static void task_run(struct search_fake *fake, struct task *task) {
     }
     for (size_t i = 0; i < count && !task->removal; i++) { // all or nothing
         json_object *source = json_object_array_get_idx(task->body, i);
-        if (!text_of(source, "rowbell_id"))
+        if (!text_of(source, "rowbell_id")) {
             task_fail(task, "missing_document_id");
-        else if (!id_valid(text_of(source, "rowbell_id")))
+        } else if (!id_valid(text_of(source, "rowbell_id"))) {
             task_fail(task, "invalid_document_id");
-        else if (unindexable(source))
+        } else if (unindexable(source)) {
             task_fail(task, "invalid_document_geo_field");
+        }
     }
     for (size_t i = 0; i < count && strcmp(task->status, "succeeded") == 0; i++) {
         json_object *element = json_object_array_get_idx(task->body, i);
@@ -377,15 +402,18 @@ static void task_run(struct search_fake *fake, struct task *task) {
 }
 
 static void tasks_run(struct search_fake *fake, int until) {
-    while (fake->tasks_run < until)
+    while (fake->tasks_run < until) {
         task_run(fake, &fake->tasks[fake->tasks_run++]);
+    }
 }
 
 static struct answer enqueue(struct search_fake *fake, const char *index, json_object *body, bool removal) {
-    if (fake->task_count == MAX_TASKS)
+    if (fake->task_count == MAX_TASKS) {
         abort();
-    if (!fake->tasks)
+    }
+    if (!fake->tasks) {
         fake->tasks = calloc(MAX_TASKS, sizeof *fake->tasks);
+    }
     fake->tasks[fake->task_count] =
         (struct task){.index = strdup(index), .body = body, .removal = removal, .status = "enqueued"};
     int count = (int)json_object_array_length(body);
@@ -401,14 +429,17 @@ static struct answer enqueue(struct search_fake *fake, const char *index, json_o
 }
 
 static struct answer get_task(struct search_fake *fake, int uid) {
-    if (uid < 0 || uid >= fake->task_count)
+    if (uid < 0 || uid >= fake->task_count) {
         return complain(fake, 404, "task_not_found");
+    }
     struct task *task = &fake->tasks[uid];
-    if (++task->polls == 1 && fake->tasks_run <= uid)
+    if (++task->polls == 1 && fake->tasks_run <= uid) {
         return reply(200, "{\"uid\":%d,\"status\":\"processing\",\"error\":null}", uid);
+    }
     tasks_run(fake, uid + 1);
-    if (strcmp(task->status, "failed") != 0)
+    if (strcmp(task->status, "failed") != 0) {
         return reply(200, "{\"uid\":%d,\"status\":\"%s\",\"error\":null}", uid, task->status);
+    }
     return reply(200,
                  "{\"uid\":%d,\"status\":\"failed\",\"error\":{\"message\":\"as the fake "
                  "says\",\"code\":\"%s\",\"type\":\"%s\"}}",
@@ -418,12 +449,14 @@ static struct answer get_task(struct search_fake *fake, int uid) {
 static struct answer fetch(struct search_fake *fake, const char *index, const char *body, size_t length) {
     json_object *root = parse(body, length), *value;
     tasks_run(fake, fake->task_count);
-    if (!json_object_is_type(root, json_type_object))
+    if (!json_object_is_type(root, json_type_object)) {
         return complain(fake, 400, "malformed_payload");
+    }
     json_object_object_foreach(root, name, unused) {
         (void)unused;
-        if (!strstr(" offset limit fields filter retrieveVectors ", name))
+        if (!strstr(" offset limit fields filter retrieveVectors ", name)) {
             return complain(fake, 400, "unknown field in documents/fetch");
+        }
     }
     if (!index_exists(fake, index)) {
         json_object_put(root);
@@ -436,8 +469,9 @@ static struct answer fetch(struct search_fake *fake, const char *index, const ch
     int64_t at = 0;
     for (size_t i = 0; i < fake->document_count; i++) {
         struct document *document = &fake->documents[i];
-        if (strcmp(document->index, index) != 0 || !document->source)
+        if (strcmp(document->index, index) != 0 || !document->source) {
             continue;
+        }
         if (at >= offset && at < offset + limit) {
             json_object *result = json_object_new_object();
             json_object_object_add(result, "rowbell_key",
@@ -457,23 +491,30 @@ static struct answer fetch(struct search_fake *fake, const char *index, const ch
 static struct answer handle_meilisearch(struct search_fake *fake, const char *method, char *path, const char *query,
                                         const char *type, const char *body, size_t length) {
     int uid, used = 0;
-    if (strcmp(method, "GET") == 0 && sscanf(path, "/tasks/%d%n", &uid, &used) == 1 && !path[used])
+    if (strcmp(method, "GET") == 0 && sscanf(path, "/tasks/%d%n", &uid, &used) == 1 && !path[used]) {
         return get_task(fake, uid);
+    }
     char index[512];
-    if (strcmp(method, "POST") != 0 || sscanf(path, "/indexes/%500[^/]%n", index, &used) != 1)
+    if (strcmp(method, "POST") != 0 || sscanf(path, "/indexes/%500[^/]%n", index, &used) != 1) {
         return complain(fake, 404, "not_found");
-    if (!id_valid(index) || strlen(index) > 400)
+    }
+    if (!id_valid(index) || strlen(index) > 400) {
         return complain(fake, 400, "invalid_index_uid");
-    if (strcmp(type, "application/json") != 0)
+    }
+    if (strcmp(type, "application/json") != 0) {
         return complain(fake, 415, "invalid_content_type");
+    }
     const char *verb = path + used;
-    if (strcmp(verb, "/documents/fetch") == 0)
+    if (strcmp(verb, "/documents/fetch") == 0) {
         return fetch(fake, index, body, length);
+    }
     bool removal = strcmp(verb, "/documents/delete-batch") == 0;
-    if (!removal && strcmp(verb, "/documents") != 0)
+    if (!removal && strcmp(verb, "/documents") != 0) {
         return complain(fake, 404, "not_found");
-    if (!parameters_known(query, removal ? " " : " primaryKey csvDelimiter "))
+    }
+    if (!parameters_known(query, removal ? " " : " primaryKey csvDelimiter ")) {
         return complain(fake, 400, "bad_request: unknown parameter");
+    }
     json_object *array = parse(body, length);
     if (!json_object_is_type(array, json_type_array)) {
         json_object_put(array);
@@ -489,8 +530,9 @@ static bool head_line(const char *head, const char *name, char *ret_value, size_
     snprintf(wanted, sizeof wanted, "\r\n%s:", name);
     const char *at = strcasestr(head, wanted);
     ret_value[0] = '\0';
-    if (!at)
+    if (!at) {
         return false;
+    }
     at += strlen(wanted);
     at += strspn(at, " ");
     snprintf(ret_value, size, "%.*s", (int)strcspn(at, "\r"), at);
@@ -499,21 +541,25 @@ static bool head_line(const char *head, const char *name, char *ret_value, size_
 
 static struct answer handle(struct search_fake *fake, char *head, const char *body, size_t length) {
     char method[16], target[4096], type[100], authorization[300];
-    if (sscanf(head, "%15s %4095s", method, target) != 2)
+    if (sscanf(head, "%15s %4095s", method, target) != 2) {
         return complain(fake, 400, "no request line");
+    }
     char *query = strchr(target, '?');
-    if (query)
+    if (query) {
         *query++ = '\0';
+    }
     head_line(head, "content-type", type, sizeof type);
     head_line(head, "authorization", authorization, sizeof authorization);
-    if (fake->authorization && strcmp(authorization, fake->authorization) != 0)
+    if (fake->authorization && strcmp(authorization, fake->authorization) != 0) {
         return reply(401, "{\"message\":\"missing or wrong authorization\"}");
+    }
     if (fake->busy > 0) {
         fake->busy--;
         return reply(429, "{\"message\":\"too many requests\"}");
     }
-    if (fake->max_bytes && length > fake->max_bytes)
+    if (fake->max_bytes && length > fake->max_bytes) {
         return reply(413, "{\"message\":\"payload too large\",\"code\":\"payload_too_large\"}");
+    }
     return (fake->kind == FAKE_BULK ? handle_bulk : handle_meilisearch)(fake, method, target, query ? query : "", type,
                                                                         body, length);
 }
@@ -521,8 +567,9 @@ static struct answer handle(struct search_fake *fake, char *head, const char *bo
 // True while there was a whole request.
 static bool request_take(struct search_fake *fake, struct connection *connection) {
     const char *blank = connection->length ? memmem(connection->bytes, connection->length, "\r\n\r\n", 4) : NULL;
-    if (!blank)
+    if (!blank) {
         return false;
+    }
     size_t head_length = (size_t)(blank - connection->bytes) + 4;
     char *head = strndup(connection->bytes, head_length);
     char value[32];
@@ -541,8 +588,9 @@ static bool request_take(struct search_fake *fake, struct connection *connection
                  answer.status, answer.status == 429 ? "Retry-After: 1\r\n" : "", strlen(answer.body), answer.body);
     for (int sent = 0; sent < size;) {
         ssize_t now = send(connection->fd, text + sent, (size_t)(size - sent), MSG_NOSIGNAL);
-        if (now <= 0)
+        if (now <= 0) {
             break;
+        }
         sent += (int)now;
     }
     free(text);
@@ -556,37 +604,44 @@ static bool request_take(struct search_fake *fake, struct connection *connection
 static bool connection_turn(struct search_fake *fake, struct connection *connection) {
     char chunk[65536];
     ssize_t got = recv(connection->fd, chunk, sizeof chunk, MSG_DONTWAIT);
-    if (got <= 0)
+    if (got <= 0) {
         return got < 0 && (errno == EAGAIN || errno == EINTR);
+    }
     connection->bytes = realloc(connection->bytes, connection->length + (size_t)got + 1);
     memcpy(connection->bytes + connection->length, chunk, (size_t)got);
     connection->length += (size_t)got;
     pthread_mutex_lock(&fake->lock);
     bool down = fake->down;
-    if (fake->jitter_ms)
+    if (fake->jitter_ms) {
         connection->due_ms = support_now_ms() + (unsigned)rand_r(&fake->seed) % fake->jitter_ms;
+    }
     pthread_mutex_unlock(&fake->lock);
     return !down;
 }
 
 static void requests_answer(struct search_fake *fake) {
-    for (int i = 0; i < fake->connection_count; i++)
-        if (fake->connections[i].length > 0 && support_now_ms() >= fake->connections[i].due_ms)
+    for (int i = 0; i < fake->connection_count; i++) {
+        if (fake->connections[i].length > 0 && support_now_ms() >= fake->connections[i].due_ms) {
             while (request_take(fake, &fake->connections[i])) {
             }
+        }
+    }
 }
 
 static bool any_late(const struct search_fake *fake) {
-    for (int i = 0; i < fake->connection_count; i++)
-        if (fake->connections[i].length > 0 && fake->connections[i].due_ms > support_now_ms())
+    for (int i = 0; i < fake->connection_count; i++) {
+        if (fake->connections[i].length > 0 && fake->connections[i].due_ms > support_now_ms()) {
             return true;
+        }
+    }
     return false;
 }
 
 static void note_open(struct search_fake *fake) {
     int open = 0;
-    for (int i = 0; i < fake->connection_count; i++)
+    for (int i = 0; i < fake->connection_count; i++) {
         open += fake->connections[i].length > 0;
+    }
     pthread_mutex_lock(&fake->lock);
     fake->most_requests = open > fake->most_requests ? open : fake->most_requests;
     pthread_mutex_unlock(&fake->lock);
@@ -598,12 +653,14 @@ static void *fake_run(void *arg) {
     for (;;) {
         int polled = fake->connection_count;
         fds[0] = (struct pollfd){.fd = fake->listen_fd, .events = polled < MAX_CONNECTIONS ? POLLIN : 0};
-        for (int i = 0; i < polled; i++)
+        for (int i = 0; i < polled; i++) {
             fds[i + 1] = (struct pollfd){.fd = fake->connections[i].fd, .events = POLLIN};
+        }
         poll(fds, (nfds_t)polled + 1, any_late(fake) ? 1 : -1);
         for (int i = polled - 1; i >= 0; i--) {
-            if (!fds[i + 1].revents || connection_turn(fake, &fake->connections[i]))
+            if (!fds[i + 1].revents || connection_turn(fake, &fake->connections[i])) {
                 continue;
+            }
             close(fake->connections[i].fd);
             free(fake->connections[i].bytes);
             fake->connections[i] = fake->connections[--fake->connection_count];
@@ -612,8 +669,9 @@ static void *fake_run(void *arg) {
         requests_answer(fake);
         if (fds[0].revents) {
             int fd = accept4(fake->listen_fd, NULL, NULL, SOCK_CLOEXEC);
-            if (fd >= 0)
+            if (fd >= 0) {
                 fake->connections[fake->connection_count++] = (struct connection){.fd = fd};
+            }
         }
     }
     return NULL;
@@ -645,8 +703,9 @@ int search_fake_count(struct search_fake *fake, const char *index) {
     int count = 0;
     pthread_mutex_lock(&fake->lock);
     tasks_run(fake, fake->task_count);
-    for (size_t i = 0; i < fake->document_count; i++)
+    for (size_t i = 0; i < fake->document_count; i++) {
         count += fake->documents[i].source && strcmp(fake->documents[i].index, index) == 0;
+    }
     pthread_mutex_unlock(&fake->lock);
     return count;
 }
@@ -658,8 +717,9 @@ const char *search_fake_field(struct search_fake *fake, const char *index, const
     for (size_t i = 0; i < fake->document_count && !found; i++) {
         const struct document *document = &fake->documents[i];
         if (!document->source || strcmp(document->index, index) != 0 ||
-            strcmp(text_of(document->source, "rowbell_key"), key) != 0)
+            strcmp(text_of(document->source, "rowbell_key"), key) != 0) {
             continue;
+        }
         const char *text = text_of(document->source, field);
         found = strdup(text ? text : "");
     }

@@ -24,18 +24,19 @@ static int client_count;
 
 struct sse_client *sse_open(int port, const char *target, const char *extra_headers) {
     ck_assert_int_lt(client_count, MAX_CLIENTS);
-    struct sse_client *client = calloc(1, sizeof(*client));
+    struct sse_client *client = calloc(1, sizeof *client);
     ck_assert_ptr_nonnull(client);
     client->bytes = calloc(1, 1);
     client->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     clients[client_count++] = client;
     struct sockaddr_in address = {
         .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    if (connect(client->fd, (struct sockaddr *)&address, sizeof(address)) != 0)
+    if (connect(client->fd, (struct sockaddr *)&address, sizeof address) != 0) {
         ck_abort_msg("connect to port %d: %s", port, strerror(errno));
+    }
     char *request = NULL;
     int length = asprintf(&request, "GET %s HTTP/1.1\r\nHost: 127.0.0.1:%d\r\nAccept: text/event-stream\r\n%s\r\n",
-                          target, port, extra_headers == NULL ? "" : extra_headers);
+                          target, port, !extra_headers ? "" : extra_headers);
     ck_assert_int_eq(send(client->fd, request, (size_t)length, MSG_NOSIGNAL), length);
     free(request);
     return client;
@@ -44,9 +45,10 @@ struct sse_client *sse_open(int port, const char *target, const char *extra_head
 const char *sse_bytes(struct sse_client *client) {
     char chunk[65536];
     while (!client->closed) {
-        ssize_t got = recv(client->fd, chunk, sizeof(chunk), MSG_DONTWAIT);
-        if (got < 0 && (errno == EAGAIN || errno == EINTR))
+        ssize_t got = recv(client->fd, chunk, sizeof chunk, MSG_DONTWAIT);
+        if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
             break;
+        }
         if (got <= 0) {
             client->closed = true;
             break;
@@ -62,11 +64,13 @@ const char *sse_bytes(struct sse_client *client) {
 
 const char *sse_wait(struct sse_client *client, const char *text, unsigned deadline_ms) {
     uint64_t end = support_end_ms(deadline_ms);
-    while (strstr(sse_bytes(client), text) == NULL) {
-        if (client->closed)
+    while (!strstr(sse_bytes(client), text)) {
+        if (client->closed) {
             ck_abort_msg("the stream was closed without '%s':\n%s", text, client->bytes);
-        if (support_now_ms() >= end)
+        }
+        if (support_now_ms() >= end) {
             ck_abort_msg("after %u ms no '%s' in:\n%s", deadline_ms, text, client->bytes);
+        }
         support_pause();
     }
     return client->bytes;
@@ -78,8 +82,9 @@ bool sse_closed(struct sse_client *client) {
 }
 
 void sse_close(struct sse_client *client) {
-    if (client->fd >= 0)
+    if (client->fd >= 0) {
         close(client->fd);
+    }
     client->fd = -1;
     client->closed = true;
 }
@@ -101,8 +106,9 @@ struct body {
 static size_t body_append(char *bytes, size_t size, size_t count, void *arg) {
     struct body *body = arg;
     body->bytes = realloc(body->bytes, body->length + size * count + 1);
-    if (body->bytes == NULL)
+    if (!body->bytes) {
         return 0;
+    }
     memcpy(body->bytes + body->length, bytes, size * count);
     body->length += size * count;
     body->bytes[body->length] = '\0';
@@ -124,9 +130,11 @@ int http_get(const char *url, const char **ret_body) {
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     curl_easy_cleanup(easy);
     support_keep(body.bytes);
-    if (code != CURLE_OK)
+    if (code != CURLE_OK) {
         ck_abort_msg("GET %s: %s", url, curl_easy_strerror(code));
-    if (ret_body != NULL)
+    }
+    if (ret_body) {
         *ret_body = body.bytes;
+    }
     return (int)status;
 }

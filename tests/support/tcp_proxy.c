@@ -40,50 +40,57 @@ struct tcp_proxy {
 };
 
 static void listener_open(struct tcp_proxy *proxy) {
-    if (proxy->listener >= 0)
+    if (proxy->listener >= 0) {
         return;
+    }
     proxy->listener = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     int yes = 1;
-    setsockopt(proxy->listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
-    if (bind(proxy->listener, (struct sockaddr *)&proxy->own, sizeof(proxy->own)) != 0 ||
-        listen(proxy->listener, 64) != 0)
+    setsockopt(proxy->listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (bind(proxy->listener, (struct sockaddr *)&proxy->own, sizeof proxy->own) != 0 ||
+        listen(proxy->listener, 64) != 0) {
         abort();
-    socklen_t size = sizeof(proxy->own);
+    }
+    socklen_t size = sizeof proxy->own;
     getsockname(proxy->listener, (struct sockaddr *)&proxy->own, &size);
 }
 
 static void socket_reset(int fd) {
     struct linger linger = {.l_onoff = 1};
-    setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof(linger));
+    setsockopt(fd, SOL_SOCKET, SO_LINGER, &linger, sizeof linger);
     close(fd);
 }
 
 static void pair_close(struct tcp_proxy *proxy, int index, bool reset) {
     struct pair *pair = &proxy->pairs[index];
-    if (reset)
+    if (reset) {
         socket_reset(pair->client);
-    else
+    } else {
         close(pair->client);
-    if (pair->server >= 0)
+    }
+    if (pair->server >= 0) {
         close(pair->server);
+    }
     *pair = proxy->pairs[--proxy->pair_count];
 }
 
 static int server_connect(struct tcp_proxy *proxy) {
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (connect(fd, (struct sockaddr *)&proxy->target, sizeof(proxy->target)) == 0)
+    if (connect(fd, (struct sockaddr *)&proxy->target, sizeof proxy->target) == 0) {
         return fd;
+    }
     close(fd);
     return -1;
 }
 
 static void pair_accept(struct tcp_proxy *proxy) {
     int client = accept4(proxy->listener, NULL, NULL, SOCK_CLOEXEC);
-    if (client < 0)
+    if (client < 0) {
         return;
+    }
     proxy->accepted++;
-    if (proxy->pair_count == MAX_PAIRS)
+    if (proxy->pair_count == MAX_PAIRS) {
         abort();
+    }
     struct pair pair = {.client = client, .server = -1};
     if (proxy->mode == MODE_ANSWER) {
         if (send(client, proxy->answer, proxy->answer_length, MSG_NOSIGNAL) < 0) {
@@ -103,13 +110,15 @@ static void pair_accept(struct tcp_proxy *proxy) {
 // False: the pair is at its end.
 static bool forward(int from, int to) {
     char bytes[65536];
-    ssize_t length = recv(from, bytes, sizeof(bytes), MSG_DONTWAIT);
-    if (length < 0)
+    ssize_t length = recv(from, bytes, sizeof bytes, MSG_DONTWAIT);
+    if (length < 0) {
         return errno == EAGAIN;
+    }
     for (ssize_t sent = 0; sent < length && to >= 0;) {
         ssize_t count = send(to, bytes + sent, (size_t)(length - sent), MSG_NOSIGNAL);
-        if (count < 0)
+        if (count < 0) {
             return false;
+        }
         sent += count;
     }
     return length > 0 && to >= 0;
@@ -117,8 +126,9 @@ static bool forward(int from, int to) {
 
 static void mode_apply(struct tcp_proxy *proxy) {
     if (proxy->mode == MODE_REFUSE || proxy->mode == MODE_ANSWER) {
-        while (proxy->pair_count > 0)
+        while (proxy->pair_count > 0) {
             pair_close(proxy, 0, true);
+        }
     }
     if (proxy->mode == MODE_REFUSE) {
         close(proxy->listener);
@@ -128,8 +138,9 @@ static void mode_apply(struct tcp_proxy *proxy) {
     }
     // Who was accepted in silence has no server yet.
     for (int i = 0; proxy->mode == MODE_PASS && i < proxy->pair_count; i++) {
-        if (proxy->pairs[i].server < 0)
+        if (proxy->pairs[i].server < 0) {
             proxy->pairs[i].server = server_connect(proxy);
+        }
     }
 }
 
@@ -147,8 +158,9 @@ static void turn(struct tcp_proxy *proxy) {
     pthread_mutex_lock(&proxy->lock);
     if (polls[0].revents) {
         char bytes[64];
-        if (read(proxy->wake[0], bytes, sizeof(bytes)) < 0)
+        if (read(proxy->wake[0], bytes, sizeof bytes) < 0) {
             abort();
+        }
         mode_apply(proxy);
         proxy->done = proxy->asked;
         pthread_cond_broadcast(&proxy->changed);
@@ -156,22 +168,27 @@ static void turn(struct tcp_proxy *proxy) {
     }
     for (int i = pairs - 1; i >= 0; i--) {
         bool open = true;
-        if (polls[2 + 2 * i].revents)
+        if (polls[2 + 2 * i].revents) {
             open = forward(proxy->pairs[i].client, proxy->pairs[i].server);
-        if (open && polls[3 + 2 * i].revents)
+        }
+        if (open && polls[3 + 2 * i].revents) {
             open = forward(proxy->pairs[i].server, proxy->pairs[i].client);
-        if (!open)
+        }
+        if (!open) {
             pair_close(proxy, i, false);
+        }
     }
-    if (polls[1].revents)
+    if (polls[1].revents) {
         pair_accept(proxy);
+    }
 }
 
 static void *run(void *arg) {
     struct tcp_proxy *proxy = arg;
     pthread_mutex_lock(&proxy->lock);
-    while (!proxy->stopping)
+    while (!proxy->stopping) {
         turn(proxy);
+    }
     proxy->done = UINT_MAX; // whoever stops it may have missed its turn
     pthread_cond_broadcast(&proxy->changed);
     pthread_mutex_unlock(&proxy->lock);
@@ -183,13 +200,14 @@ static void command(struct tcp_proxy *proxy, enum mode mode) {
     proxy->mode = mode;
     unsigned mine = ++proxy->asked;
     ck_assert_int_eq(write(proxy->wake[1], "x", 1), 1);
-    while (proxy->done < mine)
+    while (proxy->done < mine) {
         pthread_cond_wait(&proxy->changed, &proxy->lock);
+    }
     pthread_mutex_unlock(&proxy->lock);
 }
 
 struct tcp_proxy *tcp_proxy_start(const char *host, int port) {
-    struct tcp_proxy *proxy = calloc(1, sizeof(*proxy));
+    struct tcp_proxy *proxy = calloc(1, sizeof *proxy);
     ck_assert_ptr_nonnull(proxy);
     proxy->listener = -1;
     proxy->own = (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -220,7 +238,7 @@ void tcp_proxy_silence(struct tcp_proxy *proxy) {
 }
 
 void tcp_proxy_answer(struct tcp_proxy *proxy, const void *bytes, size_t length) {
-    ck_assert_uint_le(length, sizeof(proxy->answer));
+    ck_assert_uint_le(length, sizeof proxy->answer);
     pthread_mutex_lock(&proxy->lock);
     memcpy(proxy->answer, bytes, length);
     proxy->answer_length = length;
@@ -241,10 +259,12 @@ void tcp_proxy_stop(struct tcp_proxy *proxy) {
     pthread_mutex_unlock(&proxy->lock);
     command(proxy, MODE_REFUSE);
     pthread_join(proxy->thread, NULL);
-    while (proxy->pair_count > 0)
+    while (proxy->pair_count > 0) {
         pair_close(proxy, 0, true);
-    if (proxy->listener >= 0)
+    }
+    if (proxy->listener >= 0) {
         close(proxy->listener);
+    }
     close(proxy->wake[0]);
     close(proxy->wake[1]);
     pthread_cond_destroy(&proxy->changed);

@@ -52,10 +52,13 @@ static void *accept_loop(void *arg) {
         SSL_set_fd(ssl, fd);
         char bytes[16384];
         int count;
-        if (SSL_accept(ssl) == 1)
-            while ((count = SSL_read(ssl, bytes, sizeof bytes)) > 0)
-                if (bytes[count - 1] == '}')
+        if (SSL_accept(ssl) == 1) {
+            while ((count = SSL_read(ssl, bytes, sizeof bytes)) > 0) {
+                if (bytes[count - 1] == '}') {
                     acceptor->answer(ssl);
+                }
+            }
+        }
         SSL_free(ssl);
         close(fd);
         acceptor->server->ended++;
@@ -114,8 +117,9 @@ static void start(struct tls_server *server, const char *name, const char *clien
     SSL_CTX_set_max_proto_version(acceptor->context, version);
     ck_assert_int_eq(SSL_CTX_use_certificate(acceptor->context, certificate), 1);
     ck_assert_int_eq(SSL_CTX_use_PrivateKey(acceptor->context, key), 1);
-    if (client_certificate)
+    if (client_certificate) {
         ask_for(acceptor->context, client_certificate);
+    }
     X509_free(certificate);
     EVP_PKEY_free(key);
 

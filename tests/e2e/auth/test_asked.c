@@ -21,7 +21,7 @@ START_TEST(the_application_admits) {
                 "Cookie: sid=1\r\nCookie: t=2\r\nAuthorization: Token abc\r\nX-Other: secret\r\n");
     check_sees_only(&gateway, client, "acme", "globex");
     ck_assert_ptr_nonnull(strstr(app.request, "GET /rowbell/auth?x=1 HTTP/1.1\r\n"));
-    ck_assert_msg(strcasestr(app.request, "\r\ncookie: sid=1; t=2\r\n") != NULL, "%s", app.request);
+    ck_assert_msg(strcasestr(app.request, "\r\ncookie: sid=1; t=2\r\n"), "%s", app.request);
     ck_assert_ptr_nonnull(strcasestr(app.request, "\r\nauthorization: Token abc\r\n"));
     ck_assert_ptr_null(strcasestr(app.request, "x-other"));
     append("'acme'", "users", "users-", 1); // asked for, not allowed

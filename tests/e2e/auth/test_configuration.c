@@ -28,8 +28,8 @@ START_TEST(unsafe_configurations_are_refused) {
         memcpy(arguments + 2, rows[i].arguments, sizeof rows[i].arguments);
         ck_assert_msg(program_run("rowbell-gateway", arguments, &out, &error) == 2, "%s: %s", rows[i].arguments[1],
                       error);
-        ck_assert_msg(strstr(error, rows[i].part) != NULL, "%s: %s", rows[i].arguments[1], error);
-        ck_assert_msg(strstr(error, "u:p@") == NULL && strstr(error, SECRET) == NULL, "%s", error);
+        ck_assert_msg(strstr(error, rows[i].part), "%s: %s", rows[i].arguments[1], error);
+        ck_assert_msg(!strstr(error, "u:p@") && !strstr(error, SECRET), "%s", error);
     }
 }
 END_TEST

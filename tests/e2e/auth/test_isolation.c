@@ -105,11 +105,11 @@ static void reader_open(const struct gateway *gateway, struct reader *reader) {
 static void reader_close(struct reader *reader) {
     const char *bytes = sse_bytes(reader->client);
     const char *end = bytes;
-    for (const char *at = bytes; (at = strstr(at, "\n\n")) != NULL; at += 2) {
+    for (const char *at = bytes; (at = strstr(at, "\n\n")); at += 2) {
         end = at + 2; // a partial frame is discarded
     }
     ck_assert_ptr_null(strstr(bytes, "event: reset"));
-    for (const char *at = bytes; (at = strstr(at, "\nid: ")) != NULL && at < end; at++) {
+    for (const char *at = bytes; (at = strstr(at, "\nid: ")) && at < end; at++) {
         reader->last = strtoll(at + 5, NULL, 10);
     }
     size_t before = strlen(reader->got);
@@ -178,7 +178,7 @@ START_TEST(nobody_ever_sees_anothers_events) {
                  "        or (scope ~ '^t[0-9]$' and (%u >> substr(scope, 2)::int) & 1 = 1))",
                  begin, anything ? "true" : "false", readers[r].table < 0 ? "true" : "false",
                  tables[readers[r].table & 1], deliver ? "true" : "false", readers[r].scopes);
-        for (const char *at = readers[r].got; (at = strstr(at, "event: change\nid: ")) != NULL; at++) {
+        for (const char *at = readers[r].got; (at = strstr(at, "event: change\nid: ")); at++) {
             buffer_format(&got, "%s%" PRId64, got.length > 0 ? " " : "", (int64_t)strtoll(at + 18, NULL, 10));
         }
         ck_assert_msg(strcmp(buffer_cstr(&got), sql_text(db, sql)) == 0, "seed %d reader %d scopes %x table %d\n%s\n%s",

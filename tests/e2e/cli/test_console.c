@@ -21,9 +21,10 @@ static void start(const char *const *arguments) {
     daemon_wait_log(console, "\n", HANG_MS);
     const char *path = strchr(console->log + strlen("http://"), '/'), *token = strstr(console->log, "#token=");
     ck_assert_ptr_nonnull(path);
-    snprintf(address, sizeof(address), "%.*s", (int)(path - console->log), console->log);
-    if (token != NULL)
-        snprintf(bearer, sizeof(bearer), "Authorization: Bearer %.*s", (int)strcspn(token + 7, "\n"), token + 7);
+    snprintf(address, sizeof address, "%.*s", (int)(path - console->log), console->log);
+    if (token) {
+        snprintf(bearer, sizeof bearer, "Authorization: Bearer %.*s", (int)strcspn(token + 7, "\n"), token + 7);
+    }
 }
 
 static size_t keep(const char *bytes, char *into, size_t most, size_t length) {
@@ -34,27 +35,28 @@ static size_t keep(const char *bytes, char *into, size_t most, size_t length) {
     return length;
 }
 static size_t on_body(char *bytes, size_t size, size_t count, void *arg) {
-    return keep(bytes, answer, sizeof(answer), size * count);
+    return keep(bytes, answer, sizeof answer, size * count);
 }
 static size_t on_head(char *bytes, size_t size, size_t count, void *arg) {
-    return keep(bytes, answer_head, sizeof(answer_head), size * count);
+    return keep(bytes, answer_head, sizeof answer_head, size * count);
 }
 
 // body NULL: GET. Returns the status; `answer` has the body.
 static long request(const char *path, const char *authorization, const char *body) {
     char url[128];
     long status = 0;
-    snprintf(url, sizeof(url), "%s%s", address, path);
+    snprintf(url, sizeof url, "%s%s", address, path);
     answer[0] = answer_head[0] = 0;
     CURL *curl = curl_easy_init();
-    struct curl_slist *headers = authorization != NULL ? curl_slist_append(NULL, authorization) : NULL;
+    struct curl_slist *headers = authorization ? curl_slist_append(NULL, authorization) : NULL;
     curl_easy_setopt(curl, CURLOPT_URL, url);
     curl_easy_setopt(curl, CURLOPT_NOPROXY, "*");
     curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
     curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_body);
     curl_easy_setopt(curl, CURLOPT_HEADERFUNCTION, on_head);
-    if (body != NULL)
+    if (body) {
         curl_easy_setopt(curl, CURLOPT_POSTFIELDS, body);
+    }
     CURLcode code = curl_easy_perform(curl);
     ck_assert_msg(code == CURLE_OK, "%s: %s", url, curl_easy_strerror(code));
     curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
@@ -149,11 +151,13 @@ START_TEST(test_console_refuses) {
     };
     make_events();
     CONSOLE();
-    for (size_t i = 0; i < sizeof(bad) / sizeof(*bad); i++)
+    for (size_t i = 0; i < sizeof bad / sizeof *bad; i++) {
         expect_run(bad[i].body, bad[i].status);
+    }
     char many[2000] = "{\"command\":\"event show\",\"arguments\":[\"1\"";
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 100; i++) {
         strcat(many, ",\"1\"");
+    }
     strcat(many, "]}");
     expect_run(many, 400);
     ck_assert_int_eq(request("/run", bearer, NULL), 405);
@@ -169,8 +173,9 @@ START_TEST(test_console_asks_for_its_token) {
                                         "Authorization: Basic eDp5"};
     make_events();
     CONSOLE();
-    for (size_t i = 0; i < sizeof(wrong) / sizeof(*wrong); i++)
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert_int_eq(request("/run", wrong[i], "{\"command\":\"status\"}"), 401);
+    }
     bearer[strlen(bearer) - 1] ^= 1;
     ck_assert_int_eq(request("/run", bearer, "{\"command\":\"status\"}"), 401);
     ck_assert_int_eq(request("/", NULL, NULL), 200);
@@ -241,9 +246,9 @@ static int send_request(const char *body) {
     struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons((uint16_t)atoi(strrchr(address, ':') + 1))};
     inet_pton(AF_INET, "127.0.0.1", &to.sin_addr);
     int handle = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    ck_assert_int_eq(connect(handle, (struct sockaddr *)&to, sizeof(to)), 0);
+    ck_assert_int_eq(connect(handle, (struct sockaddr *)&to, sizeof to), 0);
     char text[2000];
-    int length = snprintf(text, sizeof(text),
+    int length = snprintf(text, sizeof text,
                           "POST /run HTTP/1.1\r\nHost: x\r\nConnection: close\r\n%s\r\nContent-Length: %zu\r\n\r\n%s",
                           bearer, strlen(body), body);
     ck_assert_int_eq(write(handle, text, (size_t)length), length);
@@ -253,8 +258,9 @@ static int send_request(const char *body) {
 static void read_answer(int handle) {
     size_t length = 0;
     ssize_t got;
-    while ((got = read(handle, answer + length, sizeof(answer) - 1 - length)) > 0)
+    while ((got = read(handle, answer + length, sizeof answer - 1 - length)) > 0) {
         length += (size_t)got;
+    }
     answer[length] = 0;
     close(handle);
 }
@@ -268,13 +274,15 @@ START_TEST(test_console_bounds_what_runs) {
     CONSOLE();
     PGconn *other = fixture_connect();
     sql_run(other, "begin; lock table rowbell.events in access exclusive mode");
-    for (size_t i = 0; i < 6; i++)
+    for (size_t i = 0; i < 6; i++) {
         handles[i] = send_request("{\"command\":\"event list\"}");
+    }
     sql_wait(conn, HANG_MS, "select (" WAITING ") = 6");
     expect_run("{\"command\":\"doctor\"}", 503);
     expect_json("j ->> 'error' like 'too many commands are running%'");
-    for (size_t i = 6; i < 8; i++)
+    for (size_t i = 6; i < 8; i++) {
         handles[i] = send_request("{\"command\":\"requeue events\",\"options\":{\"all\":true}}");
+    }
     sql_wait(conn, HANG_MS, "select (" WAITING ") = 8");
     expect_run("{\"command\":\"subscription pause\",\"arguments\":[\"a\"]}", 503);
     sql_run(other, "rollback");

@@ -95,7 +95,7 @@ START_TEST(test_attempt_list) {
     // Every class that there is.
     for (int i = 0; i < 12; i++) {
         char sql[200];
-        snprintf(sql, sizeof(sql),
+        snprintf(sql, sizeof sql,
                  "select m[1] from pg_constraint, regexp_matches(pg_get_constraintdef(oid), $$'(\\w+)'$$, 'g') m "
                  "where conname = 'attempts_class_check' offset %d",
                  i);
@@ -119,7 +119,7 @@ START_TEST(test_event_list_by_state) {
     static const char *const states[] = {"fanned-out", "poisoned", "pending", "retrying", "cancelled"};
     for (int i = 0; i < 5; i++) {
         char condition[120];
-        snprintf(condition, sizeof(condition),
+        snprintf(condition, sizeof condition,
                  "jsonb_array_length(j) = 1 and j -> 0 -> 'seq' = '%d' and j -> 0 ->> 'state' = '%s'", i + 1,
                  states[i]);
         for (int typed = 0; typed < 2; typed++) {
@@ -233,7 +233,7 @@ START_TEST(test_requeue_events) {
     expect_text(err, "--id x: expected an event's number or UUID");
     static const char *const one_event[][5] = {
         {"event", "show", "x"}, {"event", "cancel", "x"}, {"job", "retry", "a", "x"}, {"job", "cancel", "a", "x"}};
-    for (size_t i = 0; i < sizeof(one_event) / sizeof(*one_event); i++) {
+    for (size_t i = 0; i < sizeof one_event / sizeof *one_event; i++) {
         expect_status(run(one_event[i]), 2);
         expect_text(err, "x is not an event: give its number or UUID");
     }

@@ -57,7 +57,7 @@ START_TEST(test_doctor) {
          "poisoned: events (1)"},
         {"select rowbell.set_wake('notify')", "prepared transactions may fail"},
     };
-    for (size_t i = 0; i < sizeof(problems) / sizeof(*problems); i++) {
+    for (size_t i = 0; i < sizeof problems / sizeof *problems; i++) {
         sql_run(conn, problems[i].sql);
         expect_status(RUN("doctor"), 5);
         expect_text(out, problems[i].says);
@@ -78,7 +78,7 @@ END_TEST
 
 static pid_t child_of(const struct daemon *daemon, const char *name) {
     char pattern[64];
-    snprintf(pattern, sizeof(pattern), "rowbell-%s runs as process ", name);
+    snprintf(pattern, sizeof pattern, "rowbell-%s runs as process ", name);
     const char *found = strstr(daemon->log, pattern);
     ck_assert_ptr_nonnull(found);
     return atoi(found + strlen(pattern));
@@ -96,14 +96,15 @@ static struct daemon *start_dev(void) {
 // Ended; whoever inherited it may not have taken leave of it.
 static bool is_gone(pid_t pid) {
     char path[64], stat[200] = "";
-    snprintf(path, sizeof(path), "/proc/%d/stat", (int)pid);
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
     FILE *file = fopen(path, "r");
-    if (file == NULL)
+    if (!file) {
         return true;
-    bool read = fgets(stat, sizeof(stat), file) != NULL;
+    }
+    bool read = fgets(stat, sizeof stat, file) != NULL;
     fclose(file);
     const char *state = strrchr(stat, ')');
-    return !read || state == NULL || state[2] == 'Z';
+    return !read || !state || state[2] == 'Z';
 }
 
 static bool are_gone(void *arg) {

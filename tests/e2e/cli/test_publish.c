@@ -33,7 +33,7 @@ START_TEST(test_publish_names) {
     expect_text(out, "every change of \"Odd Place\".\"A b\" is captured");
     static const char *const missing[] = {
         "nope", "app.nope", "a..b", "", "Posts; drop table posts", "pg_catalog.pg_class.x", NULL};
-    for (int i = 0; missing[i] != NULL; i++) {
+    for (int i = 0; missing[i]; i++) {
         expect_status(RUN("publish", missing[i]), 1);
         expect_text(err, "rowbell: there is no table ");
     }

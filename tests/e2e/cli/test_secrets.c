@@ -7,14 +7,14 @@
 
 static const char *stored_secrets(const char *name) {
     char sql[200];
-    snprintf(sql, sizeof(sql), "select array_to_string(secrets, ' ') from rowbell.subscriptions where name = '%s'",
+    snprintf(sql, sizeof sql, "select array_to_string(secrets, ' ') from rowbell.subscriptions where name = '%s'",
              name);
     return sql_text(conn, sql);
 }
 
 static const char *write_file(const char *name, const char *text) {
     static char path[100];
-    snprintf(path, sizeof(path), "/tmp/rowbell-test-%d-%s", (int)getpid(), name);
+    snprintf(path, sizeof path, "/tmp/rowbell-test-%d-%s", (int)getpid(), name);
     FILE *file = fopen(path, "w");
     ck_assert_ptr_nonnull(file);
     fputs(text, file);
@@ -83,7 +83,7 @@ START_TEST(test_secrets_rekey) {
     sql_run(conn, "select rowbell.add_webhook(n, 'https://a.example/', '{*}') from unnest('{a,b}'::text[]) as n; "
                   "select rowbell.rotate_secret('b')");
     char before[400];
-    snprintf(before, sizeof(before), "%s", stored_secrets("a") + strlen("plain:"));
+    snprintf(before, sizeof before, "%s", stored_secrets("a") + strlen("plain:"));
     setenv("ROWBELL_SECRET_KEY", KEY_A, 1);
     expect_status(RUN("secrets", "rekey", "--dry-run", "--json"), 0);
     expect_json("j -> 'sealed' = '2' and j -> 'unchanged' = '0' and j -> 'dry_run' = 'true'");

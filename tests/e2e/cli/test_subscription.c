@@ -72,7 +72,7 @@ START_TEST(test_subscription_life) {
     expect_status(RUN("subscription", "remove", "orders"), 0);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 0);
     static const char *const actions[] = {"remove", "show", "pause", "resume", NULL};
-    for (int i = 0; actions[i] != NULL; i++) {
+    for (int i = 0; actions[i]; i++) {
         expect_status(RUN("subscription", actions[i], "orders"), 1);
         expect_text(err, "rowbell: there is no subscription orders: see rowbell subscription list\n");
     }
@@ -105,10 +105,11 @@ START_TEST(test_subscription_refusals) {
          2,
          "--header: Webhook-Id is reserved"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *arguments[12] = {"subscription", "add", "webhook"};
-        for (size_t j = 0; j < 8 && cases[i].arguments[j] != NULL; j++)
+        for (size_t j = 0; j < 8 && cases[i].arguments[j]; j++) {
             arguments[3 + j] = cases[i].arguments[j];
+        }
         expect_status(run(arguments), cases[i].status);
         expect_text(err, cases[i].text);
         ck_assert_msg(strchr(err, '\n') == err + strlen(err) - 1, "more than a line: %s", err);
@@ -163,7 +164,7 @@ START_TEST(test_subscription_test) {
     expect_status(RUN("subscription", "test", "closed"), 1);
     expect_text(out, "connect   FAILED  ");
     char https[64];
-    snprintf(https, sizeof(https), "https%s", receiver_url(receiver) + strlen("http"));
+    snprintf(https, sizeof https, "https%s", receiver_url(receiver) + strlen("http"));
     add_endpoint("no-tls", https);
     expect_status(RUN("subscription", "test", "no-tls"), 1);
     expect_text(out, "connect   ok ");
@@ -213,10 +214,11 @@ START_TEST(test_subscription_set) {
         {{"none", "--rate", "5"}, 1, "there is no webhook none"},
         {{"stream", "--rate", "5"}, 1, "there is no webhook stream"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *arguments[8] = {"subscription", "set"};
-        for (size_t j = 0; j < 4 && cases[i].arguments[j] != NULL; j++)
+        for (size_t j = 0; j < 4 && cases[i].arguments[j]; j++) {
             arguments[2 + j] = cases[i].arguments[j];
+        }
         expect_status(run(arguments), cases[i].status);
         expect_text(err, cases[i].text);
     }

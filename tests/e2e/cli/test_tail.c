@@ -25,9 +25,10 @@ static void *serve(void *arg) {
         char *request = server->requests[server->count];
         size_t length = 0;
         ssize_t got = 0;
-        while (length < 2047 && strstr(request, "\r\n\r\n") == NULL &&
-               (got = recv(client, request + length, 2047 - length, 0)) > 0)
+        while (length < 2047 && !strstr(request, "\r\n\r\n") &&
+               (got = recv(client, request + length, 2047 - length, 0)) > 0) {
             length += (size_t)got;
+        }
         server->count += server->count < 7;
         send(client, *answer, strlen(*answer), MSG_NOSIGNAL);
         answer += answer[1] != NULL;
@@ -41,7 +42,7 @@ static const char *server_start(struct script_server *server, const char *const 
     *server = (struct script_server){.answers = answers};
     server->fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t length = sizeof(address);
+    socklen_t length = sizeof address;
     ck_assert_int_eq(bind(server->fd, (struct sockaddr *)&address, length), 0);
     ck_assert_int_eq(listen(server->fd, 10), 0);
     ck_assert_int_eq(getsockname(server->fd, (struct sockaddr *)&address, &length), 0);
@@ -70,7 +71,7 @@ START_TEST(test_tail_reconnects_with_the_last_id) {
         NULL};
     struct script_server server;
     char url[100];
-    server_start(&server, answers, url, sizeof(url));
+    server_start(&server, answers, url, sizeof url);
     expect_status(RUN("tail", "--url", url, "--count", "3", "--table", "a&b", "--table", "posts", "--header", "X-A: b"),
                   0);
     ck_assert_str_eq(out, "11  change  update posts p1\n12  change  delete posts (all)\n13  reset   history_expired\n");
@@ -92,7 +93,7 @@ START_TEST(test_tail_json) {
         STREAM "event: change\nid: 11\ndata: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\n\n", NULL};
     struct script_server server;
     char url[100];
-    server_start(&server, answers, url, sizeof(url));
+    server_start(&server, answers, url, sizeof url);
     expect_status(RUN("tail", "--url", url, "--count", "1", "--last-event-id", "7", "--json"), 0);
     expect_json(
         "j = '{\"event\": \"change\", \"id\": \"11\", \"data\": {\"table\": \"posts\", \"key\": \"p1\", \"op\": "
@@ -114,10 +115,10 @@ START_TEST(test_tail_refusals) {
          1,
          "is it a gateway's /events?"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct script_server server;
         char url[100];
-        server_start(&server, cases[i].answers, url, sizeof(url));
+        server_start(&server, cases[i].answers, url, sizeof url);
         expect_status(RUN("tail", "--url", url), cases[i].status);
         expect_text(err, cases[i].text);
         server_stop(&server);

@@ -9,7 +9,7 @@ START_TEST(test_database_problems) {
     static const char *const commands[][5] = {
         {"status"}, {"publish", "posts"}, {"event", "list"}, {"subscription", "list"}, {"requeue", "jobs", "--all"},
     };
-    for (size_t i = 0; i < sizeof(commands) / sizeof(*commands); i++) {
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
         expect_status(run(commands[i]), 4);
         expect_text(err, "run `rowbell migrate` first");
     }
@@ -24,17 +24,17 @@ START_TEST(test_database_problems) {
         {"nonsense", 2, "the database URL is malformed"},
         {"http://u:s3cret@h/a", 2, "the database URL is malformed"},
     };
-    for (size_t i = 0; i < sizeof(urls) / sizeof(*urls); i++) {
+    for (size_t i = 0; i < sizeof urls / sizeof *urls; i++) {
         expect_status(RUN("status", "--database-url", urls[i].url), urls[i].status);
         expect_text(err, urls[i].text);
         ck_assert_ptr_null(strstr(err, "s3cret"));
         ck_assert_msg(strchr(err, '\n') == err + strlen(err) - 1, "more than a line: %s", err);
     }
     char url[1000];
-    snprintf(url, sizeof(url), "%s%cdbname=no_such_database", empty, strchr(empty, '?') != NULL ? '&' : '?');
+    snprintf(url, sizeof url, "%s%cdbname=no_such_database", empty, strchr(empty, '?') ? '&' : '?');
     expect_status(RUN("migrate", "--database-url", url), 3);
     expect_text(err, "check user, password and database name");
-    snprintf(url, sizeof(url), "%s%cuser=no_such_user&password=s3cret", empty, strchr(empty, '?') != NULL ? '&' : '?');
+    snprintf(url, sizeof url, "%s%cuser=no_such_user&password=s3cret", empty, strchr(empty, '?') ? '&' : '?');
     expect_status(RUN("migrate", "--database-url", url), 3);
     expect_text(err, "check user, password and database name");
     ck_assert_ptr_null(strstr(err, "s3cret"));

@@ -15,12 +15,12 @@ void expect_status(int status, int expected) {
 }
 
 void expect_text(const char *text, const char *part) {
-    ck_assert_msg(strstr(text, part) != NULL, "no '%s' in:\n%.2000s", part, text);
+    ck_assert_msg(strstr(text, part), "no '%s' in:\n%.2000s", part, text);
 }
 
 void expect_json(const char *condition) {
     char sql[1000];
-    snprintf(sql, sizeof(sql), "select (%s)::text from (select $1::jsonb as j) as output", condition);
+    snprintf(sql, sizeof sql, "select (%s)::text from (select $1::jsonb as j) as output", condition);
     PGresult *result = PQexecParams(conn, sql, 1, NULL, &out, NULL, NULL, 0);
     ck_assert_msg(PQresultStatus(result) == PGRES_TUPLES_OK, "%s\n%s", PQerrorMessage(conn), out);
     ck_assert_msg(strcmp(PQgetvalue(result, 0, 0), "true") == 0, "not so: %s\n%s", condition, out);

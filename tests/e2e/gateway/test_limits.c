@@ -29,7 +29,7 @@ struct page {
 
 static void page_read(struct page *page, const char *body) {
     const char *end;
-    for (; (end = strstr(body, "\n\n")) != NULL; body = end + 2) {
+    for (; (end = strstr(body, "\n\n")); body = end + 2) {
         const char *id = strstr(body, "id: ");
         if (!id || id > end) {
             continue;
@@ -56,7 +56,7 @@ static int compare_positions(const void *a, const void *b) {
 static void check_seen(void *arg, int64_t position, int64_t prev, const char *key) {
     const struct page *page = arg;
     bool seen = page->changes > 0 &&
-                bsearch(&position, page->seen, (size_t)page->changes, sizeof page->seen[0], compare_positions) != NULL;
+                bsearch(&position, page->seen, (size_t)page->changes, sizeof page->seen[0], compare_positions);
     ck_assert_msg(seen || position <= page->covered, "position %" PRId64 " was neither seen nor covered by a reset",
                   position);
 }
@@ -216,7 +216,7 @@ START_TEST(sigterm_tells_each_stream_when_to_come_back) {
     for (int i = 0; i < STREAMS; i++) {
         wait_for(stream_is_closed, clients[i], SOON_MS, "a close");
         const char *retry = strstr(body_of(clients[i]), "\n\nretry: ");
-        ck_assert_msg(retry != NULL, "no retry in: %s", body_of(clients[i]));
+        ck_assert_msg(retry, "no retry in: %s", body_of(clients[i]));
         long retry_ms = strtol(retry + 9, NULL, 10);
         ck_assert_int_ge(retry_ms, 1500);
         ck_assert_int_le(retry_ms, 4500);

@@ -23,7 +23,7 @@ START_TEST(resumes_without_gap_or_duplicate) { // G5; _i: the ring has it, the l
     ck_assert_int_eq(count_of(body, "event: change"), 23);
     ck_assert_int_eq(count_of(body, "event: reset"), 0);
     int64_t before = start;
-    for (const char *at = body; (at = strstr(at, "\nid: ")) != NULL; at++) {
+    for (const char *at = body; (at = strstr(at, "\nid: ")); at++) {
         int64_t id = strtoll(at + 5, NULL, 10);
         ck_assert_int_gt(id, before);
         before = id;

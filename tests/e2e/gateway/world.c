@@ -65,7 +65,7 @@ void wait_position(struct sse_client *client, int64_t position) {
 
 int count_of(const char *text, const char *part) {
     int count = 0;
-    for (const char *at = text; (at = strstr(at, part)) != NULL; at += strlen(part)) {
+    for (const char *at = text; (at = strstr(at, part)); at += strlen(part)) {
         count++;
     }
     return count;
@@ -124,7 +124,7 @@ const char *request(int port, const char *format, ...) {
 }
 
 void check_has(const char *text, const char *part) {
-    ck_assert_msg(strstr(text, part) != NULL, "no '%s' in:\n%s", part, text);
+    ck_assert_msg(strstr(text, part), "no '%s' in:\n%s", part, text);
 }
 
 bool stream_is_closed(void *arg) {

@@ -23,10 +23,11 @@ START_TEST(a_whole_dump_in_a_new_cluster) {
     snprintf(url, sizeof url, "postgresql://postgres@127.0.0.1:%d/restored", cluster_port(cluster));
     PGconn *conn = connect_url(url);
     sql_run(conn, "create table one (); create table two (); create table three ()");
-    if (_i == 0)
+    if (_i == 0) {
         SHELL("pg_restore -e -d %s %s", url, dump);
-    else
+    } else {
         SHELL("psql -X -q -v ON_ERROR_STOP=1 -f %s %s", dump, url);
+    }
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.published p where p.relation_oid in (select oid from "
                                    "pg_class where relname = p.relation_name)"),
                      0);

@@ -18,7 +18,7 @@ void expect_status(int status, int expected) {
 }
 
 void expect_text(const char *text, const char *part) {
-    ck_assert_msg(strstr(text, part) != NULL, "no '%s' in:\n%.2000s", part, text);
+    ck_assert_msg(strstr(text, part), "no '%s' in:\n%.2000s", part, text);
 }
 
 // A program of PostgreSQL's; its status. What it prints is in `said`.

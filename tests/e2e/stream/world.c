@@ -141,7 +141,7 @@ bool watcher_read(struct watcher *watcher) {
     }
     const char *body = head_end + 4;
     const char *end;
-    while ((end = strstr(body + watcher->taken, "\n\n")) != NULL) {
+    while ((end = strstr(body + watcher->taken, "\n\n"))) {
         char *block = strndup(body + watcher->taken, (size_t)(end - body) - watcher->taken);
         watcher->taken = (size_t)(end - body) + 2;
         take_block(watcher, block);
@@ -185,7 +185,7 @@ const char *watcher_story(const struct watcher *watcher) {
 static bool has_key(const struct seen *seen, const char *key) {
     char part[200];
     snprintf(part, sizeof part, "\"key\":\"%s\"", key);
-    return !seen->reason && strstr(seen->data, part) != NULL;
+    return !seen->reason && strstr(seen->data, part);
 }
 
 int64_t watcher_position_of(const struct watcher *watcher, const char *key) {

@@ -84,7 +84,7 @@ START_TEST(many_batches_in_flight_are_answered_in_order) {
     probe_up(&probe, fixture_database());
     for (int i = 0; i < 5000; i++) {
         char value[12];
-        snprintf(value, sizeof(value), "%d", i);
+        snprintf(value, sizeof value, "%d", i);
         ask(&probe, &add_one, value);
     }
     turn_until(&probe.answers, 5000, HANG_MS, "answers");

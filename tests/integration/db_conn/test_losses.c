@@ -16,7 +16,7 @@ START_TEST(terminated_backend_is_replaced) {
     struct probe probe = {0};
     probe_up(&probe, database_url);
     char sql[100];
-    snprintf(sql, sizeof(sql), "select pg_terminate_backend(%d)", db_conn_backend_pid(probe.conn));
+    snprintf(sql, sizeof sql, "select pg_terminate_backend(%d)", db_conn_backend_pid(probe.conn));
     sql_run(pg, sql); // idle
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
     ck_assert_int_eq(probe.downs, 1);
@@ -25,7 +25,7 @@ START_TEST(terminated_backend_is_replaced) {
     ck_assert(!probe.first);
     ask(&probe, &sleep_long, NULL);
     ask(&probe, &add_one, "1");
-    snprintf(sql, sizeof(sql), "select pg_terminate_backend(%d)", db_conn_backend_pid(probe.conn));
+    snprintf(sql, sizeof sql, "select pg_terminate_backend(%d)", db_conn_backend_pid(probe.conn));
     sql_wait(pg, HANG_MS,
              "select count(*) from pg_stat_activity where query like 'select pg_sleep%' and state = 'active'");
     sql_run(pg, sql); // at work
@@ -40,7 +40,7 @@ END_TEST
 
 START_TEST(server_away_for_a_while) {
     char url[300];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe probe = {0};
     probe_up(&probe, url);
     tcp_proxy_refuse(proxy);
@@ -52,8 +52,9 @@ START_TEST(server_away_for_a_while) {
     tcp_proxy_silence(proxy); // listens again, does not answer
     int accepted = tcp_proxy_accepted(proxy);
     uint64_t until = clock_ms() + HANG_MS;
-    while (tcp_proxy_accepted(proxy) == accepted && clock_ms() < until)
+    while (tcp_proxy_accepted(proxy) == accepted && clock_ms() < until) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     ck_assert_int_gt(tcp_proxy_accepted(proxy), accepted);
     tcp_proxy_pass(proxy);
     turn_until(&probe.ups, 2, HANG_MS, "on_up");
@@ -66,7 +67,7 @@ END_TEST
 
 START_TEST(black_holed_connection_is_dropped_at_the_deadline) {
     char url[300];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe probe = {0};
     probe_up(&probe, url);
     tcp_proxy_silence(proxy);
@@ -132,7 +133,7 @@ END_TEST
 
 START_TEST(large_batch_to_a_dead_peer_does_not_block) {
     char url[300];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe probe = {0};
     probe_up(&probe, url);
     tcp_proxy_silence(proxy);

@@ -13,18 +13,21 @@ static void close_now(struct probe *probe) {
 }
 
 static void reset_once(struct probe *probe) {
-    if (probe->ups == 1 && probe->downs == 0)
+    if (probe->ups == 1 && probe->downs == 0) {
         db_conn_reset(probe->conn, "from inside");
+    }
 }
 
 static void send_more(struct probe *probe) {
-    if (probe->answers < 50)
+    if (probe->answers < 50) {
         ask(probe, &add_one, "1");
+    }
 }
 
 static void send_three(struct probe *probe) {
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         ask(probe, &add_one, "1");
+    }
 }
 
 START_TEST(close_from_a_callback) {
@@ -81,8 +84,9 @@ START_TEST(close_at_any_time_before_it_is_up) {
     for (int turns = 0; turns < 30; turns++) {
         struct probe probe = {0};
         probe_start(&probe, urls[turns % 3]);
-        for (int i = 0; i < turns / 3 && probe.ups == 0; i++)
+        for (int i = 0; i < turns / 3 && probe.ups == 0; i++) {
             uv_run(&loop, UV_RUN_NOWAIT);
+        }
         probe_close(&probe);
     }
     db_conn_close(NULL, NULL, NULL);
@@ -113,8 +117,9 @@ START_TEST(send_from_a_callback) {
 END_TEST
 
 static void send_again_when_failed(struct probe *probe) {
-    if (!probe->last.good && probe->answers < 20)
+    if (!probe->last.good && probe->answers < 20) {
         ask(probe, &add_one, "1");
+    }
 }
 
 START_TEST(send_again_at_once_while_down_does_not_stop_the_loop) {

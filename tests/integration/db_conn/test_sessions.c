@@ -18,15 +18,16 @@ static const char settings_expected[] =
 static void set_transaction_timeout(PGconn *pg) {
     char sql[200];
     snprintf(sql, sizeof sql, "alter database %s set transaction_timeout = '1h'", PQdb(pg));
-    if (PQserverVersion(pg) >= 170000)
+    if (PQserverVersion(pg) >= 170000) {
         sql_run(pg, sql);
+    }
 }
 
 START_TEST(session_does_not_depend_on_the_database) {
     PGconn *pg = open_database();
     char sql[600];
     snprintf(
-        sql, sizeof(sql),
+        sql, sizeof sql,
         "alter database %s set search_path = public; alter database %s set synchronous_commit = off; alter database "
         "%s set default_transaction_isolation = serializable; alter database %s set timezone = 'Asia/Tokyo'",
         PQdb(pg), PQdb(pg), PQdb(pg), PQdb(pg));

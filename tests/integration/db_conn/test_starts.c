@@ -22,12 +22,12 @@ static void assert_first_down(const char *url, enum error_code code, const char 
 START_TEST(start_tells_why_it_failed) {
     PGconn *pg = open_database();
     char url[300];
-    snprintf(url, sizeof(url), "postgres://%s:hunter2@%s:%s/%s", PQuser(pg), PQhost(pg), PQport(pg), PQdb(pg));
+    snprintf(url, sizeof url, "postgres://%s:hunter2@%s:%s/%s", PQuser(pg), PQhost(pg), PQport(pg), PQdb(pg));
     assert_first_down(url, ERROR_AUTH, "password authentication failed");
-    snprintf(url, sizeof(url), "postgres://%s:%s@%s:%s/no_such_database", PQuser(pg), PQpass(pg), PQhost(pg),
+    snprintf(url, sizeof url, "postgres://%s:%s@%s:%s/no_such_database", PQuser(pg), PQpass(pg), PQhost(pg),
              PQport(pg));
     assert_first_down(url, ERROR_AUTH, "\"no_such_database\" does not exist");
-    snprintf(url, sizeof(url), "postgres://a:hunter2@%s:%s/x?sslmode=verify-full&sslrootcert=/no/such/file", PQhost(pg),
+    snprintf(url, sizeof url, "postgres://a:hunter2@%s:%s/x?sslmode=verify-full&sslrootcert=/no/such/file", PQhost(pg),
              PQport(pg));
     assert_first_down(url, ERROR_CONNECT, "failed: "); // the reason, not the advice on the lines after it
     assert_first_down("postgres://a:hunter2@127.0.0.1:1/x", ERROR_CONNECT, "Connection refused");
@@ -43,7 +43,7 @@ END_TEST
 START_TEST(names_are_resolved) {
     PGconn *pg = open_database();
     char url[300];
-    snprintf(url, sizeof(url), "postgres://%s:%s@localhost:%s/%s", PQuser(pg), PQpass(pg), PQport(pg), PQdb(pg));
+    snprintf(url, sizeof url, "postgres://%s:%s@localhost:%s/%s", PQuser(pg), PQpass(pg), PQport(pg), PQdb(pg));
     struct probe probe = {0};
     probe_up(&probe, url);
     probe_close(&probe);
@@ -75,19 +75,19 @@ END_TEST
 START_TEST(login_without_permission_is_told_the_grant) {
     PGconn *pg = open_database();
     char url[300], sql[300], role[64];
-    snprintf(role, sizeof(role), "nobody_%s", PQdb(pg));
-    snprintf(sql, sizeof(sql), "create role %s login password 'x'", role);
+    snprintf(role, sizeof role, "nobody_%s", PQdb(pg));
+    snprintf(sql, sizeof sql, "create role %s login password 'x'", role);
     sql_run(pg, sql);
-    snprintf(url, sizeof(url), "postgres://%s:x@%s:%s/%s", role, PQhost(pg), PQport(pg), PQdb(pg));
+    snprintf(url, sizeof url, "postgres://%s:x@%s:%s/%s", role, PQhost(pg), PQport(pg), PQdb(pg));
     assert_first_down(url, ERROR_SCHEMA, "grant");
-    snprintf(sql, sizeof(sql), "drop role %s", role);
+    snprintf(sql, sizeof sql, "drop role %s", role);
     sql_run(pg, sql);
 }
 END_TEST
 
 START_TEST(silent_server_is_given_up) {
     char url[300];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     tcp_proxy_silence(proxy);
     struct probe probe = {0};
     uint64_t start = clock_ms();
@@ -103,8 +103,9 @@ END_TEST
 // An ErrorResponse as a server sends it instead of a greeting.
 static size_t refusal_write(char *bytes, size_t size, const char *sqlstate, const char *text) {
     int length = snprintf(bytes, size, "E....SFATAL_VFATAL_C%s_M%s_Fx.c_L1_Rf_", sqlstate, text) + 1;
-    for (int i = 5; i < length; i++)
+    for (int i = 5; i < length; i++) {
         bytes[i] = bytes[i] == '_' ? '\0' : bytes[i];
+    }
     memcpy(bytes + 1, (char[]){0, 0, 0, (char)(length - 1)}, 4);
     return (size_t)length;
 }
@@ -120,9 +121,9 @@ START_TEST(refusals_are_told_apart) {
         {ERROR_AUTH, "28000", "no pg-hba.conf entry"},
     };
     char url[300], bytes[200];
-    struct tcp_proxy *proxy = proxy_start(url, sizeof(url));
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
-        tcp_proxy_answer(proxy, bytes, refusal_write(bytes, sizeof(bytes), cases[i].sqlstate, cases[i].text));
+    struct tcp_proxy *proxy = proxy_start(url, sizeof url);
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        tcp_proxy_answer(proxy, bytes, refusal_write(bytes, sizeof bytes, cases[i].sqlstate, cases[i].text));
         struct probe probe = {0};
         probe_start(&probe, url);
         turn_until(&probe.downs, 1, HANG_MS, cases[i].text);
@@ -152,9 +153,9 @@ START_TEST(errors_have_the_class_of_their_sqlstate) {
         {"08006", ERROR_CONNECT, true}, {"57P01", ERROR_CONNECT, true}, {"28P01", ERROR_AUTH, true},
     };
     PGconn *pg = open_database();
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         char sql[200];
-        snprintf(sql, sizeof(sql),
+        snprintf(sql, sizeof sql,
                  "do $$ begin raise exception 'one%%two', e'\\n' using errcode = '%s', detail = 'secret'; end $$",
                  cases[i].sqlstate);
         PGresult *result = PQexec(pg, sql);

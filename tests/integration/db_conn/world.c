@@ -22,8 +22,9 @@ static void on_up(void *arg, struct db_conn *conn) {
     probe->ups++;
     ck_assert(db_conn_is_up(conn));
     ck_assert_int_ne(db_conn_backend_pid(conn), 0);
-    if (probe->on_up)
+    if (probe->on_up) {
         probe->on_up(probe);
+    }
 }
 
 void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
@@ -38,30 +39,34 @@ void on_down(void *arg, struct db_conn *conn, const struct error *error, bool fi
 static void on_notify(void *arg, const char *channel, const char *payload) {
     struct probe *probe = arg;
     probe->notifies++;
-    snprintf(probe->channel, sizeof(probe->channel), "%s", channel);
-    snprintf(probe->payload, sizeof(probe->payload), "%s", payload);
-    if (probe->on_notify)
+    snprintf(probe->channel, sizeof probe->channel, "%s", channel);
+    snprintf(probe->payload, sizeof probe->payload, "%s", payload);
+    if (probe->on_notify) {
         probe->on_notify(probe);
+    }
 }
 
 void on_answer(void *arg, const struct db_reply *reply, const struct error *error) {
     struct probe *probe = arg;
     struct answer *last = &probe->last;
     *last = (struct answer){.good = !error};
-    ck_assert((reply == NULL) == (error != NULL));
+    ck_assert((!reply) == (error != NULL));
     if (error) {
         last->error = *error;
     } else {
         last->results = reply->count;
         const PGresult *result = reply->count ? reply->results[reply->count - 1] : NULL;
-        if (result && PQntuples(result) > 0)
-            snprintf(last->text, sizeof(last->text), "%s", PQgetvalue(result, 0, 0));
+        if (result && PQntuples(result) > 0) {
+            snprintf(last->text, sizeof last->text, "%s", PQgetvalue(result, 0, 0));
+        }
     }
-    if (probe->answers < 64)
+    if (probe->answers < 64) {
         probe->each[probe->answers] = *last;
+    }
     probe->answers++;
-    if (probe->on_answer)
+    if (probe->on_answer) {
         probe->on_answer(probe);
+    }
 }
 
 struct db_conn_options options_for(struct probe *probe, const char *url) {
@@ -98,8 +103,9 @@ const char *ask_text(struct probe *probe, const struct db_statement *statement, 
     ask(probe, statement, value);
     ck_assert_int_eq(probe->answers, before); // never from inside
     turn_until(&probe->answers, before + 1, HANG_MS, statement->sql);
-    if (!probe->last.good)
+    if (!probe->last.good) {
         ck_abort_msg("%s: %s", statement->sql, probe->last.error.text);
+    }
     return probe->last.text;
 }
 

@@ -45,8 +45,9 @@ START_TEST(an_endless_body_is_cut_and_its_status_counts) {
     ck_assert_int_eq(result.outcome.status, 202);
     ck_assert_uint_eq(strlen(result.response_head), 4096);
     ck_assert_uint_eq(strspn(result.response_head, "y"), 4096);
-    while (server.open > 0) // the connection was closed, not kept
+    while (server.open > 0) { // the connection was closed, not kept
         uv_run(&loop, UV_RUN_ONCE);
+    }
     stop();
 }
 END_TEST
@@ -78,8 +79,9 @@ START_TEST(too_many_header_bytes_are_a_bad_answer) {
     struct result result =
         post_script((struct script){.answer = answers[_i], .then = THEN_FLOOD, .filler = fillers[_i]});
     CHECK_FAILURE(result, _i == 3 ? HTTP_OK : HTTP_BAD_ANSWER); // the last has sent its head
-    while (server.open > 0)
+    while (server.open > 0) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     stop();
 }
 END_TEST
@@ -90,8 +92,9 @@ START_TEST(header_limit_is_16_kib) {
     start_allowing_loopback();
     for (size_t i = 0; i < 2; i++) {
         size_t length = (size_t)sprintf(answer, "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n");
-        while (length < sizes[i] - 200)
+        while (length < sizes[i] - 200) {
             length += (size_t)sprintf(answer + length, "X-Filler: %050d\r\n", 0);
+        }
         sprintf(answer + length, "X-Last: %0*d\r\n\r\n", (int)(sizes[i] - length - strlen("X-Last: \r\n\r\n")), 0);
         ck_assert_uint_eq(strlen(answer), sizes[i]);
         struct result result = post_script((struct script){.answer = answer});
@@ -154,8 +157,9 @@ START_TEST(a_status_counts_though_its_body_breaks_off) {
         struct result result = post(call);
         CHECK_FAILURE(result, i == 1 ? HTTP_BAD_ANSWER : HTTP_OK);
         ck_assert_int_eq(result.outcome.status, 201);
-        while (server.open > 0) // its connection is not used again
+        while (server.open > 0) { // its connection is not used again
             uv_run(&loop, UV_RUN_ONCE);
+        }
     }
     ck_assert_int_eq(server.connections, 2);
     stop();
@@ -215,8 +219,9 @@ START_TEST(body_limit_is_64_kib) {
         ck_assert_uint_eq(strlen(result.response_head), 4096);
     }
     ck_assert_int_eq(server.connections, 1);
-    while (server.open > 0)
+    while (server.open > 0) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     stop();
 }
 END_TEST
@@ -253,8 +258,9 @@ START_TEST(an_answer_may_end_with_its_connection) {
     ck_assert_str_eq(result.response_head, "abc");
     result = post_script((struct script){.answer = "HTTP/1.0 200 OK\r\nContent-Length: 3\r\n\r\nabc"});
     CHECK_FAILURE(result, HTTP_OK); // and HTTP/1.0 keeps none
-    while (server.open > 0)
+    while (server.open > 0) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     stop();
 }
 END_TEST

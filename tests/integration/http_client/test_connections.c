@@ -68,8 +68,9 @@ START_TEST(a_peer_that_takes_no_connection_is_connect) {
         struct result result = post(call);
         CHECK_FAILURE(result, HTTP_TIMEOUT);
     }
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 4; i++) {
         close(fillers[i]);
+    }
     close(listener);
     stop();
 }
@@ -88,8 +89,9 @@ START_TEST(a_connection_that_is_closed_while_it_opens_is_connect) {
     call.url = url;
     struct result closed = {0};
     http_client_send(client, &call, on_done, &closed);
-    while (http_client_connections_opened(client) == 0)
+    while (http_client_connections_opened(client) == 0) {
         uv_run(&loop, UV_RUN_NOWAIT);
+    }
     close(accept(listener, NULL, NULL));
     close(accept(listener, NULL, NULL)); // the second SYN comes after a second, and libcurl looks each second
     struct result result = {0};
@@ -127,8 +129,9 @@ START_TEST(connections_are_used_again) {
         struct result results[CONCURRENT] = {0};
         struct http_call call = usual;
         call.url = url_to("127.0.0.1", "/");
-        for (int i = 0; i < CONCURRENT; i++)
+        for (int i = 0; i < CONCURRENT; i++) {
             http_client_send(client, &call, on_done, &results[i]);
+        }
         ck_assert_uint_eq(http_client_in_flight(client), CONCURRENT);
         for (int i = 0; i < CONCURRENT; i++) {
             wait_done(&results[i]);
@@ -151,8 +154,9 @@ START_TEST(a_kept_connection_that_was_closed_is_replaced) {
     for (int i = 0; i < 5; i++) {
         struct result result = post_script((struct script){.answer = OK_EMPTY, .then = THEN_CLOSE});
         CHECK_FAILURE(result, HTTP_OK);
-        while (server.open > 0)
+        while (server.open > 0) {
             uv_run(&loop, UV_RUN_ONCE);
+        }
     }
     ck_assert_int_eq(server.requests, 5);
     ck_assert_int_eq(server.connections, 5);
@@ -167,8 +171,9 @@ START_TEST(a_connection_idles_three_seconds) {
     ck_assert_int_eq(server.open, 1);
     uv_update_time(&loop);
     uint64_t before = uv_now(&loop);
-    while (server.open > 0) // nobody asks for it
+    while (server.open > 0) { // nobody asks for it
         uv_run(&loop, UV_RUN_ONCE);
+    }
     uv_update_time(&loop);
     ck_assert_uint_ge(uv_now(&loop) - before, 2900);
     stop();
@@ -219,9 +224,11 @@ START_TEST(the_next_address_is_tried) {
     snprintf(target.origin, sizeof target.origin, "http://several.test:%d", server.port);
     for (int round = 0; round < 2; round++) {
         struct resolver_answer addresses = {.count = 3};
-        for (int i = 0; i < 3; i++)
-            if (uv_ip4_addr(lists[_i][i], 0, &addresses.addresses[i].v4) != 0)
+        for (int i = 0; i < 3; i++) {
+            if (uv_ip4_addr(lists[_i][i], 0, &addresses.addresses[i].v4) != 0) {
                 ck_assert_int_eq(uv_ip6_addr(lists[_i][i], 0, &addresses.addresses[i].v6), 0);
+            }
+        }
         // Who refuses is not waited for: of that time, an address that says nothing may take half.
         struct http_connect to = {.target = &target, .addresses = &addresses, .connect_ms = _i == 1 ? 4000 : HANG_MS};
         struct opening opening = {0};
@@ -234,8 +241,9 @@ START_TEST(the_next_address_is_tried) {
     }
     bool closed = false;
     http_pool_close(pool, on_client_closed, &closed);
-    while (!closed)
+    while (!closed) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     close(filler);
     close(deaf);
     stop();

@@ -192,10 +192,12 @@ START_TEST(closing_cancels_what_is_in_flight) {
     struct result results[5] = {0};
     struct http_call call = usual;
     call.url = url_to("127.0.0.1", "/");
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         http_client_send(client, &call, on_done, &results[i]);
-    while (server.requests < 3)
+    }
+    while (server.requests < 3) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     http_client_send(client, &call, on_done, &results[3]); // not written yet
     call.url = "http://no-such-name.example/";
     http_client_send(client, &call, on_done, &results[4]); // still resolving
@@ -210,8 +212,9 @@ END_TEST
 static void on_done_send_again(void *arg, const struct http_outcome *outcome) {
     int *left = arg;
     ck_assert_int_eq(outcome->failure, *left % 2 ? HTTP_REFUSED : HTTP_OK);
-    if (--*left == 0)
+    if (--*left == 0) {
         return;
+    }
     struct http_call call = usual;
     call.url = *left % 2 ? "refused" : url_to("127.0.0.1", "/");
     http_client_send(client, &call, on_done_send_again, left);
@@ -223,8 +226,9 @@ START_TEST(a_call_may_be_sent_from_a_callback) {
     struct http_call call = usual;
     call.url = url_to("127.0.0.1", "/");
     http_client_send(client, &call, on_done_send_again, &left);
-    while (left > 0)
+    while (left > 0) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     ck_assert_int_eq(server.requests, 10);
     stop();
 }
@@ -246,8 +250,9 @@ START_TEST(a_request_may_be_answered_before_its_end) {
     free(body);
     CHECK_FAILURE(result, HTTP_OK);
     ck_assert_int_eq(result.outcome.status, 413);
-    while (server.open > 0) // a connection with half a request on it is of no use
+    while (server.open > 0) { // a connection with half a request on it is of no use
         uv_run(&loop, UV_RUN_ONCE);
+    }
     stop();
 }
 END_TEST

@@ -131,8 +131,9 @@ START_TEST(tls_answers_in_pieces) {
         struct result result = post_tls(&tls);
         CHECK_FAILURE(result, tls_answers[_i].failure);
         ck_assert_int_eq(result.outcome.status, 200);
-        while (tls_answers[_i].connections == 2 && tls.ended == i)
+        while (tls_answers[_i].connections == 2 && tls.ended == i) {
             uv_run(&loop, UV_RUN_NOWAIT);
+        }
         ck_assert_int_eq(server.open, 1); // the older one: it did not end for having idled enough
     }
     ck_assert_uint_eq(http_client_connections_opened(client), 1 + tls_answers[_i].connections);
@@ -194,8 +195,9 @@ START_TEST(a_renegotiation_does_not_spin) {
     start(loopback, 1, tls.ca_file);
     struct result result = post_tls(&tls);
     CHECK_FAILURE(result, HTTP_OK);
-    while (!has_asked)
+    while (!has_asked) {
         uv_run(&loop, UV_RUN_NOWAIT);
+    }
     char url[64];
     snprintf(url, sizeof url, "https://127.0.0.1:%d/hook", tls.port);
     struct http_call call = usual;

@@ -27,15 +27,17 @@ void on_client_closed(void *arg) {
 
 static void close_listener(uv_handle_t *handle, void *arg) {
     (void)arg;
-    if (handle == (uv_handle_t *)&server.listener && !uv_is_closing(handle))
+    if (handle == (uv_handle_t *)&server.listener && !uv_is_closing(handle)) {
         uv_close(handle, NULL);
+    }
 }
 
 void stop(void) {
     bool closed = false;
     http_client_close(client, on_client_closed, &closed);
-    while (!closed)
+    while (!closed) {
         uv_run(&loop, UV_RUN_ONCE);
+    }
     uv_walk(&loop, close_listener, NULL);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -63,8 +65,9 @@ const struct http_call usual = {.body = BODY,
                                 .allow_http = true};
 
 void wait_done(const struct result *result) {
-    while (result->calls == 0)
+    while (result->calls == 0) {
         uv_run(&loop, UV_RUN_DEFAULT);
+    }
     ck_assert_int_eq(result->calls, 1);
 }
 

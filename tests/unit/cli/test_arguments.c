@@ -21,8 +21,9 @@ static bool parse(const char *text) {
     cli = (struct cli){0};
     error = (struct error){0};
     line = strdup(text);
-    for (char *word = strtok(line, " "); word != NULL && argc < MAX_WORDS; word = strtok(NULL, " "))
+    for (char *word = strtok(line, " "); word && argc < MAX_WORDS; word = strtok(NULL, " ")) {
         argv[argc++] = word;
+    }
     argv[argc] = NULL;
     bool exit_early = false;
     bool ok = arguments_parse(commands, argc, argv, &cli, &exit_early, &error);
@@ -33,7 +34,7 @@ static bool parse(const char *text) {
 static void refuse(const char *text, const char *why) {
     ck_assert_msg(!parse(text), "accepted: %s", text);
     ck_assert_int_eq(error.code, ERROR_USAGE);
-    ck_assert_msg(strstr(error.text, why) != NULL, "%s: %s", text, error.text);
+    ck_assert_msg(strstr(error.text, why), "%s: %s", text, error.text);
 }
 
 START_TEST(test_longest_path_wins) {
@@ -93,9 +94,9 @@ START_TEST(test_integers_and_choices) {
     ck_assert(option_integer(&cli, "limit", 1, 10, &value, &error));
     ck_assert_int_eq(value, 7);
     static const char *const bad[] = {"0", "11", "x", "1x", "99999999999999999999", NULL};
-    for (int i = 0; bad[i] != NULL; i++) {
+    for (int i = 0; bad[i]; i++) {
         char text[60];
-        snprintf(text, sizeof(text), "rowbell event list --limit %s", bad[i]);
+        snprintf(text, sizeof text, "rowbell event list --limit %s", bad[i]);
         ck_assert(parse(text));
         ck_assert(!option_integer(&cli, "limit", 1, 10, &value, &error));
         ck_assert_ptr_nonnull(strstr(error.text, "from 1 to 10"));

@@ -36,7 +36,7 @@ static char *expected_text(void) {
     fputs(introduction, file);
     arguments_print_tree(file, commands, "");
     fputs("```\n", file);
-    for (const struct command *command = commands; command->path != NULL; command++) {
+    for (const struct command *command = commands; command->path; command++) {
         fprintf(file, "\n## rowbell %s\n\n```text\n", command->path);
         arguments_print_command(file, command);
         fputs("```\n", file);
@@ -47,7 +47,7 @@ static char *expected_text(void) {
 
 START_TEST(test_docs_say_what_help_says) {
     char *expected = expected_text();
-    if (getenv("ROWBELL_TEST_WRITE_DOCS") != NULL) {
+    if (getenv("ROWBELL_TEST_WRITE_DOCS")) {
         FILE *file = fopen(path, "w");
         ck_assert_ptr_nonnull(file);
         fputs(expected, file);
@@ -55,13 +55,14 @@ START_TEST(test_docs_say_what_help_says) {
     }
     char found[65536] = "";
     FILE *file = fopen(path, "r");
-    ck_assert_msg(file != NULL, "there is no %s", path);
-    size_t length = fread(found, 1, sizeof(found) - 1, file);
+    ck_assert_msg(file, "there is no %s", path);
+    size_t length = fread(found, 1, sizeof found - 1, file);
     found[length] = 0;
     fclose(file);
     size_t same = 0;
-    while (expected[same] != 0 && expected[same] == found[same])
+    while (expected[same] != 0 && expected[same] == found[same]) {
         same++;
+    }
     ck_assert_msg(expected[same] == found[same],
                   "docs/cli.md differs from --help near \"%.60s\": run this test with ROWBELL_TEST_WRITE_DOCS=1",
                   expected + same);
@@ -70,12 +71,13 @@ START_TEST(test_docs_say_what_help_says) {
 END_TEST
 
 START_TEST(test_table_is_sound) {
-    for (const struct command *command = commands; command->path != NULL; command++) {
+    for (const struct command *command = commands; command->path; command++) {
         ck_assert_ptr_nonnull(command->run);
         ck_assert_int_le(command->least, command->most);
         ck_assert_msg((command->most == 0) == (command->arguments[0] == 0), "%s", command->path);
-        for (const struct command *other = commands; other != command; other++)
+        for (const struct command *other = commands; other != command; other++) {
             ck_assert_str_ne(other->path, command->path);
+        }
     }
 }
 END_TEST

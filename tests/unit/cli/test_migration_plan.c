@@ -14,22 +14,24 @@ static const struct embedded_file files[] = {
     {"views.sql", "v", 0, ""},
     {"grants.sql", "g", 0, ""},
 };
-enum { FILE_COUNT = sizeof(files) / sizeof(*files) };
+enum { FILE_COUNT = sizeof files / sizeof *files };
 
 static const struct migration_record all[] = {
     {"0001_first", 1, "one", ""},    {"0002_second", 2, "two", ""}, {"functions/publish", 0, "p", ""},
     {"functions/views", 0, "v", ""}, {"grants", 0, "g", ""},
 };
-enum { ALL = sizeof(all) / sizeof(*all) };
+enum { ALL = sizeof all / sizeof *all };
 
 static const char *runs(const struct migration_record *records, size_t count, bool roles) {
     static struct buffer names;
     struct migration_plan plan;
     migration_plan_init(&plan, files, FILE_COUNT, records, count);
     buffer_clear(&names);
-    for (size_t i = 0; i < plan.count; i++)
-        if (migration_plan_runs(&plan, &plan.steps[i], roles))
+    for (size_t i = 0; i < plan.count; i++) {
+        if (migration_plan_runs(&plan, &plan.steps[i], roles)) {
             buffer_format(&names, "%s ", plan.steps[i].name);
+        }
+    }
     migration_plan_close(&plan);
     return buffer_cstr(&names);
 }
@@ -59,7 +61,7 @@ END_TEST
 
 START_TEST(test_changed_function_brings_all_functions_and_grants) {
     struct migration_record records[ALL];
-    memcpy(records, all, sizeof(all));
+    memcpy(records, all, sizeof all);
     records[3].checksum = "old";
     ck_assert_str_eq(runs(records, ALL, true), "functions/publish functions/views grants ");
     ck_assert_str_eq(runs(records, ALL, false), "functions/publish functions/views ");
@@ -68,7 +70,7 @@ END_TEST
 
 START_TEST(test_changed_grants_alone) {
     struct migration_record records[ALL];
-    memcpy(records, all, sizeof(all));
+    memcpy(records, all, sizeof all);
     records[4].checksum = "old";
     ck_assert_str_eq(runs(records, ALL, true), "grants ");
 }
@@ -82,7 +84,7 @@ END_TEST
 
 START_TEST(test_changed_table_migration_is_refused_by_name) {
     struct migration_record records[ALL];
-    memcpy(records, all, sizeof(all));
+    memcpy(records, all, sizeof all);
     records[1].checksum = "old";
     struct error error;
     ck_assert_int_eq(check_plan(records, ALL, &error), ERROR_SCHEMA);

@@ -14,8 +14,9 @@ static void expect(const char *bytes, size_t length, const char *events, const c
         struct buffer got = {0};
         struct sse_parser parser;
         sse_parser_init(&parser, record, &got);
-        for (size_t at = 0; at < length; at += piece)
+        for (size_t at = 0; at < length; at += piece) {
             ck_assert(sse_parser_feed(&parser, bytes + at, piece));
+        }
         ck_assert_str_eq(buffer_cstr(&got), events);
         ck_assert_str_eq(buffer_cstr(&parser.last_id), last_id);
         ck_assert_int_eq(parser.retry_ms, retry_ms);
@@ -75,7 +76,7 @@ START_TEST(test_reconnect_discards_the_cut_block) {
     struct sse_parser parser;
     sse_parser_init(&parser, record, &got);
     static const char first[] = "id: 5\ndata: a\n\nevent: change\nid: 6\ndata: b";
-    ck_assert(sse_parser_feed(&parser, first, sizeof(first) - 1));
+    ck_assert(sse_parser_feed(&parser, first, sizeof first - 1));
     sse_parser_reconnect(&parser);
     ck_assert_str_eq(buffer_cstr(&parser.last_id), "5");
     ck_assert(sse_parser_feed(&parser, "data: c\n\n", 9));
@@ -90,16 +91,16 @@ START_TEST(test_endless_event_is_refused) {
     struct buffer got = {0};
     sse_parser_init(&parser, record, &got);
     char block[1024];
-    memset(block, 'x', sizeof(block));
+    memset(block, 'x', sizeof block);
     bool ok = true;
     int fed = 0;
     while (ok && fed <= 2 * SSE_EVENT_MAX_BYTES) {
-        ok = sse_parser_feed(&parser, "data:", 5) && sse_parser_feed(&parser, block, sizeof(block)) &&
+        ok = sse_parser_feed(&parser, "data:", 5) && sse_parser_feed(&parser, block, sizeof block) &&
              sse_parser_feed(&parser, "\n", 1);
-        fed += (int)sizeof(block);
+        fed += (int)sizeof block;
     }
     ck_assert(!ok);
-    ck_assert_int_le(fed, SSE_EVENT_MAX_BYTES + (int)sizeof(block));
+    ck_assert_int_le(fed, SSE_EVENT_MAX_BYTES + (int)sizeof block);
     sse_parser_close(&parser);
 }
 END_TEST

@@ -13,8 +13,9 @@ START_TEST(backoff_doubles_to_the_most) {
     static const double expected[] = {100, 200, 400, 800, 1600, 3200, 5000, 5000, 5000};
     for (int round = 0; round < 200; round++) {
         struct backoff backoff = {.first_ms = 100, .most_ms = 5000};
-        for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++)
+        for (size_t i = 0; i < sizeof expected / sizeof expected[0]; i++) {
             assert_about(backoff_next_ms(&backoff, random_unit()), expected[i]);
+        }
         ck_assert_uint_eq(backoff.failures, sizeof expected / sizeof expected[0]);
         backoff_reset(&backoff);
         assert_about(backoff_next_ms(&backoff, random_unit()), 100);

@@ -28,8 +28,9 @@ END_TEST
 START_TEST(buffer_keeps_every_byte) {
     struct buffer buffer = {0};
     char bytes[300];
-    for (size_t i = 0; i < sizeof bytes; i++)
+    for (size_t i = 0; i < sizeof bytes; i++) {
         bytes[i] = (char)i;
+    }
     buffer_append(&buffer, bytes, sizeof bytes);
     buffer_append(&buffer, bytes, sizeof bytes);
     ck_assert_uint_eq(buffer.length, 2 * sizeof bytes);
@@ -88,8 +89,7 @@ END_TEST
 
 #define BAD "\xEF\xBF\xBD"
 // Written with explicit lengths, since NUL is one of the bytes.
-#define ROW(in, out)                                                                                                   \
-    { in, sizeof(in) - 1, out }
+#define ROW(in, out) {in, sizeof in - 1, out}
 static const struct {
     const char *in;
     size_t length;

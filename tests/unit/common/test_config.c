@@ -37,8 +37,9 @@ static bool exit_now;
 
 static bool parse_list(char **argv) {
     int argc = 0;
-    while (argv[argc] != NULL)
+    while (argv[argc]) {
         argc++;
+    }
     memset(&sample, 0xAA, sizeof sample); // the fields need not be zero before
     memset(&error, 0, sizeof error);
     return config_parse(&program, argc, argv, &sample, &exit_now, &error);
@@ -175,14 +176,14 @@ START_TEST(config_errors_never_show_a_secret) {
             snprintf(attached, sizeof attached, "--databse-url=%s", secret);
             ck_assert(!parse_list((char *[]){"rowbell-sample", tries[t][0], tries[t][1], NULL}));
             ck_assert_int_eq(error.code, ERROR_USAGE);
-            ck_assert_msg(strstr(error.text, "hunter2") == NULL, "%s", error.text);
+            ck_assert_msg(!strstr(error.text, "hunter2"), "%s", error.text);
         }
         snprintf(attached, sizeof attached, "--%s", secret);
         ck_assert(!parse(attached));
-        ck_assert_msg(strstr(error.text, "hunter2") == NULL, "%s", error.text);
+        ck_assert_msg(!strstr(error.text, "hunter2"), "%s", error.text);
         setenv("ROWBELL_SWEEP", secret, 1);
         ck_assert(!parse());
-        ck_assert_msg(strstr(error.text, "hunter2") == NULL, "%s", error.text);
+        ck_assert_msg(!strstr(error.text, "hunter2"), "%s", error.text);
         unsetenv("ROWBELL_SWEEP");
     }
 }
@@ -251,8 +252,9 @@ START_TEST(config_addresses) {
         int port = -1;
         bool ok = config_parse_address(rows[i].text, host, sizeof host, &port, &error);
         ck_assert_msg(ok == (rows[i].host != NULL), "%s", rows[i].text);
-        if (!ok)
+        if (!ok) {
             continue;
+        }
         ck_assert_str_eq(host, rows[i].host);
         ck_assert_int_eq(port, rows[i].port);
     }
@@ -295,10 +297,12 @@ START_TEST(config_help_comes_from_the_table) {
         "\n  4  the schema",
         "\nExample:\n  rowbell-sample --database-url postgres://",
     };
-    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
-        ck_assert_msg(strstr(help, parts[i]) != NULL, "no %s in:\n%s", parts[i], help);
-    for (const char *line = help; *line != '\0'; line += strcspn(line, "\n") + 1)
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {
+        ck_assert_msg(strstr(help, parts[i]), "no %s in:\n%s", parts[i], help);
+    }
+    for (const char *line = help; *line != '\0'; line += strcspn(line, "\n") + 1) {
         ck_assert_msg(strcspn(line, "\n") <= 100, "too long: %s", line);
+    }
 }
 END_TEST
 

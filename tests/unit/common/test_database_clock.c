@@ -18,8 +18,9 @@ START_TEST(an_exact_sample_outweighs_those_with_long_round_trips) {
         worst = clock.error_us;
         now += trip + second / 20;
         int64_t wrong = llabs(database_clock_us(&clock, now, 0) - (now + ahead));
-        if ((double)wrong > clock.error_us + 50 * (double)i + 100000)
+        if ((double)wrong > clock.error_us + 50 * (double)i + 100000) {
             ck_abort_msg("%lld us wrong after %d", (long long)wrong, i);
+        }
     }
     ck_assert_int_lt((int64_t)worst, 5000);
     ck_assert_int_lt(llabs(database_clock_us(&clock, now, 0) - (now + ahead)), 5000);
@@ -39,8 +40,9 @@ END_TEST
 
 START_TEST(a_slow_drift_is_followed) {
     struct database_clock clock = {0};
-    for (int64_t now = 0; now < 3600 * second; now += second) // 100 ppm
+    for (int64_t now = 0; now < 3600 * second; now += second) { // 100 ppm
         database_clock_sample(&clock, now, now + 1000, start + now + now / 10000 + 500);
+    }
     int64_t now = 3600 * second;
     ck_assert_int_lt(llabs(database_clock_us(&clock, now, 0) - (start + now + now / 10000)), 5000);
 }

@@ -8,7 +8,7 @@
 
 static struct error with_sqlstate(const char *sqlstate) {
     struct error error = {.code = ERROR_SQL};
-    snprintf(error.sqlstate, sizeof(error.sqlstate), "%s", sqlstate);
+    snprintf(error.sqlstate, sizeof error.sqlstate, "%s", sqlstate);
     return error;
 }
 
@@ -53,7 +53,7 @@ START_TEST(faults_of_the_system_are_told_from_faults_of_the_row) {
         {"XX000", true, false},  // internal_error
         {"XX001", true, false},  // data_corrupted
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct error error = with_sqlstate(cases[i].sqlstate);
         ck_assert_msg(db_error_is_system(&error) == cases[i].system, "%s", cases[i].sqlstate);
         ck_assert_msg(db_error_is_transient_conflict(&error) == cases[i].transient, "%s", cases[i].sqlstate);
@@ -79,8 +79,9 @@ static PGresult *version_row(const char *version, const char *compatible_from) {
     PGresAttDesc columns[] = {{.name = (char *)"max"}, {.name = (char *)"compatible_from"}};
     const char *const values[] = {version, compatible_from};
     PQsetResultAttrs(result, 2, columns);
-    for (int i = 0; i < 2; i++)
+    for (int i = 0; i < 2; i++) {
         PQsetvalue(result, 0, i, (char *)values[i], values[i] ? (int)strlen(values[i]) : -1);
+    }
     return result;
 }
 
@@ -93,8 +94,8 @@ static bool check(const char *version, const char *compatible_from, struct error
 
 START_TEST(schema_is_refused_only_when_it_needs_a_newer_program) {
     char own[12], next[12];
-    snprintf(own, sizeof(own), "%d", SCHEMA_VERSION);
-    snprintf(next, sizeof(next), "%d", SCHEMA_VERSION + 1);
+    snprintf(own, sizeof own, "%d", SCHEMA_VERSION);
+    snprintf(next, sizeof next, "%d", SCHEMA_VERSION + 1);
     struct error error = {0};
     ck_assert(check(own, own, &error));
     ck_assert(check(own, "1", &error));
@@ -118,7 +119,7 @@ START_TEST(schema_that_cannot_be_read_names_the_remedy) {
         {"42703", ERROR_SCHEMA, "run `rowbell migrate` first"}, {"42501", ERROR_SCHEMA, "grant"},
         {"57014", ERROR_SQL, "read the version of the schema"},
     };
-    for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct error sql_error = with_sqlstate(cases[i].sqlstate);
         struct error error;
         ck_assert(!schema_version_check(NULL, &sql_error, &error));

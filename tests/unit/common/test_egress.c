@@ -14,7 +14,7 @@ static const char *denied(const struct egress_policy *policy, const char *text) 
     }
     const char *range = NULL;
     bool allowed = egress_allows(policy, (struct sockaddr *)&address, &range);
-    ck_assert_msg(allowed == (range == NULL), "%s: a range is named if and only if it denies", text);
+    ck_assert_msg(allowed == (!range), "%s: a range is named if and only if it denies", text);
     return range;
 }
 
@@ -132,8 +132,7 @@ START_TEST(each_range_is_denied_to_its_edges) {
     struct egress_policy policy;
     ck_assert(egress_policy_init(&policy, &(struct config_list){0}, NULL));
     const char *range = denied(&policy, judgements[_i].address);
-    ck_assert_msg((range == NULL) == (judgements[_i].range == NULL) &&
-                      (!range || strcmp(range, judgements[_i].range) == 0),
+    ck_assert_msg((!range) == (!judgements[_i].range) && (!range || strcmp(range, judgements[_i].range) == 0),
                   "%s: %s instead of %s", judgements[_i].address, range ? range : "allowed",
                   judgements[_i].range ? judgements[_i].range : "allowed");
 }

@@ -45,8 +45,9 @@ START_TEST(error_text_is_cut_at_a_character) {
     char text[1000];
     for (size_t shift = 0; shift < 2; shift++) {
         memset(text, 'x', shift);
-        for (size_t i = shift; i + 3 < sizeof text; i += 2)
+        for (size_t i = shift; i + 3 < sizeof text; i += 2) {
             memcpy(text + i, "\xC3\xA9", 3);
+        }
         struct error error;
         error_set(&error, ERROR_IO, "%s", text);
         size_t length = strlen(error.text);
@@ -105,8 +106,9 @@ static void capture_end(void) {
 static const char *captured(void) {
     static char line[20000];
     ssize_t length = recv(log_socket, line, sizeof line - 1, MSG_DONTWAIT);
-    if (length <= 0)
+    if (length <= 0) {
         return "";
+    }
     ck_assert_int_eq(line[length - 1], '\n');
     line[length - 1] = '\0';
     return line;

@@ -12,8 +12,9 @@
 
 static void append_request(struct buffer *text, const struct http_request *request) {
     buffer_format(text, "%s %s ?%s", request->method, request->path, request->query);
-    for (size_t i = 0; i < request->header_count; i++)
+    for (size_t i = 0; i < request->header_count; i++) {
         buffer_format(text, " %s=<%s>", request->headers[i].name, request->headers[i].value);
+    }
     buffer_format(text, " body=<%.*s> %s\n", (int)request->body_length, request->body,
                   request->keep_alive ? "keep" : "close");
     ck_assert_uint_eq(strlen(request->body), request->body_length); // no body here holds a NUL
@@ -35,8 +36,9 @@ static char *read_as(const char *bytes, size_t length, size_t cut) {
             int status = 0;
             enum http_parse parse = http_parser_feed(parser, copy, piece, &consumed, &status);
             free(copy);
-            if (consumed > piece) // ck_assert would be a system call for each piece
+            if (consumed > piece) { // ck_assert would be a system call for each piece
                 ck_abort_msg("%zu bytes of %zu consumed", consumed, piece);
+            }
             at += consumed;
             piece -= consumed;
             between = parse == HTTP_PARSE_DONE;
@@ -249,8 +251,9 @@ START_TEST(nul_is_refused_everywhere) {
 END_TEST
 
 static void append_times(struct buffer *buffer, char c, size_t times) {
-    for (size_t i = 0; i < times; i++)
+    for (size_t i = 0; i < times; i++) {
         buffer_char(buffer, c);
+    }
 }
 
 // Only the ends matter here: the whole request may be long.
@@ -259,7 +262,7 @@ static void check_limit(const char *name, const struct buffer *wire, const char 
     for (size_t i = 0; i < sizeof cuts / sizeof *cuts; i++) {
         char *got = read_as(wire->bytes, wire->length, cuts[i]);
         const char *last = strrchr(got, '\n');
-        last = last == NULL ? got : last + 1;
+        last = !last ? got : last + 1;
         ck_assert_msg(strcmp(last, end) == 0, "%s, cut %zu: %s instead of %s", name, i, last, end);
         free(got);
     }
@@ -289,8 +292,9 @@ END_TEST
 START_TEST(field_count_limit) {
     struct buffer wire = {0};
     buffer_text(&wire, "GET / HTTP/1.1\r\n" HOST);
-    for (int i = 0; i < HTTP_HEADERS_MAX - 1 + _i; i++)
+    for (int i = 0; i < HTTP_HEADERS_MAX - 1 + _i; i++) {
         buffer_text(&wire, "X: y\r\n");
+    }
     buffer_text(&wire, END);
     check_limit("fields", &wire, _i == 0 ? "end" : "431");
     buffer_free(&wire);
@@ -317,14 +321,16 @@ END_TEST
 START_TEST(chunk_framing_limits) {
     struct buffer wire = {0};
     buffer_text(&wire, CHUNKED);
-    for (int i = 0; i < HTTP_BODY_MAX_BYTES; i++)
+    for (int i = 0; i < HTTP_BODY_MAX_BYTES; i++) {
         buffer_text(&wire, "1\r\nx\r\n");
+    }
     buffer_text(&wire, "0\r\n\r\n");
     check_limit("one-byte chunks", &wire, "end");
     buffer_clear(&wire);
     buffer_text(&wire, CHUNKED);
-    for (int i = 0; i < HTTP_BODY_MAX_BYTES; i++)
+    for (int i = 0; i < HTTP_BODY_MAX_BYTES; i++) {
         buffer_text(&wire, "1;a=b\r\nx\r\n");
+    }
     check_limit("one-byte chunks with extensions", &wire, "413");
     buffer_clear(&wire);
     buffer_text(&wire, CHUNKED "1;");
@@ -412,15 +418,17 @@ static bool accept_pair(void *arg, const char *name, const char *value) {
 START_TEST(query_limits) {
     struct buffer query = {0};
     int count = 0;
-    for (int i = 0; i < 64; i++)
+    for (int i = 0; i < 64; i++) {
         buffer_text(&query, "a=1&");
+    }
     ck_assert(http_query_each(query.bytes, accept_pair, &count));
     ck_assert_int_eq(count, 64);
     buffer_text(&query, "a=1");
     ck_assert(!http_query_each(query.bytes, accept_pair, &count));
     buffer_clear(&query);
-    for (int i = 0; i < 257; i++)
+    for (int i = 0; i < 257; i++) {
         buffer_format(&query, "%d=1&", i);
+    }
     ck_assert(!http_query_each(query.bytes, accept_pair, &count));
     buffer_free(&query);
 }

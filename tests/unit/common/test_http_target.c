@@ -42,8 +42,9 @@ END_TEST
 
 START_TEST(the_longest_name_fits) {
     char url[300] = "https://";
-    for (int i = 0; i < 126; i++)
+    for (int i = 0; i < 126; i++) {
         strcat(url, "a.");
+    }
     strcat(url, "a:65535/"); // 253 bytes of name
     ck_assert(http_url_check(url, false, NULL));
     strcpy(url + strlen(url) - 7, "b.c/");

@@ -36,7 +36,7 @@ static const char *scrape(void) {
 static void assert_line(const char *line) {
     char whole[300];
     snprintf(whole, sizeof whole, "\n%s\n", line);
-    ck_assert_msg(strstr(scrape(), whole) != NULL, "no line %s in:\n%s", line, page.bytes);
+    ck_assert_msg(strstr(scrape(), whole), "no line %s in:\n%s", line, page.bytes);
 }
 
 START_TEST(metrics_without_labels_start_at_zero) {

@@ -27,7 +27,9 @@ static void close_cache(void) {
 }
 
 START_TEST(an_answer_is_fresh_for_its_time) {
-    static const struct { uint64_t ttl_ms, fresh_ms; } rows[] = {{0, 5000}, {60000, 60000}, {86400000, 300000}};
+    static const struct {
+        uint64_t ttl_ms, fresh_ms;
+    } rows[] = {{0, 5000}, {60000, 60000}, {86400000, 300000}};
     struct name *name = known("a", rows[_i].ttl_ms);
     uint64_t end_ms = START_MS + rows[_i].fresh_ms;
     ck_assert_int_eq(name_judge(name, end_ms - 1), NAME_KNOWN);
@@ -100,8 +102,9 @@ static void add_all(const char *prefix, int count, uint64_t now_ms) {
 
 static int start_all(uint64_t now_ms) {
     int count = 0;
-    while (name_cache_next(&cache, now_ms))
+    while (name_cache_next(&cache, now_ms)) {
         count++;
+    }
     return count;
 }
 
@@ -142,8 +145,9 @@ END_TEST
 START_TEST(names_that_failed_wait_for_each_other_only) {
     uint64_t now_ms = START_MS;
     add_all("silent", 1000, now_ms);
-    for (struct name *name; (name = name_cache_next(&cache, now_ms));)
+    for (struct name *name; (name = name_cache_next(&cache, now_ms));) {
         name_failed(&cache, name, NAME_TIMEOUT, now_ms);
+    }
     now_ms += NAME_FAULT_FIRST_MS;
     add_all("silent", 1000, now_ms);
     ck_assert_int_eq(start_all(now_ms), NAME_SUSPECT_MOST);
@@ -187,9 +191,11 @@ START_TEST(the_cache_is_bounded_and_forgets_what_nobody_used) {
     ck_assert_ptr_eq(name_cache_find(&cache, "looking"), looking);
     ck_assert_ptr_null(name_cache_find(&cache, "unused"));
     // Full of names that are being looked up, it takes no more.
-    for (struct name *name = cache.names; name; name = name->hh.next)
-        if (name->state == NAME_IDLE)
+    for (struct name *name = cache.names; name; name = name->hh.next) {
+        if (name->state == NAME_IDLE) {
             name_queue(&cache, name, START_MS);
+        }
+    }
     ck_assert_ptr_null(name_cache_add(&cache, "too-many"));
     ck_assert_ptr_nonnull(name_cache_add(&cache, "used"));
 }
@@ -199,8 +205,9 @@ START_TEST(each_fault_has_a_code) {
     for (enum name_fault fault = NAME_FOUND; fault <= NAME_FAILED; fault++) {
         ck_assert_ptr_nonnull(name_fault_code(fault));
         ck_assert_ptr_nonnull(name_fault_text(fault));
-        for (enum name_fault other = NAME_FOUND; other < fault; other++)
+        for (enum name_fault other = NAME_FOUND; other < fault; other++) {
             ck_assert_str_ne(name_fault_code(fault), name_fault_code(other));
+        }
     }
 }
 END_TEST

@@ -37,17 +37,20 @@ static void on_stop(void *arg) {
     (void)arg;
     fprintf(stderr, "on_stop %d\n", ++stops);
     admin_endpoint_set_ready(process.admin, "stopping"); // there is none any more, which is no error
-    if (!stubborn)
+    if (!stubborn) {
         uv_close((uv_handle_t *)&work, NULL);
+    }
 }
 
 static int child_main(char **argv) {
     int argc = 0;
-    while (argv[argc] != NULL)
+    while (argv[argc]) {
         argc++;
+    }
     struct child_config config;
-    if (!process_init(&process, &child_program, argc, argv, &config))
+    if (!process_init(&process, &child_program, argc, argv, &config)) {
         return process.exit_status;
+    }
     process.on_stop = on_stop;
     uv_timer_init(&process.loop, &work);
     uv_timer_start(&work, on_work, 3600000, 3600000);
@@ -55,7 +58,7 @@ static int child_main(char **argv) {
     getrlimit(RLIMIT_NOFILE, &limit);
     fprintf(stderr, "admin %s, limit raised %d\n", admin_endpoint_address(process.admin),
             limit.rlim_cur == limit.rlim_max);
-    if (getenv("CHILD_FAILS") != NULL) {
+    if (getenv("CHILD_FAILS")) {
         struct error error;
         error_set(&error, ERROR_SCHEMA, "the schema is missing: run `rowbell migrate`");
         process_fail(&process, &error);
@@ -84,17 +87,19 @@ static void start(char **argv) {
 
 // Blocks until the child says it, or ends.
 static void wait_said(const char *text) {
-    while (said[said_length] = '\0', strstr(said, text) == NULL) {
+    while (said[said_length] = '\0', !strstr(said, text)) {
         ssize_t length = read(child_stderr, said + said_length, sizeof said - 1 - said_length);
-        if (length <= 0)
+        if (length <= 0) {
             ck_abort_msg("the child did not say \"%s\" but:\n%s", text, said);
+        }
         said_length += (size_t)length;
     }
 }
 
 static int wait_status(void) {
-    for (ssize_t length = 1; length > 0; said_length += length > 0 ? (size_t)length : 0)
+    for (ssize_t length = 1; length > 0; said_length += length > 0 ? (size_t)length : 0) {
         length = read(child_stderr, said + said_length, sizeof said - 1 - said_length);
+    }
     said[said_length] = '\0';
     int status;
     ck_assert_int_eq(waitpid(child, &status, 0), child);
@@ -104,8 +109,9 @@ static int wait_status(void) {
 }
 
 static void teardown(void) {
-    if (child > 0)
+    if (child > 0) {
         kill(child, SIGKILL);
+    }
     close(child_stderr);
 }
 

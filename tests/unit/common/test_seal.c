@@ -40,7 +40,7 @@ static void expect_refused(const char *key, const char *form, const char *says) 
     struct error error = {0};
     ck_assert(!seal_open(&keys, place, form, &opened, &error));
     ck_assert_uint_eq(opened.length, 0);
-    ck_assert_msg(strstr(error.text, says) != NULL, "'%s' lacks '%s'", error.text, says);
+    ck_assert_msg(strstr(error.text, says), "'%s' lacks '%s'", error.text, says);
     ck_assert_ptr_null(strstr(error.text, "whsec_"));
     buffer_free(&opened);
 }
@@ -162,11 +162,12 @@ START_TEST(keys_are_read_strictly_and_never_quoted) {
     struct seal_keys keys;
     struct error error = {0};
     bool good = seal_keys_init(&keys, key_texts[_i].text, &error);
-    ck_assert_int_eq(good, key_texts[_i].says == NULL);
-    if (good)
+    ck_assert_int_eq(good, !key_texts[_i].says);
+    if (good) {
         ck_assert_int_eq(keys.count, key_texts[_i].count);
-    else
+    } else {
         ck_assert_msg(strstr(error.text, key_texts[_i].says) && !strstr(error.text, "AAEC"), "%s", error.text);
+    }
 }
 END_TEST
 

@@ -18,10 +18,11 @@ static void see(void *arg, const struct stream_entry *entry) {
 }
 
 static void assert_text(const char *actual, const char *expected) {
-    if (expected == NULL)
+    if (!expected) {
         ck_assert_ptr_null(actual);
-    else
+    } else {
         ck_assert_str_eq(actual, expected);
+    }
 }
 
 static const struct stream_entry awkward[] = {
@@ -56,8 +57,9 @@ static enum stream_message_fault read_on(struct buffer *buffer, const char *chan
 
 static void write_awkward(struct buffer *buffer) {
     stream_message_begin(buffer, 41, 100, AWKWARD);
-    for (int i = 0; i < AWKWARD; i++)
+    for (int i = 0; i < AWKWARD; i++) {
         stream_message_entry(buffer, &awkward[i]);
+    }
     sign(buffer);
 }
 
@@ -99,8 +101,9 @@ START_TEST(stream_message_of_the_most_entries) {
     struct buffer buffer = {0};
     int64_t first = INT64_MAX - STREAM_MESSAGE_MAX_ENTRIES;
     stream_message_begin(&buffer, 0, first, STREAM_MESSAGE_MAX_ENTRIES);
-    for (int i = 0; i < STREAM_MESSAGE_MAX_ENTRIES; i++)
+    for (int i = 0; i < STREAM_MESSAGE_MAX_ENTRIES; i++) {
         stream_message_entry(&buffer, &awkward[0]);
+    }
     sign(&buffer);
     struct seen seen = {0};
     ck_assert_int_eq(read_on(&buffer, CHANNEL, &seen), STREAM_MESSAGE_GOOD);
@@ -138,8 +141,7 @@ START_TEST(stream_message_cut_anywhere_is_damaged) {
 END_TEST
 
 #define LINE "\\N\ta\t1\tupdate\n"
-#define ROW(text)                                                                                                      \
-    { text, sizeof(text) - 1 }
+#define ROW(text) {text, sizeof text - 1}
 static const struct {
     const char *bytes;
     size_t length;
@@ -227,8 +229,9 @@ START_TEST(stream_message_that_is_too_long_is_not_sent) {
     struct buffer buffer = {0};
     struct stream_keys two = keys();
     stream_message_begin(&buffer, 1, 2, 1);
-    while (buffer.length <= STREAM_MESSAGE_MAX_BYTES)
+    while (buffer.length <= STREAM_MESSAGE_MAX_BYTES) {
         buffer_char(&buffer, 'x');
+    }
     ck_assert(!stream_message_sign(&buffer, &two.keys[0], CHANNEL));
     ck_assert_int_eq(read_copy(buffer.bytes, buffer.length), STREAM_MESSAGE_TOO_LONG);
     buffer_free(&buffer);

@@ -78,8 +78,9 @@ static void take_round(void *arg, const struct job_round *round, job_round_done 
         world->end_texts[i] = round->ends[i]->error;
         world->end_delays[i] = round->ends[i]->delay_ms;
     }
-    for (size_t i = 0; i < round->return_count; i++)
+    for (size_t i = 0; i < round->return_count; i++) {
         world->returns[i] = round->returns[i].event_seq;
+    }
     for (size_t i = 0; i < round->renewal_count; i++) {
         world->renewals[i] = round->renewals[i].event_seq;
         world->renewal_tokens[i] = round->renewals[i].token;
@@ -238,12 +239,15 @@ static void answer(struct world *world, int64_t first, int count, int64_t lost) 
     struct job_ref ended[MOST], renewed[MOST];
     struct claimed_job claimed[MOST];
     size_t renewed_count = 0;
-    for (size_t i = 0; i < world->end_count; i++)
+    for (size_t i = 0; i < world->end_count; i++) {
         ended[i] = (struct job_ref){1, world->ends[i], 0};
-    for (size_t i = 0; i < world->renewal_count; i++)
-        if (world->renewals[i] != lost)
+    }
+    for (size_t i = 0; i < world->renewal_count; i++) {
+        if (world->renewals[i] != lost) {
             renewed[renewed_count++] = (struct job_ref){1, world->renewals[i], world->renewal_tokens[i]};
-    for (int i = 0; i < count; i++)
+        }
+    }
+    for (int i = 0; i < count; i++) {
         claimed[i] = (struct claimed_job){.subscription_id = 1,
                                           .event_seq = first + i,
                                           .attempt = 1 + world->claimed_lost,
@@ -253,6 +257,7 @@ static void answer(struct world *world, int64_t first, int count, int64_t lost) 
                                           .type = "t",
                                           .occurred_at = "o",
                                           .data = "{}"};
+    }
     struct job_round_result result = {.ended = ended,
                                       .ended_count = world->end_count,
                                       .renewed = renewed,
@@ -291,8 +296,9 @@ static void close_world(struct world *world) {
     if (!world->stopped) {
         dispatcher_stop(world->dispatcher, on_stopped, world);
         while (!world->stopped) {
-            if (world->round_done)
+            if (world->round_done) {
                 answer(world, 0, 0, 0);
+            }
             uv_run(&world->loop, UV_RUN_ONCE);
         }
     }
@@ -314,8 +320,9 @@ START_TEST(slots_are_never_exceeded) {
     ck_assert_uint_eq(world->end_count, 1);
     ck_assert_int_eq(world->slots, 1); // the end and the next claim share a round
     answer(world, 104, 1, 0);
-    for (int i = 1; i < 5; i++)
+    for (int i = 1; i < 5; i++) {
         deliver(world, i, NULL);
+    }
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 4); // what ended in one turn goes in one round
     answer(world, 0, 0, 0);
@@ -332,8 +339,9 @@ START_TEST(a_round_claims_half_of_the_process) { // the other half is being sent
     wait_round(world);
     ck_assert_int_eq(world->slots, 1); // what is left of the endpoint's four
     answer(world, 0, 0, 0);
-    for (int i = 0; i < 3; i++)
+    for (int i = 0; i < 3; i++) {
         deliver(world, i, NULL);
+    }
     close_world(world);
 }
 END_TEST
@@ -360,7 +368,7 @@ START_TEST(ends_are_kept_and_sent_alone_until_confirmed) {
     ck_assert_uint_eq(world->end_count, 1);
     bool stripped = false;
     for (int i = 0; i < 2; i++) {
-        stripped = stripped || (world->ends[0] == 100 && world->end_texts[0] == NULL);
+        stripped = stripped || (world->ends[0] == 100 && !world->end_texts[0]);
         answer(world, 0, 0, 0);
         wait_round(world);
     }
@@ -408,8 +416,9 @@ START_TEST(what_comes_after_the_stop_is_given_back) { // SIGTERM
     ck_assert_int_eq(world->slots, 0);
     ck_assert(!world->stopped);
     answer(world, 0, 0, 0);
-    while (!world->stopped)
+    while (!world->stopped) {
         uv_run(&world->loop, UV_RUN_ONCE);
+    }
     close_world(world);
 }
 END_TEST
@@ -419,18 +428,21 @@ START_TEST(a_stop_waits_for_what_is_in_flight) {
     wait_round(world);
     answer(world, 100, 1, 0);
     dispatcher_stop(world->dispatcher, on_stopped, world);
-    for (int i = 0; i < 50; i++)
+    for (int i = 0; i < 50; i++) {
         uv_run(&world->loop, UV_RUN_ONCE);
+    }
     ck_assert(!world->stopped);
-    if (world->round_done)
+    if (world->round_done) {
         answer(world, 0, 0, 0);
+    }
     deliver(world, 0, NULL);
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 1);
     ck_assert(!world->stopped);
     answer(world, 0, 0, 0);
-    while (!world->stopped)
+    while (!world->stopped) {
         uv_run(&world->loop, UV_RUN_ONCE);
+    }
     close_world(world);
 }
 END_TEST
@@ -535,8 +547,9 @@ START_TEST(a_process_without_a_session_is_gone_after_a_while) {
     struct world *world = open_world();
     clock_stopped_ms = real_clock_ms();
     world->others = (struct lease_count){.subscription_id = 1, .leases = 4, .owner = 7};
-    for (int i = 0; i < 4; i++)
+    for (int i = 0; i < 4; i++) {
         look_at_leases(world);
+    }
     ck_assert_int_eq(world->cuts, 0);
     // It was back in between.
     world->others.present = true;
@@ -580,8 +593,9 @@ START_TEST(leases_are_renewed_and_a_lost_one_is_noticed) {
     answer(world, 100, 2, 0);
     uint64_t began = clock_ms();
     do {
-        if (world->round_done)
+        if (world->round_done) {
             answer(world, 0, 0, 0);
+        }
         wait_round(world);
     } while (world->renewal_count == 0);
     // The lease is the request's own (1 s + 5 s); what is renewed in its last third has the whole one.
@@ -591,8 +605,9 @@ START_TEST(leases_are_renewed_and_a_lost_one_is_noticed) {
     ck_assert(metric_value(METRIC_LEASES_LOST, NULL, NULL) == 1);
     began = clock_ms();
     do {
-        if (world->round_done)
+        if (world->round_done) {
             answer(world, 0, 0, 0);
+        }
         wait_round(world);
     } while (world->renewal_count == 0);
     ck_assert_uint_eq(world->renewal_count, 1);
@@ -628,9 +643,9 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     ck_assert_int_eq(world->end_tokens[0], token); // or it would be refused, and then sent again
     answer(world, 0, 0, 0);
     deliver(world, 0, NULL);
-    do
+    do {
         wait_round(world);
-    while (world->end_count == 0 && (answer(world, 0, 0, 0), true));
+    } while (world->end_count == 0 && (answer(world, 0, 0, 0), true));
     ck_assert_int_eq(world->ends[0], 100);
     ck_assert_int_eq(world->end_tokens[0], token);
     answer(world, 0, 0, 0);

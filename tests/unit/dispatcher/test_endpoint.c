@@ -37,8 +37,9 @@ static void add(struct endpoint_table *table, int id, const char *state, const c
 START_TEST(slots_are_shared_and_turns_are_taken) {
     struct endpoint_table table;
     endpoint_table_init(&table, &sink);
-    for (int id = 1; id <= 10; id++)
+    for (int id = 1; id <= 10; id++) {
         add(&table, id, "active", "{}");
+    }
     struct job_claim claims[20];
     int turns[11] = {0};
     // Four slots for ten hungry ones: in five rounds each has had two.
@@ -51,13 +52,15 @@ START_TEST(slots_are_shared_and_turns_are_taken) {
         }
         endpoint_wake(&table, UINT64_MAX);
     }
-    for (int id = 1; id <= 10; id++)
+    for (int id = 1; id <= 10; id++) {
         ck_assert_int_eq(turns[id], 2);
+    }
     // Plenty: nobody above max_in_flight.
     size_t count = endpoint_choose(&table, UINT64_MAX, 1000, 1000, 1000, claims, 20);
     ck_assert_uint_eq(count, 10);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         ck_assert_int_eq(claims[i].slots, ENDPOINT_MAX_IN_FLIGHT);
+    }
     // Chosen once, not hungry until told.
     ck_assert_uint_eq(endpoint_choose(&table, UINT64_MAX, 1000, 1000, 1000, claims, 20), 0);
     ck_assert(!endpoint_any_hungry(&table, UINT64_MAX, 1000));
@@ -179,8 +182,9 @@ static int slots(struct endpoint_table *table, uint64_t now_ms) {
 static void ends(struct endpoint_table *table, int count, const struct attempt_outcome *outcome, uint64_t now_ms) {
     struct endpoint *endpoint = endpoint_find(table, 1);
     struct endpoint_version *version[128];
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         version[i] = endpoint_begin(endpoint, 5, now_ms);
+    }
     for (int i = 0; i < count; i++) {
         endpoint_learn(endpoint, outcome, now_ms, 0.5);
         endpoint_end(table, endpoint, version[i], 5, now_ms, now_ms);

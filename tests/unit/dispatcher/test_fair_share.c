@@ -40,10 +40,12 @@ static void step(struct neighbour *all, size_t count, uint64_t now_ms) {
         pool.held[class] += one->use.running;
         held += one->use.running;
         int slots = one->window - one->use.running;
-        if (one->unstarted >= 0 && slots > one->unstarted)
+        if (one->unstarted >= 0 && slots > one->unstarted) {
             slots = one->unstarted;
-        if (slots <= 0)
+        }
+        if (slots <= 0) {
             continue;
+        }
         wanting[wanted] = one;
         wants[wanted++] =
             (struct slot_want){.class = class, .held_ms = held_ms, .holds = one->use.running, .wants = slots};
@@ -51,33 +53,40 @@ static void step(struct neighbour *all, size_t count, uint64_t now_ms) {
     fair_share(&pool, ROUND, wants, wanted);
     int granted = 0;
     for (size_t i = 0; i < wanted; i++) {
-        if (wants[i].granted > wants[i].wants || wants[i].granted < 0)
+        if (wants[i].granted > wants[i].wants || wants[i].granted < 0) {
             ck_abort_msg("%d of %d granted", wants[i].granted, wants[i].wants);
+        }
         granted += wants[i].granted;
         for (int k = 0; k < wants[i].granted; k++) {
             wanting[i]->started_ms[wanting[i]->use.running] = now_ms;
             slot_use_begin(&wanting[i]->use, now_ms);
         }
-        if (wanting[i]->unstarted > 0)
+        if (wanting[i]->unstarted > 0) {
             wanting[i]->unstarted -= wants[i].granted;
+        }
     }
-    if (granted > ROUND || held + granted > TOTAL)
+    if (granted > ROUND || held + granted > TOTAL) {
         ck_abort_msg("%d granted beside %d", granted, held);
+    }
 }
 
 static int held_by(const struct neighbour *all, size_t first, size_t count) {
     int held = 0;
-    for (size_t i = first; i < first + count; i++)
+    for (size_t i = first; i < first + count; i++) {
         held += all[i].use.running;
+    }
     return held;
 }
 
 static void make(struct neighbour *all, size_t first, size_t count, uint64_t hold_ms, int window, int jobs) {
-    for (size_t i = first; i < first + count; i++)
+    for (size_t i = first; i < first + count; i++) {
         all[i] = (struct neighbour){.hold_ms = hold_ms, .window = window, .unstarted = jobs};
+    }
 }
 
-static const struct { size_t slow; } crowds[] = {{20}, {200}};
+static const struct {
+    size_t slow;
+} crowds[] = {{20}, {200}};
 
 // Slow endpoints that never fail, with work without end; healthy ones arrive while every slot that they may have is
 // held. All that the healthy ones want is sent while not one of the slow has answered since.
@@ -87,22 +96,29 @@ START_TEST(a_healthy_arrival_starts_at_once_beside_slow_endpoints) {
     uint64_t now = 1000;
     make(all, 0, slow, 15000, 16, -1);
     make(all, slow, healthy, 5, 16, 0);
-    for (uint64_t end = now + 60000; now < end; now += 50) // long enough to be known
+    for (uint64_t end = now + 60000; now < end; now += 50) { // long enough to be known
         step(all, slow, now);
-    for (size_t i = 0; i < slow; i++)
+    }
+    for (size_t i = 0; i < slow; i++) {
         ck_assert_int_eq(slot_use_class(&all[i].use, now), SLOT_SLOW);
+    }
     ck_assert_int_le(held_by(all, 0, slow), TOTAL / 2);
-    for (size_t i = 0; i < slow; i++)
+    for (size_t i = 0; i < slow; i++) {
         all[i].hold_ms = UINT64_MAX / 2; // nothing of theirs ends from now on
-    for (size_t i = slow; i < slow + healthy; i++)
+    }
+    for (size_t i = slow; i < slow + healthy; i++) {
         all[i].unstarted = 20;
+    }
     step(all, slow + healthy, now);
-    for (size_t i = slow; i < slow + healthy; i++)
+    for (size_t i = slow; i < slow + healthy; i++) {
         ck_assert_int_gt(all[i].use.running, 0); // each, in the first round
-    for (int turn = 0; turn < 20; turn++)
+    }
+    for (int turn = 0; turn < 20; turn++) {
         step(all, slow + healthy, now += 5);
-    for (size_t i = slow; i < slow + healthy; i++)
+    }
+    for (size_t i = slow; i < slow + healthy; i++) {
         ck_assert_int_eq(all[i].served, 20);
+    }
 }
 END_TEST
 
@@ -111,17 +127,20 @@ START_TEST(endpoints_that_never_answered_leave_room_for_the_known_and_for_newcom
     static struct neighbour all[MOST];
     uint64_t now = 1000;
     make(all, 0, 300, UINT64_MAX / 2, 16, -1); // more than there are slots
-    for (int turn = 0; turn < 100; turn++)
+    for (int turn = 0; turn < 100; turn++) {
         step(all, 300, now += 50);
+    }
     ck_assert_int_eq(held_by(all, 0, 300), TOTAL - TOTAL / 8);
     make(all, 0, 60, UINT64_MAX / 2, 16, -1);
-    for (int turn = 0; turn < 100; turn++)
+    for (int turn = 0; turn < 100; turn++) {
         step(all, 60, now += 50);
+    }
     ck_assert_int_eq(held_by(all, 0, 60), TOTAL - TOTAL / 4);
     make(all, 60, 20, 5, 16, 1);
     step(all, 80, now);
-    for (size_t i = 60; i < 80; i++)
+    for (size_t i = 60; i < 80; i++) {
         ck_assert_int_eq(all[i].use.running, 1);
+    }
 }
 END_TEST
 
@@ -175,25 +194,30 @@ START_TEST(slowness_is_measured_by_slot_time_not_by_count) {
     // New requests beside it do not hide it.
     double held_ms;
     slot_use_note(&use, now + FAIR_SHARE_SLOW_MS + 1, &held_ms);
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 20; i++) {
         slot_use_begin(&use, now + FAIR_SHARE_SLOW_MS + 1);
+    }
     ck_assert_int_eq(slot_use_class(&use, now + FAIR_SHARE_SLOW_MS + 2), SLOT_SLOW);
-    for (int i = 0; i < 20; i++)
+    for (int i = 0; i < 20; i++) {
         slot_use_end(&use, now + FAIR_SHARE_SLOW_MS + 1, now + FAIR_SHARE_SLOW_MS + 1);
+    }
     slot_use_end(&use, now, now + 15000);
     now += 15000;
     // A hundred quick answers do not hide the hold.
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 100; i++) {
         hold(&use, &now, 10);
+    }
     ck_assert_int_eq(slot_use_class(&use, now), SLOT_SLOW);
     // Who mended it is believed after some minutes.
-    for (int i = 0; i < 60000; i++)
+    for (int i = 0; i < 60000; i++) {
         hold(&use, &now, 10);
+    }
     ck_assert_int_eq(slot_use_class(&use, now), SLOT_QUICK);
     // One slow answer among a thousand of 100 ms is no slow endpoint.
     struct slot_use other = {0};
-    for (int i = 0; i < 1000; i++)
+    for (int i = 0; i < 1000; i++) {
         hold(&other, &now, i == 900 ? 2000 : 100);
+    }
     ck_assert_int_eq(slot_use_class(&other, now), SLOT_QUICK);
 }
 END_TEST
@@ -213,8 +237,9 @@ END_TEST
 // Endpoints that were quick all their life, and then hold what they have, all at once.
 START_TEST(quick_endpoints_that_turn_slow_together_leave_room_for_others) {
     struct slot_want wants[24 + 1];
-    for (size_t i = 0; i < 24; i++)
+    for (size_t i = 0; i < 24; i++) {
         wants[i] = (struct slot_want){.class = SLOT_QUICK, .held_ms = 1, .wants = 64};
+    }
     struct slot_pool pool = {.total = 256, .bytes_most = 1};
     fair_share(&pool, 256, wants, 24);
     for (size_t i = 0; i < 24; i++) {
@@ -240,8 +265,9 @@ START_TEST(the_room_is_never_passed) {
     for (size_t i = 0; i < count; i++) {
         enum slot_class class = (enum slot_class)(rand_r(&seed) % SLOT_CLASSES);
         int holds = rand_r(&seed) % 8;
-        if (holds > free_slots)
+        if (holds > free_slots) {
             holds = free_slots;
+        }
         free_slots -= holds;
         pool.held[class] += holds;
         wants[i] = (struct slot_want){.class = class,

@@ -17,9 +17,11 @@ static void follow(void *arg, const char *lane, uint64_t shards, int64_t seq) {
         return;
     }
     narrow++;
-    for (int shard = 0; shard < SHARD_COUNT && !sse; shard++)
-        if (shards & shard_bit(shard))
+    for (int shard = 0; shard < SHARD_COUNT && !sse; shard++) {
+        if (shards & shard_bit(shard)) {
             lowest[shard] = seq;
+        }
+    }
 }
 
 // A clock that stands, so that what may be followed at once is a number, not a speed.
@@ -49,8 +51,9 @@ static void pass(uint64_t ms) {
 
 static int storm(const char *payload, int count) {
     int before = narrow + wide;
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         job_hints_take(&hints, payload);
+    }
     return narrow + wide - before;
 }
 

@@ -1,5 +1,5 @@
-#include "dispatcher/lanes.h"
 #include "common/db/db_array.h"
+#include "dispatcher/lanes.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
 

@@ -14,17 +14,22 @@ static int run(double rate, unsigned step_ms, uint64_t span_ms, int most) {
     pace_set(&pace, rate, 1000);
     for (uint64_t now = 1000; now < 1000 + SECONDS * 1000; now += step_ms) {
         int allowed = pace_allows(&pace, now);
-        if (allowed < 0)
+        if (allowed < 0) {
             ck_abort_msg("%d allowed", allowed);
+        }
         pace_take(&pace, now, allowed);
-        for (int i = 0; i < allowed; i++)
+        for (int i = 0; i < allowed; i++) {
             sent_ms[count++] = now;
-        while (first < count && sent_ms[first] + span_ms <= now)
+        }
+        while (first < count && sent_ms[first] + span_ms <= now) {
             first++;
-        if (count - first > most)
+        }
+        if (count - first > most) {
             ck_abort_msg("%d in %d ms at rate %f", count - first, (int)span_ms, rate);
-        if (pace_next_ms(&pace) < now)
+        }
+        if (pace_next_ms(&pace) < now) {
             ck_abort_msg("the next one was allowed before now");
+        }
     }
     return count;
 }
@@ -86,13 +91,15 @@ START_TEST(a_ramp_doubles_each_second) {
         ck_assert_int_le(allowed, 1);
         pace_ramp_take(&ramp, allowed);
         per_second[ms / 1000] += allowed;
-        if (!allowed)
+        if (!allowed) {
             ck_assert_uint_ge(pace_ramp_next_ms(&ramp), 5000 + ms);
+        }
     }
     static const int expected[] = {10, 20, 40, 80, 160};
-    for (int i = 0; i < 5; i++)
+    for (int i = 0; i < 5; i++) {
         ck_assert_msg(per_second[i] >= expected[i] - 2 && per_second[i] <= expected[i] + 2, "%d in second %d",
                       per_second[i], i);
+    }
     ck_assert_int_eq(pace_ramp_allows(&ramp, 15000), INT_MAX);
 }
 END_TEST

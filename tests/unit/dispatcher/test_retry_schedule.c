@@ -71,8 +71,9 @@ START_TEST(settings_override) {
         bool ok = retry_schedule_from_settings(cases[i].settings, &schedule, &error);
         ck_assert_msg(ok == (cases[i].count >= 0), "%s", cases[i].settings);
         ck_assert_msg(schedule.count == cases[i].count, "%s: %d delays", cases[i].settings, schedule.count);
-        if (!ok)
+        if (!ok) {
             ck_assert_ptr_nonnull(strstr(error.text, "retry"));
+        }
     }
     struct retry_schedule schedule;
     ck_assert(retry_schedule_from_settings("{\"retry\": [0, 1000]}", &schedule, NULL));

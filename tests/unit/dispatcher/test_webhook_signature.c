@@ -49,8 +49,9 @@ static const struct {
 
 static int count_secrets(const char *const secrets[3]) {
     int count = 0;
-    while (count < 3 && secrets[count])
+    while (count < 3 && secrets[count]) {
         count++;
+    }
     return count;
 }
 
@@ -100,8 +101,9 @@ START_TEST(bad_secrets_are_refused_and_not_shown) {
     ck_assert_ptr_null(webhook_signer_new(refusals[_i].style, &refusals[_i].secret, 1, &error));
     ck_assert_int_eq(error.code, ERROR_USAGE);
     ck_assert_msg(strstr(error.text, refusals[_i].says), "%s", error.text);
-    if (strlen(refusals[_i].secret) > 10)
+    if (strlen(refusals[_i].secret) > 10) {
         ck_assert_msg(!strstr(error.text, refusals[_i].secret + 6), "%s", error.text);
+    }
 }
 END_TEST
 
@@ -116,8 +118,9 @@ static void expect_signed_at(struct webhook_signer *signer, int64_t timestamp_s,
     struct buffer value = {0};
     webhook_signer_sign(signer, ID, timestamp_s, BODY, strlen(BODY), &value);
     size_t signatures = 1;
-    for (const char *at = buffer_cstr(&value); (at = strchr(at, ' ')) != NULL; at++)
+    for (const char *at = buffer_cstr(&value); (at = strchr(at, ' ')); at++) {
         signatures++;
+    }
     ck_assert_msg(signatures == strlen(pattern), "at %lld: %s", (long long)timestamp_s, buffer_cstr(&value));
     buffer_free(&value);
 }

@@ -60,8 +60,9 @@ static const char list_end[] = "<!-- end -->\n";
 // A bar would end the cell.
 static void add_cell(struct buffer *text, const char *cell) {
     for (; *cell; cell++) {
-        if (*cell == '|')
+        if (*cell == '|') {
             buffer_char(text, '\\');
+        }
         buffer_char(text, *cell);
     }
 }
@@ -80,8 +81,9 @@ static void add_list(struct buffer *text, const struct list *list) {
     }
     for (const struct metric_row *row = list->metrics; row && row->name; row++) {
         buffer_format(text, "| `%s` | ", row->name);
-        for (const char *at = row->kind; *at; at++)
+        for (const char *at = row->kind; *at; at++) {
             buffer_char(text, (char)(*at + ('a' - 'A')));
+        }
         buffer_format(text, "%s%s | ", *row->labels ? "; " : "", row->labels);
         add_cell(text, row->help);
         buffer_text(text, " |\n");
@@ -92,10 +94,10 @@ static void add_list(struct buffer *text, const struct list *list) {
 static void expected_page(const char *page, struct buffer *expected) {
     for (size_t i = 0; i < sizeof lists / sizeof *lists; i++) {
         const char *begin = strstr(page, lists[i].marker);
-        ck_assert_msg(begin != NULL, "%s has no line %s", path, lists[i].marker);
+        ck_assert_msg(begin, "%s has no line %s", path, lists[i].marker);
         begin += strlen(lists[i].marker);
         const char *end = strstr(begin, list_end);
-        ck_assert_msg(end != NULL, "the list after %s does not end", lists[i].marker);
+        ck_assert_msg(end, "the list after %s does not end", lists[i].marker);
         buffer_append(expected, page, (size_t)(begin - page));
         add_list(expected, &lists[i]);
         page = end;
@@ -106,20 +108,21 @@ static void expected_page(const char *page, struct buffer *expected) {
 START_TEST(operating_lists_every_flag_and_metric) {
     static char page[131072];
     FILE *file = fopen(path, "r");
-    ck_assert_msg(file != NULL, "there is no %s", path);
+    ck_assert_msg(file, "there is no %s", path);
     page[fread(page, 1, sizeof page - 1, file)] = '\0';
     fclose(file);
     struct buffer expected = {0};
     expected_page(page, &expected);
-    if (getenv("ROWBELL_TEST_WRITE_DOCS") != NULL) {
+    if (getenv("ROWBELL_TEST_WRITE_DOCS")) {
         file = fopen(path, "w");
         ck_assert_ptr_nonnull(file);
         fputs(expected.bytes, file);
         ck_assert_int_eq(fclose(file), 0);
     } else if (strcmp(page, expected.bytes) != 0) {
         size_t at = 0;
-        while (page[at] == expected.bytes[at])
+        while (page[at] == expected.bytes[at]) {
             at++;
+        }
         ck_abort_msg("%s differs from the tables near \"%.60s\": run this test with ROWBELL_TEST_WRITE_DOCS=1", path,
                      expected.bytes + at);
     }

@@ -27,8 +27,9 @@ static bool one_more(struct admission *admission, enum way way, const struct cli
     case WAIT:
         return admission_wait(admission, &grant, address, MOST, ticket);
     default:
-        if (admission_take(admission, &grant, address, ticket, &reason))
+        if (admission_take(admission, &grant, address, ticket, &reason)) {
             return true;
+        }
         ck_assert_str_eq(reason, "address");
         return false;
     }
@@ -38,14 +39,16 @@ static bool one_more(struct admission *admission, enum way way, const struct cli
 static int admitted(struct admission *admission, enum way way, const struct client_address *address,
                     struct admission_ticket tickets[TRIES]) {
     int count = 0;
-    for (int i = 0; i < TRIES; i++)
+    for (int i = 0; i < TRIES; i++) {
         count += one_more(admission, way, address, &tickets[i]);
+    }
     return count;
 }
 
 static void give_back(struct admission *admission, struct admission_ticket *tickets, int count) {
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < count; i++) {
         admission_give_back(admission, &tickets[i]);
+    }
 }
 
 START_TEST(one_address_has_its_bound) {
@@ -72,10 +75,12 @@ START_TEST(what_is_counted_apart) {
     struct gateway_config config = {.max_per_address = MOST};
     struct admission *admission = admission_new(&config);
     struct admission_ticket tickets[WAYS][TRIES];
-    for (int way = 0; way < WAYS; way++)
+    for (int way = 0; way < WAYS; way++) {
         ck_assert_int_eq(admitted(admission, (enum way)way, &public_one, tickets[way]), MOST);
-    for (int way = 0; way < WAYS; way++)
+    }
+    for (int way = 0; way < WAYS; way++) {
         give_back(admission, tickets[way], TRIES);
+    }
     admission_free(admission);
 }
 END_TEST

@@ -90,7 +90,7 @@ START_TEST(what_is_not_json_is_refused) {
                                         "\"\xed\xa0\x80\""};
     for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
         struct json_document *document = read_text(texts[i]);
-        ck_assert_msg(document == NULL, "%s", texts[i]);
+        ck_assert_msg(!document, "%s", texts[i]);
     }
     struct error error;
     ck_assert_ptr_null(json_read("[1\0]", 4, &error));

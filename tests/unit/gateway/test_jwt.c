@@ -89,7 +89,7 @@ START_TEST(tokens_of_another_implementation) {
         jwt_check(vector->token, &keys, &rules_of[vector->rules], (int64_t)NOW_S * 1000, &grant, &end_ms, &problem);
     ck_assert_msg(verdict == vector->verdict, "%s: %d instead of %d (%s)", vector->name, (int)verdict,
                   (int)vector->verdict, problem ? problem : "");
-    ck_assert_msg((problem == NULL) == (verdict == JWT_VALID), "%s", vector->name);
+    ck_assert_msg((!problem) == (verdict == JWT_VALID), "%s", vector->name);
     if (verdict == JWT_VALID) {
         append_scopes(&grant, &scopes);
         ck_assert_msg(strcmp(buffer_cstr(&scopes), vector->scopes) == 0, "%s: %s", vector->name, buffer_cstr(&scopes));
@@ -162,7 +162,7 @@ START_TEST(keys_that_are_refused) {
         struct jwt_keys keys = {0};
         struct error error;
         ck_assert(!rows[i].read(&keys, rows[i].text, strlen(rows[i].text), &error));
-        ck_assert_msg(strstr(error.text, rows[i].part) != NULL, "%s", error.text);
+        ck_assert_msg(strstr(error.text, rows[i].part), "%s", error.text);
         ck_assert_ptr_null(keys.keys);
     }
     static const char *const sets[] = {"",

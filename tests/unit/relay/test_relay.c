@@ -77,8 +77,9 @@ static void fake_wait(void *arg, uint64_t ms) {
 static void fake_set_awake(void *arg, bool awake) {
     ck_assert(fake.awake != awake);
     fake.awake = awake;
-    if (!awake)
+    if (!awake) {
         begin(FALL_ASLEEP);
+    }
 }
 static uint64_t fake_now_ms(void *arg) {
     return fake.now_ms;
@@ -137,8 +138,9 @@ static void pass_ends(int64_t events, const char *sqlstate) {
 static void list_ends(size_t count) {
     ends(LIST);
     struct relay_suspect suspects[RELAY_BATCH_SIZE];
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         suspects[i] = (struct relay_suspect){.seq = (int64_t)i + 1};
+    }
     relay_on_list(&relay, suspects, count, NULL);
 }
 static void examine_ends(int subscription, const char *key, bool slow) {
@@ -148,8 +150,9 @@ static void examine_ends(int subscription, const char *key, bool slow) {
     relay_on_examine(&relay, &examined, NULL);
 }
 static void pass_one_ends(const char *sqlstate) {
-    if (fake.in_flight == EXAMINE)
+    if (fake.in_flight == EXAMINE) {
         examine_ends(0, "", false);
+    }
     ends(PASS_ONE);
     struct error error = sql_failure(sqlstate ? sqlstate : "00000");
     struct relay_pass pass = {.events = 1, .jobs = 1, .claim = {.claimed = 1, .marked = 1}};
@@ -181,8 +184,9 @@ static void lingers(void) {
         ck_assert_int_eq(relay.state, RELAY_LINGERING);
         ck_assert_int_eq(fake.wait_ms, 1);
         timer_fires();
-        if (fake.in_flight == LIST)
+        if (fake.in_flight == LIST) {
             list_ends(0);
+        }
     }
 }
 
@@ -283,14 +287,17 @@ START_TEST(a_storm_of_notifies_costs_a_pass_now_and_then) {
     uint64_t due_ms = UINT64_MAX;
     for (int i = 0; i < 10000; i++) { // 10 s
         fake.now_ms++;
-        if (fake.in_flight == WAIT)
+        if (fake.in_flight == WAIT) {
             fake.in_flight = NOTHING; // a wait is replaced
-        if (fake.now_ms >= due_ms)
+        }
+        if (fake.now_ms >= due_ms) {
             relay_on_timer(&relay);
-        else
+        } else {
             relay_on_wake(&relay);
-        if (fake.in_flight == LIST)
+        }
+        if (fake.in_flight == LIST) {
             list_ends(0);
+        }
         if (fake.in_flight == PASS) {
             pass_ends(0, NULL);
             passes++;
@@ -362,12 +369,14 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     ck_assert_str_eq(fake.aside, "7:1 ");
     fake.now_ms += CONDITION_FORGET_MS;
     pass_ends(1, NULL);
-    if (fake.in_flight == LIST)
+    if (fake.in_flight == LIST) {
         list_ends(0);
-    else
+    } else {
         timer_fires();
-    if (fake.in_flight == LIST)
+    }
+    if (fake.in_flight == LIST) {
         list_ends(0);
+    }
     ck_assert_int_eq(fake.in_flight, PASS);
     ck_assert_str_eq(fake.skip, "");
 }
@@ -395,12 +404,14 @@ START_TEST(more_slow_conditions_than_there_is_room_for_are_forgotten_oldest_firs
     const char *aside[CONDITION_WATCH_SLOTS];
     for (int i = 0; i < 1000; i++) {
         snprintf(key, sizeof key, "%d:2147483647", i);
-        for (int n = 1; n <= CONDITION_SLOW_MOST; n++)
+        for (int n = 1; n <= CONDITION_SLOW_MOST; n++) {
             ck_assert(condition_watch_slow(&watch, key, (uint64_t)i) == (n == CONDITION_SLOW_MOST));
+        }
     }
     ck_assert_int_eq(condition_watch_aside(&watch, 1000, aside), CONDITION_WATCH_SLOTS);
-    for (size_t i = 0; i < CONDITION_WATCH_SLOTS; i++)
+    for (size_t i = 0; i < CONDITION_WATCH_SLOTS; i++) {
         ck_assert_int_ge(atoi(aside[i]), 1000 - CONDITION_WATCH_SLOTS);
+    }
     ck_assert_int_eq(condition_watch_aside(&watch, 1000 + CONDITION_FORGET_MS, aside), 0);
 }
 END_TEST
@@ -536,8 +547,9 @@ START_TEST(a_lost_connection_forgets_what_was_in_flight) {
             pass_ends(0, at[i] == EXAMINE ? "57014" : "22P02");
             if (at[i] != LIST) {
                 list_ends(2);
-                if (at[i] == FAIL)
+                if (at[i] == FAIL) {
                     pass_one_ends("22P02");
+                }
             }
         }
         ck_assert_int_eq(fake.in_flight, at[i]);
@@ -649,9 +661,10 @@ START_TEST(samples_are_few_and_bounded) {
     low_water_on_sample(&water, &(struct low_water_sample){.seq = 1, .xid = 1000}, 10200);
     ck_assert(!low_water_wants_sample(&water, 10399));
     // A writer that runs for hours: 100,000 samples, none of them usable, and the oldest kept.
-    for (int i = 1; i < 100000; i++)
+    for (int i = 1; i < 100000; i++) {
         low_water_on_sample(&water, &(struct low_water_sample){.seq = i + 1, .xid = 1000 + (uint64_t)i},
                             10200 + 200 * (uint64_t)i);
+    }
     ck_assert_int_le(water.sample_count, LOW_WATER_SAMPLES);
     water_pass(0, 0, 0, 9, 1000, 10201);
     ck_assert_int_eq(water.mark, 1);
@@ -686,8 +699,9 @@ static void add_tests(Suite *suite) {
         samples_are_few_and_bounded,
     };
     TCase *tcase = suite_case(suite, "machine", 10);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++)
+    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
+    }
 }
 
 int main(void) {
