@@ -14,7 +14,7 @@
 #include "dispatcher/lanes.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/store/job_store_pg.h"
-#include "dispatcher/stream/sink_sse.h"
+#include "dispatcher/stream/stream_append.h"
 #include "dispatcher/webhook/sink_webhook.h"
 #include <string.h>
 
@@ -58,7 +58,7 @@ struct dispatcher_program {
     struct egress_policy egress;
     struct clock_watch clock;
     struct leased_lane leased[LEASED_LANES];
-    struct sink_sse *sse;            // NULL: no sse lane
+    struct stream_append *sse;       // NULL: no sse lane
     struct housekeeper *housekeeper; // NULL: --once
     bool sse_up, wired, started;
     bool sse_drained; // --once
@@ -87,7 +87,7 @@ static const char *unready(const struct dispatcher_program *self) {
         }
     }
     if (!reason && self->sse) {
-        reason = sink_sse_unready(self->sse);
+        reason = stream_append_unready(self->sse);
     }
     return reason;
 }
@@ -213,7 +213,7 @@ static void on_jobs(void *arg, const char *name, uint64_t shards, int64_t lowest
     if (lane->dispatcher && strcmp(name, lane_name(lane->lane)) == 0) {
         dispatcher_wake(lane->dispatcher, shards, lowest);
     } else if (self->sse && first && strcmp(name, lane_name(LANE_SSE)) == 0) {
-        sink_sse_wake(self->sse);
+        stream_append_wake(self->sse);
     }
 }
 
@@ -271,9 +271,9 @@ static void lane_stopped(void *arg) {
         return;
     }
     uv_close((uv_handle_t *)&self->ready_timer, NULL);
-    struct sink_sse *sse = self->sse;
+    struct stream_append *sse = self->sse;
     self->sse = NULL;
-    sink_sse_close(sse, NULL, NULL);
+    stream_append_close(sse, NULL, NULL);
     housekeeper_close(self->housekeeper, NULL, NULL);
     self->housekeeper = NULL;
     for (int i = 0; i < LEASED_LANES; i++) {
@@ -296,7 +296,7 @@ static void on_stop(void *arg) {
         }
     }
     if (self->sse) {
-        sink_sse_stop(self->sse, lane_stopped, self);
+        stream_append_stop(self->sse, lane_stopped, self);
     }
     lane_stopped(self);
 }
@@ -433,15 +433,15 @@ static void open_lanes(struct dispatcher_program *self) {
                                                                 .keep_stream_ms = self->config.keep_stream_ms});
     }
     if (self->lanes.wanted[LANE_SSE]) {
-        self->sse =
-            sink_sse_new(loop, &(struct sink_sse_options){.url = common->database_url,
-                                                          .direct_url = common->direct_database_url,
-                                                          .redis_url = self->config.redis_url,
-                                                          .redis_ca = self->config.redis_ca,
-                                                          .arg = self,
-                                                          .on_up = sse_came_up,
-                                                          .on_down = sse_went_down,
-                                                          .on_drained = self->config.once ? sse_is_drained : NULL});
+        self->sse = stream_append_new(
+            loop, &(struct stream_append_options){.url = common->database_url,
+                                                  .direct_url = common->direct_database_url,
+                                                  .redis_url = self->config.redis_url,
+                                                  .redis_ca = self->config.redis_ca,
+                                                  .arg = self,
+                                                  .on_up = sse_came_up,
+                                                  .on_down = sse_went_down,
+                                                  .on_drained = self->config.once ? sse_is_drained : NULL});
     }
 }
 

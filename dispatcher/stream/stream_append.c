@@ -7,7 +7,7 @@
 //
 // A job that fails alone is counted, set aside and tried again alone (2 s doubling to 1 min), while the others go on
 // without it; its fifth failure poisons it and marks the log.
-#include "dispatcher/stream/sink_sse.h"
+#include "dispatcher/stream/stream_append.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
@@ -45,7 +45,7 @@ struct seq_list {
 
 struct stream {
     struct stream *next;
-    struct sink_sse *sse;
+    struct stream_append *sse;
     int id;
     char channel[STREAM_CHANNEL_SIZE]; // on Redis
     enum state state;
@@ -59,8 +59,8 @@ struct stream {
     uint64_t faulty_at_ms; // when the faulty are tried again
 };
 
-struct sink_sse {
-    struct sink_sse_options options;
+struct stream_append {
+    struct stream_append_options options;
     struct db_conn *conn;
     struct redis_conn *redis;
     struct stream *streams;
@@ -100,7 +100,7 @@ static void seq_remove(struct seq_list *list, int64_t seq) {
 // ---- What was appended
 
 static void publish(struct stream *stream, const PGresult *result, int from, int to) {
-    struct sink_sse *sse = stream->sse;
+    struct stream_append *sse = stream->sse;
     int64_t first = strtoll(PQgetvalue(result, from, 0), NULL, 10);
     int64_t prev = strtoll(PQgetvalue(result, from, 1), NULL, 10);
     stream_message_begin(&sse->message, prev, first, to - from);
@@ -152,7 +152,7 @@ static void system_fault(struct stream *stream, const struct error *error) {
 
 static void send_append(struct stream *stream, int64_t lowest, int64_t highest, const struct seq_list *except,
                         db_done *done) {
-    struct sink_sse *sse = stream->sse;
+    struct stream_append *sse = stream->sse;
     char id[16], from[24], to[24];
     snprintf(id, sizeof id, "%d", stream->id);
     snprintf(from, sizeof from, "%" PRId64, lowest);
@@ -291,7 +291,7 @@ static void retry_faulty(struct stream *stream) {
 
 // ---- What to do next
 
-static bool is_drained(const struct sink_sse *sse) {
+static bool is_drained(const struct stream_append *sse) {
     for (const struct stream *stream = sse->streams; stream; stream = stream->next) {
         if (stream->state != STATE_IDLE || stream->woken || stream->faulty.count > 0) {
             return false;
@@ -300,7 +300,7 @@ static bool is_drained(const struct sink_sse *sse) {
     return sse->up && sse->listed_once;
 }
 
-static void stop_check(struct sink_sse *sse) {
+static void stop_check(struct stream_append *sse) {
     if (!sse->stopping || sse->stopped) {
         return;
     }
@@ -316,7 +316,7 @@ static void stop_check(struct sink_sse *sse) {
 }
 
 static void stream_advance(struct stream *stream) {
-    struct sink_sse *sse = stream->sse;
+    struct stream_append *sse = stream->sse;
     uint64_t now = clock_ms();
     if (sse->stopping) {
         // Told from the timer: on_stopped may close what our caller still uses.
@@ -339,7 +339,7 @@ static void stream_advance(struct stream *stream) {
 
 // ---- Streams
 
-static struct stream *stream_find(struct sink_sse *sse, int id) {
+static struct stream *stream_find(struct stream_append *sse, int id) {
     for (struct stream *stream = sse->streams; stream; stream = stream->next) {
         if (stream->id == id) {
             return stream;
@@ -357,7 +357,7 @@ static struct stream *stream_find(struct sink_sse *sse, int id) {
 }
 
 static void streams_listed(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct sink_sse *sse = arg;
+    struct stream_append *sse = arg;
     sse->listing = false;
     if (error) {
         return;
@@ -388,7 +388,7 @@ static void streams_listed(void *arg, const struct db_reply *reply, const struct
 }
 
 static void on_timer(uv_timer_t *timer) {
-    struct sink_sse *sse = timer->data;
+    struct stream_append *sse = timer->data;
     uint64_t now = clock_ms();
     uv_timer_start(&sse->timer, on_timer, POLL_MS, 0);
     if (sse->up && !sse->stopping) {
@@ -397,19 +397,19 @@ static void on_timer(uv_timer_t *timer) {
             sse->listing = true;
             db_query(sse->conn, &sql_stream_list, 0, NULL, DEADLINE_MS, streams_listed, sse);
         }
-        sink_sse_wake(sse);
+        stream_append_wake(sse);
     }
     stop_check(sse);
 }
 
-void sink_sse_wake(struct sink_sse *sse) {
+void stream_append_wake(struct stream_append *sse) {
     for (struct stream *stream = sse->streams; stream; stream = stream->next) {
         stream->woken = stream->woken || stream->listed;
         stream_advance(stream);
     }
 }
 
-const char *sink_sse_unready(const struct sink_sse *sse) {
+const char *stream_append_unready(const struct stream_append *sse) {
     if (!sse->up) {
         return "database: not connected";
     }
@@ -419,7 +419,7 @@ const char *sink_sse_unready(const struct sink_sse *sse) {
 // ---- Life
 
 static void conn_up(void *arg, struct db_conn *conn) {
-    struct sink_sse *sse = arg;
+    struct stream_append *sse = arg;
     sse->conn = conn;
     sse->up = true;
     sse->list_at_ms = 0;
@@ -431,7 +431,7 @@ static void conn_up(void *arg, struct db_conn *conn) {
 }
 
 static void conn_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    struct sink_sse *sse = arg;
+    struct stream_append *sse = arg;
     sse->conn = conn;
     sse->up = false;
     sse->options.on_down(sse->options.arg, error, first);
@@ -445,8 +445,8 @@ static void redis_down(void *arg, const struct error *error) {
     metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 0);
 }
 
-struct sink_sse *sink_sse_new(uv_loop_t *loop, const struct sink_sse_options *options) {
-    struct sink_sse *sse = memory_alloc(sizeof *sse);
+struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_append_options *options) {
+    struct stream_append *sse = memory_alloc(sizeof *sse);
     sse->options = *options;
     sse->progress_ms = clock_ms();
     uv_timer_init(loop, &sse->timer);
@@ -470,7 +470,7 @@ struct sink_sse *sink_sse_new(uv_loop_t *loop, const struct sink_sse_options *op
     return sse;
 }
 
-void sink_sse_stop(struct sink_sse *sse, void (*on_stopped)(void *arg), void *arg) {
+void stream_append_stop(struct stream_append *sse, void (*on_stopped)(void *arg), void *arg) {
     sse->stopping = true;
     sse->on_stopped = on_stopped;
     sse->stopped_arg = arg;
@@ -478,7 +478,7 @@ void sink_sse_stop(struct sink_sse *sse, void (*on_stopped)(void *arg), void *ar
     uv_timer_start(&sse->timer, on_timer, 0, 0);
 }
 
-static void part_closed(struct sink_sse *sse) {
+static void part_closed(struct stream_append *sse) {
     if (--sse->open_parts > 0) {
         return;
     }
@@ -507,13 +507,13 @@ static void timer_closed(uv_handle_t *handle) {
 }
 
 static void conn_closed(void *arg) {
-    struct sink_sse *sse = arg;
+    struct stream_append *sse = arg;
     // Only now: answers that are cancelled by closing the connection may still start the timer.
     uv_close((uv_handle_t *)&sse->timer, timer_closed);
     part_closed(sse);
 }
 
-void sink_sse_close(struct sink_sse *sse, void (*on_closed)(void *arg), void *arg) {
+void stream_append_close(struct stream_append *sse, void (*on_closed)(void *arg), void *arg) {
     if (!sse) {
         if (on_closed) {
             on_closed(arg);
