@@ -1,0 +1,162 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'cli-e2e': {
+  'sources': files(
+    'cli/main.c',
+    'cli/world.c',
+    'cli/test_console.c',
+    'cli/test_events.c',
+    'cli/test_operating.c',
+    'cli/test_publish.c',
+    'cli/test_secrets.c',
+    'cli/test_subscription.c',
+    'cli/test_tail.c',
+    'cli/test_usage.c',
+  ),
+  'logins': 'long',
+  'shares': 3,
+}}
+
+test_programs += {'migrate-e2e': {
+  'sources': files('cli/test_migrate.c'),
+}}
+
+test_programs += {'index-e2e': {
+  'sources': files('dispatcher/index/test_index.c'),
+  'logins': 'long',
+  'shares': 8,
+}}
+
+test_programs += {'index_failover-e2e': {
+  'sources': files('dispatcher/index/test_index_failover.c'),
+  'suites': ['index', 'long'],
+  'shares': 2,
+}}
+
+test_programs += {'dispatcher-e2e': {
+  'sources': files(
+    'dispatcher/lane/test_dispatcher.c',
+    'dispatcher/world.c',
+  ),
+  'shares': 3,
+}}
+
+test_programs += {'fairness-e2e': {
+  'sources': files(
+    'dispatcher/lane/test_fairness.c',
+    'dispatcher/world.c',
+  ),
+  'suites': ['hostile', 'dispatcher'],
+  'shares': 2,
+}}
+
+test_programs += {'webhook-e2e': {
+  'sources': files(
+    'dispatcher/webhook/test_delivery.c',
+    'dispatcher/world.c',
+  ),
+  'shares': 3,
+}}
+
+test_programs += {'webhook_field-e2e': {
+  'sources': files(
+    'dispatcher/webhook/test_webhook_field.c',
+    'dispatcher/world.c',
+  ),
+  'links': [dispatcher_dependency],
+  'suites': ['webhook'],
+  'shares': 6,
+}}
+
+test_programs += {'webhook_secrets-e2e': {
+  'sources': files(
+    'dispatcher/webhook/test_webhook_secrets.c',
+    'dispatcher/world.c',
+  ),
+  'suites': ['webhook'],
+  'shares': 2,
+}}
+
+test_programs += {'auth-e2e': {
+  'sources': files(
+    'gateway/auth/main.c',
+    'gateway/auth/world.c',
+    'gateway/auth/test_asked.c',
+    'gateway/auth/test_configuration.c',
+    'gateway/auth/test_isolation.c',
+    'gateway/auth/test_jwt.c',
+  ),
+  'shares': 2,
+}}
+
+test_programs += {'gateway-e2e': {
+  'sources': files(
+    'gateway/main.c',
+    'gateway/world.c',
+    'gateway/test_http.c',
+    'gateway/test_limits.c',
+    'gateway/test_opening.c',
+    'gateway/test_resuming.c',
+    'gateway/test_sources.c',
+  ),
+}}
+
+test_programs += {'stream-e2e': {
+  'sources': files(
+    'gateway/stream/main.c',
+    'gateway/stream/world.c',
+    'gateway/stream/test_failover.c',
+    'gateway/stream/test_field.c',
+    'gateway/stream/test_position.c',
+    'gateway/stream/test_property.c',
+  ),
+  'shares': 3,
+}}
+
+test_programs += {'receipts-e2e': {
+  'sources': files('gateway/test_receipts.c'),
+  'logins': 'long',
+  'shares': 2,
+}}
+
+test_programs += {'restore-e2e': {
+  'sources': files(
+    'migrations/restore/main.c',
+    'migrations/restore/world.c',
+    'migrations/restore/test_dumps.c',
+    'migrations/restore/test_older.c',
+    'migrations/restore/test_without_data.c',
+  ),
+  'suites': ['capture', 'guest', 'migrate', 'long'],
+  'shares': 2,
+}}
+
+test_programs += {'sequences-e2e': {
+  'sources': files('migrations/test_sequences.c'),
+  'suites': ['guest', 'capture', 'migrate', 'relay'],
+  'logins': 'long',
+}}
+
+test_programs += {'relay-e2e': {
+  'sources': files('relay/test_relay.c'),
+  'logins': 'long',
+  'shares': 3,
+}}
+
+test_programs += {'disturbed-e2e': {
+  'sources': files(
+    'test_disturbed.c',
+    'cli/world.c',
+  ),
+  'suites': ['guest'],
+  'shares': 3,
+}}
+
+test_programs += {'pooler-e2e': {
+  'sources': files(
+    'test_pooler.c',
+    'cli/world.c',
+  ),
+  'links': [cli_dependency],
+  'suites': ['guest'],
+}}

@@ -1,0 +1,86 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'hostile_capture-integration': {
+  'sources': files('test_capture.c'),
+  'suites': ['hostile', 'capture'],
+  'logins': 'long',
+  'shares': 3,
+}}
+
+test_programs += {'conditions-e2e': {
+  'sources': files('test_conditions.c'),
+  'suites': ['hostile', 'relay'],
+}}
+
+test_programs += {'dns-e2e': {
+  'sources': files(
+    'test_dns.c',
+    '../e2e/dispatcher/world.c',
+  ),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'hostile_functions-integration': {
+  'sources': files('test_functions.c'),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'fuzz-integration': {
+  'sources': files('test_fuzz_conditions.c'),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'hostile_gateway-e2e': {
+  'sources': files(
+    'test_gateway.c',
+    '../e2e/gateway/world.c',
+  ),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'hostile-integration': {
+  'sources': files('test_hostile.c'),
+  'suites': ['capture'],
+  'logins': 'short',
+}}
+
+test_programs += {'hostile_index-integration': {
+  'sources': files('test_index.c'),
+  'suites': ['hostile', 'index'],
+}}
+
+test_programs += {'hostile_locks-e2e': {
+  'sources': files(
+    'test_locks.c',
+    '../e2e/dispatcher/world.c',
+  ),
+  'suites': ['hostile', 'dispatcher'],
+}}
+
+test_programs += {'hostile_migrate-e2e': {
+  'sources': files('test_migrate.c'),
+  'suites': ['hostile', 'migrate'],
+}}
+
+test_programs += {'hostile_notify-e2e': {
+  'sources': files(
+    'test_notify.c',
+    '../e2e/dispatcher/world.c',
+  ),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'owners-integration': {
+  'sources': files('test_owners.c'),
+  'suites': ['hostile', 'webhook'],
+}}
+
+test_programs += {'hostile_rights-integration': {
+  'sources': files('test_rights.c'),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'hostile_seal-e2e': {
+  'sources': files('test_seal.c'),
+  'suites': ['hostile'],
+}}

@@ -1,0 +1,134 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'db_conn-integration': {
+  'sources': files(
+    'common/db/main.c',
+    'common/db/world.c',
+    'common/db/test_batches.c',
+    'common/db/test_losses.c',
+    'common/db/test_reentrant.c',
+    'common/db/test_sessions.c',
+    'common/db/test_starts.c',
+  ),
+}}
+
+test_programs += {'http_client-integration': {
+  'sources': files(
+    'common/http/client/main.c',
+    'common/http/client/world.c',
+    'common/http/client/test_answers.c',
+    'common/http/client/test_connections.c',
+    'common/http/client/test_requests.c',
+    'common/http/client/test_tls.c',
+  ),
+}}
+
+test_programs += {'http_server-integration': {
+  'sources': files('common/http/server/test_http_server.c'),
+}}
+
+test_programs += {'resolver-integration': {
+  'sources': files('common/net/test_resolver.c'),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'redis_conn-integration': {
+  'sources': files('common/redis/test_redis_conn.c'),
+  'suites': ['hostile'],
+}}
+
+test_programs += {'dispatcher-integration': {
+  'sources': files('dispatcher/store/test_job_store.c'),
+  'links': [dispatcher_dependency],
+  'logins': 'long',
+}}
+
+test_programs += {'sink_webhook-integration': {
+  'sources': files(
+    'dispatcher/webhook/test_sink_webhook.c',
+    '../../dispatcher/webhook/outcome.c',
+    '../../dispatcher/webhook/sink_webhook.c',
+  ),
+  'suites': ['webhook'],
+}}
+
+test_programs += {'webhook_ssrf-integration': {
+  'sources': files(
+    'dispatcher/webhook/test_webhook_ssrf.c',
+    '../../dispatcher/webhook/outcome.c',
+    '../../dispatcher/webhook/sink_webhook.c',
+  ),
+  'suites': ['webhook', 'hostile'],
+}}
+
+test_programs += {'gateway-integration': {
+  'sources': files('gateway/subscribers/test_subscriber.c'),
+  'links': [gateway],
+}}
+
+test_programs += {'stream-integration': {
+  'sources': files('gateway/test_one_process.c'),
+  'links': [gateway],
+}}
+
+test_programs += {'capture-integration': {
+  'sources': files('migrations/test_capture.c'),
+  'logins': 'short',
+}}
+
+test_programs += {'guest-integration': {
+  'sources': files('migrations/test_guest.c'),
+  'logins': 'short',
+}}
+
+test_programs += {'large_writes-integration': {
+  'sources': files('migrations/test_large_writes.c'),
+  'suites': ['guest', 'capture'],
+}}
+
+test_programs += {'lastval-integration': {
+  'sources': files('migrations/test_lastval.c'),
+  'suites': ['guest', 'capture'],
+  'logins': 'long',
+}}
+
+test_programs += {'partitions-integration': {
+  'sources': files('migrations/test_partitions.c'),
+  'suites': ['capture', 'guest'],
+  'logins': 'long',
+  'shares': 3,
+}}
+
+test_programs += {'publish-integration': {
+  'sources': files('migrations/test_publish.c'),
+  'suites': ['guest', 'capture'],
+  'logins': 'short',
+}}
+
+test_programs += {'schema_moves-integration': {
+  'sources': files('migrations/test_schema_moves.c'),
+  'suites': ['capture', 'guest'],
+  'logins': 'long',
+  'shares': 4,
+}}
+
+test_programs += {'settings-integration': {
+  'sources': files('migrations/test_settings.c'),
+  'suites': ['guest', 'capture'],
+  'shares': 4,
+}}
+
+test_programs += {'webhook-integration': {
+  'sources': files('migrations/test_webhook_sql.c'),
+  'logins': 'short',
+}}
+
+test_programs += {'fixture-integration': {
+  'sources': files('test_fixture.c'),
+}}
+
+test_programs += {'plans-integration': {
+  'sources': files('test_plans.c'),
+  'links': [relay_dependency, dispatcher_dependency, gateway],
+  'suites': ['relay', 'dispatcher'],
+}}
