@@ -8,47 +8,28 @@
 #include <string.h>
 
 enum {
-    MAX_IN_FLIGHT_MOST = 1000,
     LOOK_MS = 200,        // between claims that ignore the mark
     LOOK_SHARE = 20,      // they take no more than one part of so many
     IDLE_STALE_MS = 1000, // a success is written down once a second
     FAILING_MS = 5000,    // a former owner saw no success for longer: it is probed first
 };
 
-static bool read_number(struct json_object *root, const char *key, double least, double most, bool whole, double *value,
-                        struct error *ret_error) {
-    struct json_object *item = NULL;
-    if (!json_object_is_type(root, json_type_object) || !json_object_object_get_ex(root, key, &item) || !item) {
-        return true;
+static bool read_limits(struct endpoint_version *version, const char *json, struct error *ret_error) {
+    struct settings settings;
+    bool ok = settings_init(&settings, json, ret_error);
+    if (ok) {
+        if (settings.max_in_flight > 0) {
+            version->max_in_flight = version->window_most = (int)settings.max_in_flight;
+        }
+        if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
+            version->deadline_ms = settings.deadline_ms;
+        }
+        version->rate = settings.rate;
+        version->resume_rate = settings.resume_rate;
+        retry_schedule_from_settings(&version->schedule, &settings);
     }
-    double number = json_object_get_double(item);
-    bool is_number =
-        json_object_is_type(item, json_type_int) || (!whole && json_object_is_type(item, json_type_double));
-    if (!is_number || !(number >= least && number <= most)) {
-        return error_set(ret_error, ERROR_USAGE, "settings.%s is not a number from %g to %g", key, least, most);
-    }
-    *value = number;
-    return true;
-}
-
-static bool read_limits(struct endpoint_version *version, const char *settings, struct error *ret_error) {
-    struct json_object *root = json_tokener_parse(settings);
-    double most = 0, deadline = version->deadline_ms;
-    bool ok = read_number(root, "max_in_flight", 1, MAX_IN_FLIGHT_MOST, true, &most, ret_error) &&
-              read_number(root, "deadline_ms", 1, RETRY_DELAY_MOST_MS, true, &deadline, ret_error) &&
-              read_number(root, "rate", 0.0001, 100000, false, &version->rate, ret_error) &&
-              read_number(root, "resume_rate", 0.0001, 100000, false, &version->resume_rate, ret_error);
-    json_object_put(root);
-    if (!ok) {
-        return false;
-    }
-    if (most > 0) {
-        version->max_in_flight = version->window_most = (int)most;
-    }
-    if (deadline < version->deadline_ms) {
-        version->deadline_ms = (unsigned)deadline;
-    }
-    return true;
+    settings_close(&settings);
+    return ok;
 }
 
 static void read_secrets(struct subscription *subscription, const char *json) {
@@ -80,7 +61,7 @@ static struct endpoint_version *version_new(const struct sink *sink, const struc
     version->deadline_ms = sink->deadline_ms;
     retry_schedule_default(&version->schedule);
     version->prepared = read_limits(version, change->settings, &version->fault) &&
-                        retry_schedule_from_settings(change->settings, &version->schedule, &version->fault) &&
+
                         sink->prepare(sink->arg, &version->subscription, &version->fault);
     if (!version->prepared) {
         log_warn("subscription_unusable", LOG_TEXT("subscription", change->name),
@@ -480,11 +461,6 @@ void endpoint_end(struct endpoint_table *table, struct endpoint *endpoint, struc
 
 // ---- What an attempt says
 
-static bool is_fault(enum attempt_class class) {
-    return class == CLASS_DNS || class == CLASS_CONNECT || class == CLASS_TLS || class == CLASS_TIMEOUT ||
-           class == CLASS_HTTP_5XX;
-}
-
 // Too much at once, as far as an answer can say: no answer in time, or 429 and 503. Any other 5xx may be about the job.
 static bool is_overload(const struct attempt_outcome *outcome) {
     return outcome->class == CLASS_TIMEOUT || outcome->class == CLASS_CONNECT || outcome->status == 429 ||
@@ -543,7 +519,7 @@ void endpoint_pause(struct endpoint *endpoint, const struct attempt_outcome *out
 
 void endpoint_learn(struct endpoint *endpoint, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
     endpoint_pause(endpoint, outcome, now_ms);
-    if (is_fault(outcome->class) || outcome->status == 429) {
+    if (attempt_class_is_fault(outcome->class) || outcome->status == 429) {
         fault_seen(endpoint, outcome, now_ms, unit);
         return;
     }

@@ -2,6 +2,7 @@
 // retries; a sink makes one attempt and classifies it. A sink never retries by itself.
 #pragma once
 #include "common/base/error.h"
+#include "common/rules/states.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -37,23 +38,6 @@ enum verdict {
     VERDICT_REJECTED, // never: poison at once
     VERDICT_ABORTED,  // never, because the receiver asked for that: cancelled, which is nobody's fault
 };
-
-// Names of rowbell.attempts.class; attempt_class_name gives the text.
-enum attempt_class {
-    CLASS_DELIVERED,
-    CLASS_DNS,
-    CLASS_CONNECT,
-    CLASS_TLS,
-    CLASS_TIMEOUT,
-    CLASS_HTTP_4XX,
-    CLASS_HTTP_5XX,
-    CLASS_REJECTED,
-    CLASS_LOST,
-    CLASS_EGRESS_DENIED,
-    CLASS_CONDITION,
-    CLASS_ABORTED,
-};
-const char *attempt_class_name(enum attempt_class class);
 
 struct attempt_outcome {
     enum verdict verdict;

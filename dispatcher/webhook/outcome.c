@@ -4,20 +4,6 @@
 #include <strings.h>
 #include <time.h>
 
-static const char *const class_names[] = {
-    [CLASS_DELIVERED] = "delivered", [CLASS_DNS] = "dns",
-    [CLASS_CONNECT] = "connect",     [CLASS_TLS] = "tls",
-    [CLASS_TIMEOUT] = "timeout",     [CLASS_HTTP_4XX] = "http_4xx",
-    [CLASS_HTTP_5XX] = "http_5xx",   [CLASS_REJECTED] = "rejected",
-    [CLASS_LOST] = "lost",           [CLASS_EGRESS_DENIED] = "egress_denied",
-    [CLASS_CONDITION] = "condition", [CLASS_ABORTED] = "aborted",
-};
-
-const char *attempt_class_name(enum attempt_class class) {
-    assert((size_t)class < sizeof class_names / sizeof *class_names);
-    return class_names[class];
-}
-
 // The first row that holds the status wins.
 static const struct status_rule {
     int from, to;

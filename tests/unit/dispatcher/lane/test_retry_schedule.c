@@ -45,6 +45,16 @@ START_TEST(retry_after_is_a_floor_and_not_varied) {
 }
 END_TEST
 
+static bool read_schedule(const char *json, struct retry_schedule *ret_schedule, struct error *ret_error) {
+    struct settings settings;
+    bool ok = settings_init(&settings, json, ret_error);
+    if (ok) {
+        retry_schedule_from_settings(ret_schedule, &settings);
+    }
+    settings_close(&settings);
+    return ok;
+}
+
 START_TEST(settings_override) {
     static const struct {
         const char *settings;
@@ -68,7 +78,7 @@ START_TEST(settings_override) {
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct retry_schedule schedule = {.count = -1};
         struct error error = {0};
-        bool ok = retry_schedule_from_settings(cases[i].settings, &schedule, &error);
+        bool ok = read_schedule(cases[i].settings, &schedule, &error);
         ck_assert_msg(ok == (cases[i].count >= 0), "%s", cases[i].settings);
         ck_assert_msg(schedule.count == cases[i].count, "%s: %d delays", cases[i].settings, schedule.count);
         if (!ok) {
@@ -76,7 +86,7 @@ START_TEST(settings_override) {
         }
     }
     struct retry_schedule schedule;
-    ck_assert(retry_schedule_from_settings("{\"retry\": [0, 1000]}", &schedule, NULL));
+    ck_assert(read_schedule("{\"retry\": [0, 1000]}", &schedule, NULL));
     uint64_t delay;
     ck_assert(retry_schedule_next(&schedule, 1, 0, 0.9, &delay));
     ck_assert_uint_eq(delay, 0);

@@ -1,0 +1,64 @@
+// settings: the settings of a subscription, read from JSON and checked against the table in settings.def. Pure.
+#pragma once
+#include "common/base/error.h"
+#include <stdbool.h>
+#include <stdint.h>
+
+struct json_object;
+
+enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000, SETTINGS_DELAYS_MOST = 50 };
+
+struct setting_delays {
+    bool given;
+    int count;
+    uint64_t ms[SETTINGS_DELAYS_MOST];
+};
+
+enum setting_type {
+    SETTING_BOOLEAN,
+    SETTING_INTEGER,
+    SETTING_DURATION, // whole milliseconds
+    SETTING_RATE,     // per second
+    SETTING_DELAYS,   // an array of durations
+    SETTING_TEXT,
+    SETTING_CERTIFICATES, // common/webhook/pem.h
+    SETTING_SEALED,       // common/webhook/seal.h
+    SETTING_HEADERS,      // common/webhook/webhook_header.h
+    SETTING_STATUSES,     // common/webhook/status_policy.h
+};
+
+// The C type of each setting type.
+typedef bool setting_BOOLEAN;
+typedef unsigned setting_INTEGER, setting_DURATION;
+typedef double setting_RATE;
+typedef struct setting_delays setting_DELAYS;
+typedef const char *setting_TEXT, *setting_CERTIFICATES, *setting_SEALED;
+typedef struct json_object *setting_HEADERS, *setting_STATUSES;
+
+// One field for each row. A missing or null key gives the row's fallback, or zero. Pointers are views of `json`.
+struct settings {
+#define SETTING(key, type, ...) setting_##type key;
+#define STORED SETTING
+#include "common/rules/settings.def"
+    struct json_object *json; // owned
+};
+
+// Checks types, ranges and choices. The code that uses a certificate, a header or a status checks its content. Unknown
+// keys are ignored: an index has keys of its own. ERROR_USAGE names the key. Close the settings also after a failure.
+bool settings_init(struct settings *settings, const char *json, struct error *ret_error);
+void settings_close(struct settings *settings);
+
+// A row of settings.def.
+struct setting {
+    const char *key;
+    const char *flag; // NULL for a STORED row
+    enum setting_type type;
+    unsigned offset;            // in struct settings
+    double least, most;         // of a number, or of each delay
+    double stored_most;         // replaces `most` when stored settings are read; 0: the same
+    double fallback;            // the default of a number
+    const char *const *choices; // of a text; ends with NULL
+    bool index_only;            // a webhook cannot set it
+};
+
+extern const struct setting setting_table[]; // ends with key NULL
