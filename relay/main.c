@@ -78,7 +78,7 @@ static bool check_config(const struct relay_config *config, struct error *ret_er
                          RELAY_BATCH_SIZE);
     }
     if (config->poll_ms != 0 && (config->poll_ms < 10 || config->poll_ms > 60000)) {
-        return error_set(ret_error, ERROR_USAGE, "--poll-ms: must be 10ms to 1m, or 0s for none");
+        return error_set(ret_error, ERROR_USAGE, "--poll: must be 10ms to 1m, or 0s for none");
     }
     if (config->sweep_ms < 1000 || config->sweep_ms > 3600000) {
         return error_set(ret_error, ERROR_USAGE, "--sweep: must be 1s to 1h");

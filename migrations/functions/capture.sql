@@ -62,7 +62,7 @@ begin atomic
   select rowbell.notify('rowbell_events', '');
 end;
 
--- notify: a writer wakes a sleeping relay, and pays nothing while one is awake. poll: relays look every --poll-ms; for
+-- notify: a writer wakes a sleeping relay, and pays nothing while one is awake. poll: relays look every --poll; for
 -- databases with two-phase commit.
 create or replace function rowbell.set_wake(mode text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$

@@ -316,7 +316,7 @@ START_TEST(a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it) {
     pooled_world();
     expect_refusal(NULL, "a connection pooler answers at --database-url", 1); // the relay polls: test_relay.c
     expect_refusal(pooled, "--direct-database-url leads to a transaction pooler", 0);
-    struct daemon *relay = daemon_start("rowbell-relay", WITH("--database-url", pooled, "--poll-ms", "20ms"));
+    struct daemon *relay = daemon_start("rowbell-relay", WITH("--database-url", pooled, "--poll", "20ms"));
     daemon_wait_log(relay, "listen_not_working", SOON_MS);
     sql_wait(conn, SOON_MS,
              "select count(*) = 0 from rowbell.events where fanned_out_at is null and poisoned_at is null");

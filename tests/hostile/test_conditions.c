@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-static const char *const fast[] = {"--poll-ms", "20ms", NULL};
+static const char *const fast[] = {"--poll", "20ms", NULL};
 
 static PGconn *fresh(void) {
     fixture_database();

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const fast[] = {"--poll-ms", "20ms", NULL};
+static const char *const fast[] = {"--poll", "20ms", NULL};
 #define ALL_FANNED "select count(*) = 0 from rowbell.events where fanned_out_at is null"
 
 static PGconn *fresh(void) {
@@ -257,7 +257,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
     // owner, so the relay runs with the least rights that grants.sql gives it. It is there already: it would not start.
     const char *url = fixture_login("rowbell_relay");
     struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll-ms", "20ms", "--database-url", url, NULL});
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url", url, NULL});
     daemon_wait_log(daemon, "relay_started", 10000);
     if (conditions) {
         look_at_events(conn);
@@ -363,7 +363,7 @@ START_TEST(bad_starts_are_one_line_with_a_remedy) {
         {{"--database-url", "postgres://nobody@127.0.0.1:1/x", NULL}, 3, "--database-url"},
         {{"--database-url", "nonsense", NULL}, 2, "postgres://"},
         {{"--batch-size", "201", NULL}, 2, "--batch-size"},
-        {{"--poll-ms", "5", NULL}, 2, "200ms"},
+        {{"--poll", "5", NULL}, 2, "200ms"},
         {{"--frobnicate", NULL}, 2, "--frobnicate"},
         {{"--admin-listen", "127.0.0.1:99999", NULL}, 2, "--admin-listen"},
     };
@@ -569,7 +569,7 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
     sql_run(conn, "select rowbell.set_wake('notify'); listen rowbell_events");
     // No fallback poll, and a sweep an hour away: only NOTIFY can wake it.
     struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll-ms", "0s", "--sweep", "1h", NULL});
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
     daemon_wait_log(daemon, "listen_working", 10000);
     // No lock is not enough: it is taken on another connection than the passes, so perhaps later.
 #define SLEEPS                                                                                                         \
@@ -626,7 +626,7 @@ END_TEST
 START_TEST(a_lost_notify_is_healed_by_the_sweep) {
     PGconn *conn = fresh();
     struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll-ms", "0s", "--sweep", "1s", NULL});
+        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", NULL});
     daemon_wait_log(daemon, "listen_working", 10000);
     sql_wait(conn, 10000, SLEEPS);
     sql_run(conn, "select rowbell.set_wake('poll'); insert into posts values (1, 'x', null)"); // nobody says a word
@@ -722,7 +722,7 @@ START_TEST(behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock) {
     daemon_signal(daemon, SIGTERM);
     ck_assert_int_eq(daemon_wait_exit(daemon, 5000), 0);
     // Not told, it finds out.
-    daemon = daemon_start("rowbell-relay", (const char *const[]){"--database-url", pooled, "--poll-ms", "50ms", NULL});
+    daemon = daemon_start("rowbell-relay", (const char *const[]){"--database-url", pooled, "--poll", "50ms", NULL});
     daemon_wait_log(daemon, "listen_not_working", 20000);
     ck_assert_int_eq((int)relay_metric(daemon, "rowbell_listen_working"), 0);
     sql_run(conn, "insert into posts values (1000, 'x', null)");
