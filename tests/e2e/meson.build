@@ -35,10 +35,23 @@ test_programs += {'index_failover-e2e': {
 
 test_programs += {'dispatcher-e2e': {
   'sources': files(
-    'dispatcher/lane/test_dispatcher.c',
+    'dispatcher/main.c',
     'dispatcher/world.c',
+    'dispatcher/lane/test_crashes.c',
+    'dispatcher/lane/test_isolation.c',
+    'dispatcher/lane/test_limits.c',
+    'dispatcher/lane/test_ordering.c',
+    'dispatcher/lane/test_shards.c',
+    'dispatcher/store/test_claim_cost.c',
+    'dispatcher/store/test_outages.c',
+    'dispatcher/stream/test_append.c',
+    'dispatcher/test_housekeeping.c',
+    'dispatcher/test_program.c',
+    'dispatcher/webhook/test_outcomes.c',
   ),
-  'shares': 3,
+  'links': [dispatcher_dependency],
+  'suites': ['webhook', 'webhook_field'],
+  'shares': 10,
 }}
 
 test_programs += {'fairness-e2e': {
@@ -48,24 +61,6 @@ test_programs += {'fairness-e2e': {
   ),
   'suites': ['hostile', 'dispatcher'],
   'shares': 2,
-}}
-
-test_programs += {'webhook-e2e': {
-  'sources': files(
-    'dispatcher/webhook/test_delivery.c',
-    'dispatcher/world.c',
-  ),
-  'shares': 3,
-}}
-
-test_programs += {'webhook_field-e2e': {
-  'sources': files(
-    'dispatcher/webhook/test_webhook_field.c',
-    'dispatcher/world.c',
-  ),
-  'links': [dispatcher_dependency],
-  'suites': ['webhook'],
-  'shares': 6,
 }}
 
 test_programs += {'webhook_secrets-e2e': {
@@ -81,6 +76,7 @@ test_programs += {'auth-e2e': {
   'sources': files(
     'gateway/auth/main.c',
     'gateway/auth/world.c',
+    'gateway/world.c',
     'gateway/auth/test_asked.c',
     'gateway/auth/test_configuration.c',
     'gateway/auth/test_isolation.c',

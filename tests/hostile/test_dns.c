@@ -16,7 +16,7 @@ static bool all_are_asked(void *arg) {
 }
 
 // Webhooks prefix1 to prefixN, at HOST with %d for the number; the port is the receiver's.
-static void webhooks(PGconn *conn, const char *prefix, int count, const char *host, struct receiver *receiver) {
+static void named_webhooks(PGconn *conn, const char *prefix, int count, const char *host, struct receiver *receiver) {
     char sql[500];
     snprintf(sql, sizeof sql,
              "select count(*) from (select rowbell.add_webhook('%s' || i, 'http://' || replace('%s', '#', i::text) || "
@@ -53,8 +53,8 @@ START_TEST(silent_name_servers_starve_nobody) {
     set_up();
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    webhooks(conn, "dead", SILENT, "n#.silent.test", receiver);
-    webhooks(conn, "good", HEALTHY, "healthy.test", receiver);
+    named_webhooks(conn, "dead", SILENT, "n#.silent.test", receiver);
+    named_webhooks(conn, "good", HEALTHY, "healthy.test", receiver);
     queue_matching(conn, "dead%", 40); // 800 jobs: more than a dispatcher has slots
     dispatcher_start();
     int asked = SILENT;
@@ -85,7 +85,7 @@ START_TEST(with_dead_name_servers_known_addresses_serve) {
     dns_server_set(server, "healthy.test", DNS_ANSWER, "127.0.0.1", 0);
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    webhooks(conn, "good", 1, "healthy.test", receiver);
+    named_webhooks(conn, "good", 1, "healthy.test", receiver);
     queue_matching(conn, "good%", 1);
     dispatcher_start();
     receiver_wait(receiver, 1, HANG_MS);

@@ -24,7 +24,14 @@ test_programs += {'http_client-integration': {
 }}
 
 test_programs += {'http_server-integration': {
-  'sources': files('common/http/server/test_http_server.c'),
+  'sources': files(
+    'common/http/server/main.c',
+    'common/http/server/world.c',
+    'common/http/server/test_admin.c',
+    'common/http/server/test_lifecycle.c',
+    'common/http/server/test_limits.c',
+    'common/http/server/test_protocol.c',
+  ),
 }}
 
 test_programs += {'resolver-integration': {

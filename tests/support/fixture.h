@@ -41,6 +41,9 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql);
 // Waits for condition(arg) in the same way.
 void wait_for(bool (*condition)(void *arg), void *arg, unsigned deadline_ms, const char *what);
 
+// A list of arguments.
+#define WITH(...) ((const char *const[]){__VA_ARGS__, NULL})
+
 // One of our programs, run with these arguments (NULL-terminated, without argv[0]) plus --database-url unless given.
 struct daemon {
     pid_t pid;

@@ -2,8 +2,6 @@
 #pragma once
 #include "tests/support/fixture.h"
 
-#define WITH(...) ((const char *const[]){__VA_ARGS__, NULL})
-
 struct gateway {
     struct daemon *daemon;
     int port;

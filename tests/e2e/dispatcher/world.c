@@ -1,6 +1,7 @@
 #include "tests/e2e/dispatcher/world.h"
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 const char *const plain[] = {"--allow-egress", "127.0.0.1", NULL};
@@ -29,7 +30,15 @@ int webhook(PGconn *conn, const char *name, struct receiver *receiver, const cha
     return (int)sql_int(conn, sql);
 }
 
-// One event for each of count new rows, and a job of each for the subscription, as a relay leaves them.
+void webhooks(PGconn *conn, const char *prefix, int count, const char *url, const char *more_options) {
+    char sql[500];
+    snprintf(sql, sizeof sql,
+             "select count(*) from (select rowbell.add_webhook('%s' || i, '%s/%s' || i, '{*}', null, "
+             "'{\"allow_http\": true%s}') from generate_series(1, %d) i) added",
+             prefix, url, prefix, more_options, count);
+    sql_run(conn, sql);
+}
+
 void queue(PGconn *conn, int subscription, int count) {
     char sql[600];
     snprintf(
@@ -66,18 +75,38 @@ void stop(struct daemon *daemon) {
     ck_assert_int_eq(daemon_wait_exit(daemon, HANG_MS), 0);
 }
 
-int distinct_ids(struct receiver *receiver) {
-    int count = receiver_count(receiver), distinct = 0;
+static int compare_texts(const void *a, const void *b) {
+    return strcmp(*(const char *const *)a, *(const char *const *)b);
+}
+
+static int count_distinct(struct receiver *receiver, int count, bool by_path) {
+    int distinct = 0;
+    char **seen = calloc((size_t)count + 1, sizeof *seen);
     for (int i = 0; i < count; i++) {
-        struct received one = receiver_get(receiver, i);
-        bool seen = false;
-        for (int k = 0; k < i && !seen; k++) {
-            struct received other = receiver_get(receiver, k);
-            seen = strcmp(received_header(&one, "webhook-id"), received_header(&other, "webhook-id")) == 0;
-        }
-        distinct += !seen;
+        struct received got = receiver_get(receiver, i);
+        ck_assert_int_gt(asprintf(&seen[i], "%s %s", by_path ? got.path : "", received_header(&got, "webhook-id")), 0);
     }
+    qsort(seen, (size_t)count, sizeof *seen, compare_texts);
+    for (int i = 0; i < count; i++) {
+        distinct += i == 0 || strcmp(seen[i - 1], seen[i]) != 0;
+    }
+    for (int i = 0; i < count; i++) {
+        free(seen[i]);
+    }
+    free(seen);
     return distinct;
+}
+
+int distinct_ids(struct receiver *receiver) {
+    return count_distinct(receiver, receiver_count(receiver), false);
+}
+
+int distinct_of(struct receiver *receiver, int count) {
+    return count_distinct(receiver, count, true);
+}
+
+int distinct_deliveries(struct receiver *receiver) {
+    return distinct_of(receiver, receiver_count(receiver));
 }
 
 #define SHARDS_BY_OWNER                                                                                                \

@@ -1,5 +1,4 @@
 #include "tests/e2e/gateway/world.h"
-#include "common/base/clock.h"
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -16,28 +15,41 @@ PGconn *db;
 void fresh_database(void) {
     fixture_database();
     db = fixture_connect();
-    sql_run(db, "update rowbell.installation set id = replace(gen_random_uuid()::text, '-', '')");
 }
 
-int64_t log_append_quietly(const char *table, const char *prefix, int count, int key_bytes) {
-    char sql[1200];
+static int64_t log_insert(const char *scope, const char *table, const char *prefix, int count, int key_bytes,
+                          bool notify) {
+    char sql[1500];
     snprintf(sql, sizeof sql,
              "with newest as (select max(position) as p from rowbell.stream_log where stream_id = 1),"
              " batch as (select p, greatest(p + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint) as f"
              "             from newest)"
              " insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op)"
-             " select 1, f + i, case when i = 0 then p else f + i - 1 end, i, null, '%s', rpad('%s' || i, %d, 'x'),"
-             "        'update'"
+             " select 1, f + i, case when i = 0 then p else f + i - 1 end, i, %s, '%s',"
+             "        coalesce(rpad('%s' || i, nullif(%d, 0), 'x'), '%s' || i), 'update'"
              "   from batch, generate_series(0, %d - 1) as i order by i",
-             table, prefix, key_bytes, count);
+             scope, table, prefix, key_bytes, prefix, count);
     sql_run(db, sql);
-    return sql_int(db, "select max(position) from rowbell.stream_log where stream_id = 1");
+    if (notify) {
+        sql_run(db, "select pg_notify('rowbell_stream', (select max(position)::text from rowbell.stream_log))");
+    }
+    return log_newest();
+}
+
+int64_t log_append_quietly(const char *table, const char *prefix, int count, int key_bytes) {
+    return log_insert("null", table, prefix, count, key_bytes, false);
 }
 
 int64_t log_append(const char *table, const char *prefix, int count) {
-    int64_t newest = log_append_quietly(table, prefix, count, (int)strlen(prefix) + 4);
-    sql_run(db, "select pg_notify('rowbell_stream', (select max(position)::text from rowbell.stream_log))");
-    return newest;
+    return log_insert("null", table, prefix, count, (int)strlen(prefix) + 4, true);
+}
+
+int64_t append_rows(const char *scope, const char *table, const char *prefix, int count, bool notify) {
+    return log_insert(scope, table, prefix, count, 0, notify);
+}
+
+int64_t append(const char *scope, const char *table, const char *prefix, int count) {
+    return append_rows(scope, table, prefix, count, true);
 }
 
 int64_t log_newest(void) {
@@ -81,11 +93,12 @@ void check_body(struct sse_client *client, const char *format, ...) {
     ck_assert_str_eq(body_of(client), expected);
 }
 
+static bool has_caught_up(void *gateway) {
+    return gateway_metric(gateway, "rowbell_stream_position") == (double)log_newest();
+}
+
 void wait_gateway(const struct gateway *gateway) {
-    uint64_t end = clock_ms() + SOON_MS;
-    while (gateway_metric(gateway, "rowbell_stream_position") != (double)log_newest()) {
-        ck_assert_msg(clock_ms() < end, "the gateway does not reach the log's end");
-    }
+    wait_for(has_caught_up, (void *)gateway, 4 * HANG_MS, "the gateway reaches the end of the log");
 }
 
 void check_reset(const struct gateway *gateway, const char *target, const char *header, const char *reason) {

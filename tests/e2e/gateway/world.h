@@ -10,10 +10,13 @@ enum { SOON_MS = HANG_MS };
 extern PGconn *db;
 void fresh_database(void); // sets db
 
-// Appends `count` entries <prefix>0, <prefix>1, ... padded to `key_bytes`, as one batch; says nothing to anybody.
+// Appends `count` entries <prefix>0, <prefix>1, ... padded to `key_bytes`, as one batch; does not notify.
 // Returns the newest position.
 int64_t log_append_quietly(const char *table, const char *prefix, int count, int key_bytes);
-int64_t log_append(const char *table, const char *prefix, int count); // and tells the gateways
+int64_t log_append(const char *table, const char *prefix, int count); // also notifies the gateways
+// The same with a scope (an SQL expression) and keys without padding.
+int64_t append_rows(const char *scope, const char *table, const char *prefix, int count, bool notify);
+int64_t append(const char *scope, const char *table, const char *prefix, int count); // notifies
 int64_t log_newest(void);
 void each_position(void (*each)(void *arg, int64_t position, int64_t prev, const char *key), void *arg, int64_t after);
 

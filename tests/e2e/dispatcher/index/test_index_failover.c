@@ -10,7 +10,6 @@
 
 enum { SERVERS = 3, WAIT_MS = HANG_MS, LOST = 200 };
 
-#define WITH(...) ((const char *const[]){__VA_ARGS__, NULL})
 #define LAST_SEQ "select last_value from rowbell.events_seq_seq"
 #define QUIET                                                                                                          \
     "select not exists (select from rowbell.events where fanned_out_at is null) and not exists (select from "          \

@@ -12,14 +12,6 @@
 
 enum { HOLD_MS = 3600000 };
 
-static void webhooks(PGconn *conn, const char *prefix, int count, struct receiver *receiver) {
-    char name[40];
-    for (int i = 0; i < count; i++) {
-        snprintf(name, sizeof name, "%s%d", prefix, i);
-        webhook(conn, name, receiver, "");
-    }
-}
-
 // The slots that endpoints of this name hold: leases that run.
 #define LEASES(names)                                                                                                  \
     "(select count(*) from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id where s.name like " \
@@ -32,8 +24,8 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     PGconn *conn = fresh();
     struct receiver *slow = receiver_start(), *well = receiver_start();
     receiver_answer(slow, 200, NULL, HOLD_MS);
-    webhooks(conn, "slow", 20, slow);
-    webhooks(conn, "well", 20, well);
+    webhooks(conn, "slow", 20, receiver_url(slow), "");
+    webhooks(conn, "well", 20, receiver_url(well), "");
     queue_matching(conn, "slow%", 30);
     start(webhook_only);
     receiver_wait(slow, 192, HANG_MS); // all that endpoints may hold that nobody knows
@@ -50,14 +42,14 @@ START_TEST(more_slow_endpoints_than_slots_leave_room_for_newcomers) {
     PGconn *conn = fresh();
     struct receiver *slow = receiver_start(), *well = receiver_start();
     receiver_answer(slow, 200, NULL, 1500);
-    webhooks(conn, "slow", 200, slow);
+    webhooks(conn, "slow", 200, receiver_url(slow), "");
     queue_matching(conn, "slow%", 1);
     start(small);
     sql_wait(conn, HANG_MS, "select " DELIVERED("slow%") " = 200"); // each is known now
     receiver_answer(slow, 200, NULL, HOLD_MS);
     queue_matching(conn, "slow%", 5);
     receiver_wait(slow, 200 + 32, HANG_MS);
-    webhooks(conn, "well", 20, well); // nobody knows them
+    webhooks(conn, "well", 20, receiver_url(well), ""); // nobody knows them
     queue_matching(conn, "well%", 10);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 200");
     ck_assert_int_le(sql_int(conn, "select " LEASES("slow%")), 32);
@@ -89,7 +81,7 @@ START_TEST(events_of_any_size_stop_nobody) {
     large_events(conn, subscription, LARGE, 20 << 20);
     large_events(conn, subscription, 1, 40 << 20);
     large_events(conn, webhook(conn, "middle", large, ""), 30, 200 << 10);
-    webhooks(conn, "well", 5, well);
+    webhooks(conn, "well", 5, receiver_url(well), "");
     queue_matching(conn, "well%", 100);
     struct daemon *daemon = start(webhook_only);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 500");

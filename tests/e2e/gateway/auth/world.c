@@ -1,5 +1,4 @@
 #include "tests/e2e/gateway/auth/world.h"
-#include "common/base/clock.h"
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -9,37 +8,6 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-// ---- the log ----
-
-PGconn *db;
-
-void fresh_database(void) {
-    fixture_database();
-    db = fixture_connect();
-    sql_run(db, "update rowbell.installation set id = replace(gen_random_uuid()::text, '-', '')");
-}
-
-int64_t append_rows(const char *scope, const char *table, const char *prefix, int count, bool tell) {
-    char sql[1500];
-    snprintf(sql, sizeof sql,
-             "with newest as (select max(position) as p from rowbell.stream_log where stream_id = 1),"
-             " batch as (select p, greatest(p + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint) as f"
-             "             from newest)"
-             " insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op)"
-             " select 1, f + i, case when i = 0 then p else f + i - 1 end, i, %s, '%s', '%s' || i, 'update'"
-             "   from batch, generate_series(0, %d - 1) as i order by i",
-             scope, table, prefix, count);
-    sql_run(db, sql);
-    if (tell) {
-        sql_run(db, "select pg_notify('rowbell_stream', (select max(position)::text from rowbell.stream_log))");
-    }
-    return sql_int(db, "select max(position) from rowbell.stream_log where stream_id = 1");
-}
-
-int64_t append(const char *scope, const char *table, const char *prefix, int count) {
-    return append_rows(scope, table, prefix, count, true);
-}
-
 // ---- the gateway ----
 
 struct gateway gateway_told_all(const char *const *extra) {
@@ -48,14 +16,6 @@ struct gateway gateway_told_all(const char *const *extra) {
         arguments[2 + i] = extra[i];
     }
     return gateway_start(arguments);
-}
-
-void wait_gateway(const struct gateway *gateway) {
-    uint64_t end = clock_ms() + 4 * SOON_MS; // for 50,000 entries and sanitizers
-    double newest = (double)sql_int(db, "select max(position) from rowbell.stream_log where stream_id = 1");
-    while (gateway_metric(gateway, "rowbell_stream_position") != newest) {
-        ck_assert_msg(clock_ms() < end, "the gateway does not reach the log's end");
-    }
 }
 
 struct sse_client *open_as(const struct gateway *gateway, const char *target, const char *format, ...) {
@@ -73,12 +33,8 @@ int status_of(struct sse_client *client) {
     return atoi(sse_wait(client, "\r\n\r\n", SOON_MS) + strlen("HTTP/1.1 "));
 }
 
-static bool is_closed(void *client) {
-    return sse_closed(client);
-}
-
 void wait_closed(struct sse_client *client, unsigned deadline_ms) {
-    wait_for(is_closed, client, deadline_ms, "the end of the stream");
+    wait_for(stream_is_closed, client, deadline_ms, "the end of the stream");
 }
 
 bool has(struct sse_client *client, const char *text) {

@@ -1,26 +1,15 @@
-// A gateway on a log that the tests write, clients of it, and an application that it asks.
+// For the tests of authentication: clients with credentials, and an application that answers callouts.
 #pragma once
-#include "tests/support/fixture.h"
-#include "tests/support/gateway.h"
+#include "tests/e2e/gateway/world.h"
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { SOON_MS = HANG_MS };
-
 #define SECRET "a secret of forty characters, not fewer!"
 
-extern PGconn *db;
-void fresh_database(void); // sets db
-// Appends count entries of this scope (an SQL expression) with the keys <prefix>0, ...; tells the gateways when `tell`.
-// Returns the newest position.
-int64_t append_rows(const char *scope, const char *table, const char *prefix, int count, bool tell);
-int64_t append(const char *scope, const char *table, const char *prefix, int count);
-
-// It logs all that it ever logs: no secret may be among that.
+// A gateway with debug logging, to check that no secret is logged.
 struct gateway gateway_told_all(const char *const *extra);
-void wait_gateway(const struct gateway *gateway); // until it has everything that is in the log
 // With these header lines.
 struct sse_client *open_as(const struct gateway *gateway, const char *target, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -28,8 +17,7 @@ int status_of(struct sse_client *client);
 void wait_closed(struct sse_client *client, unsigned deadline_ms);
 bool has(struct sse_client *client, const char *text);
 void check_come_again(struct sse_client *client); // 200, the stream's type, a retry, the end
-// A client that sees only its own: the foreign event is before the own one, so once that is there the other had its
-// time.
+// Checks that the client sees only its own scope. The foreign event is appended first, so it would arrive first.
 void check_sees_only(const struct gateway *gateway, struct sse_client *client, const char *own, const char *foreign);
 
 // Answers every request in its thread with what it was last told; keeps the last request's head.
