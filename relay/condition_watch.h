@@ -1,16 +1,15 @@
-// condition_watch: what this relay knows of slow conditions: how often each was slow, and which are not to be evaluated
-// any more. Pure.
+// condition_watch: counts how often each condition was slow in this relay, and decides which ones to skip. Pure.
 //
-// A condition that was slow three times is aside. The database is told so too (rowbell.condition_put_aside), for all
-// relays; but who holds a lock on the subscription's row can keep that from being written, and not what is here. A
-// condition is named by a key of the database's, which changes with it.
+// A condition that was slow three times is put aside. rowbell.condition_put_aside records that for all relays. A lock
+// on the subscription's row can prevent that write, so the relay also remembers it here. The database gives each
+// condition a key, which changes when the condition changes.
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 enum {
-    CONDITION_KEY_BYTES = 32, // with its zero
+    CONDITION_KEY_BYTES = 32, // including the terminator
     CONDITION_WATCH_SLOTS = 64,
     CONDITION_SLOW_MOST = 3,          // then it is aside
     CONDITION_FORGET_MS = 10 * 60000, // after it was slow last
@@ -21,13 +20,14 @@ struct condition_watch {
         char key[CONDITION_KEY_BYTES]; // "": free
         int slow;
         uint64_t slow_at_ms;
-    } slots[CONDITION_WATCH_SLOTS]; // full: the one that was slow longest ago makes room
+    } slots[CONDITION_WATCH_SLOTS]; // when full, the least recently slow one is replaced
 };
 
-// It was slow. Returns whether it is aside from this time on.
+// Counts one slow evaluation. Returns true if this one puts the condition aside.
 bool condition_watch_slow(struct condition_watch *watch, const char *key, uint64_t now_ms);
-// The keys of those that are aside, as views into it. Returns how many.
+// Writes the keys of the conditions that are aside (views). Returns their number.
 size_t condition_watch_aside(struct condition_watch *watch, uint64_t now_ms,
                              const char *ret_keys[static CONDITION_WATCH_SLOTS]);
-// The database knows all that are aside. A person may bring one back there; slow once more, it is aside again.
+// Call this when the database has recorded all conditions that are aside. An operator may enable one again there; one
+// more slow evaluation then puts it aside again.
 void condition_watch_recorded(struct condition_watch *watch);

@@ -1,87 +1,131 @@
 #include "relay/low_water.h"
+#include <stdlib.h>
 #include <string.h>
 
 enum {
-    CHEAP_CLAIM_MS = 2, // below this no mark is kept: then a late commit waits for nothing
+    CHEAP_SWEEP_MS = 2, // while a sweep is faster than this, every pass is a sweep
     SAMPLE_EVERY_MS = 200,
-    BARE_EVERY_MS = 3000, // a pass without the mark, at the least
-    BARE_SHARE = 20,      // and such passes take at most one part in so many of the time
+    SWEEP_PAUSE_MS = 3000,   // the pause between two sweeps is this long,
+    SWEEP_PAUSE_FACTOR = 20, // or this multiple of a sweep's duration if that is longer
 };
+
+struct low_water_snapshot low_water_snapshot_parse(const char *text) {
+    struct low_water_snapshot snapshot = {0};
+    char *separator = strchr(text, ':');
+    if (!separator) {
+        return snapshot;
+    }
+    snapshot.xmax = strtoull(separator + 1, &separator, 10);
+    while (separator[0] && separator[1]) {
+        uint64_t xid = strtoull(separator + 1, &separator, 10);
+        if (snapshot.running_count == LOW_WATER_WRITERS) {
+            snapshot.xmax = xid;
+            break;
+        }
+        snapshot.running[snapshot.running_count++] = xid;
+    }
+    return snapshot;
+}
 
 void low_water_init(struct low_water *water) {
     *water = (struct low_water){0};
 }
 
-static bool bare_is_due(const struct low_water *water, uint64_t now_ms) {
-    uint64_t rest_ms = (uint64_t)(water->bare_ms * BARE_SHARE);
-    return now_ms - water->bare_at_ms >= (rest_ms > BARE_EVERY_MS ? rest_ms : BARE_EVERY_MS);
-}
-
-int64_t low_water_next(const struct low_water *water, uint64_t now_ms) {
-    return water->needed && !bare_is_due(water, now_ms) ? water->mark : 0;
+const struct low_water_window *low_water_begin_pass(struct low_water *water, uint64_t sweep_every_ms, uint64_t now_ms) {
+    uint64_t pause_ms = now_ms - water->swept_at_ms;
+    if (pause_ms >= sweep_every_ms ||
+        (pause_ms >= SWEEP_PAUSE_MS && (double)pause_ms >= water->sweep_ms * SWEEP_PAUSE_FACTOR)) {
+        water->window.top = 0;
+        water->window.writer_count = 0;
+    }
+    return &water->window;
 }
 
 bool low_water_wants_sample(const struct low_water *water, uint64_t now_ms) {
     return water->needed && now_ms - water->sampled_at_ms >= SAMPLE_EVERY_MS;
 }
 
+// Dropping a sample is always safe: it can only lower a floor or the top.
+static void drop_sample(struct low_water *water, int index) {
+    water->sample_count--;
+    memmove(water->samples + index, water->samples + index + 1,
+            (size_t)(water->sample_count - index) * sizeof *water->samples);
+}
+
 void low_water_on_sample(struct low_water *water, const struct low_water_sample *sample, uint64_t now_ms) {
     water->sampled_at_ms = now_ms;
-    if (sample->seq == water->sampled_seq) {
-        return;
-    }
-    water->sampled_seq = sample->seq;
-    if (water->sample_count == LOW_WATER_SAMPLES) {
-        // A long writer holds everything back. Keep the oldest ones, which will be useful first, and thin out the rest.
-        int kept = 0;
-        for (int i = 0; i < LOW_WATER_SAMPLES; i += 2) {
-            water->samples[kept++] = water->samples[i];
+    if (water->sample_count > 0) {
+        const struct low_water_sample *last = &water->samples[water->sample_count - 1];
+        if (sample->seq < last->seq || sample->xid <= last->xid) {
+            water->sample_count = 0; // the sequence was reset, or a pooler now leads to another server
+            return;
         }
-        water->sample_count = kept;
+        if (sample->seq == last->seq) {
+            return;
+        }
+    }
+    if (water->sample_count == LOW_WATER_SAMPLES) {
+        drop_sample(water, LOW_WATER_SAMPLES / 2);
     }
     water->samples[water->sample_count++] = *sample;
 }
 
-// The highest seq such that every row at or below it was visible to a snapshot with this xmin, or will never exist.
-static int64_t settled(struct low_water *water, uint64_t xmin) {
-    int usable = 0;
-    while (usable < water->sample_count && water->samples[usable].xid <= xmin) {
-        usable++;
+// Transactions with this id or a higher one write only above the result.
+static int64_t floor_of(const struct low_water *water, uint64_t xid) {
+    int64_t seq = 0;
+    for (int i = 0; i < water->sample_count && water->samples[i].xid <= xid; i++) {
+        seq = water->samples[i].seq;
     }
-    if (usable == 0) {
-        return 0;
-    }
-    int64_t seq = water->samples[usable - 1].seq;
-    // The newest usable one says all that the older ones do; it stays for the passes to come.
-    memmove(water->samples, water->samples + usable - 1,
-            (size_t)(water->sample_count - usable + 1) * sizeof *water->samples);
-    water->sample_count -= usable - 1;
     return seq;
 }
 
-void low_water_on_pass(struct low_water *water, const struct low_water_pass *pass, uint64_t now_ms) {
-    if (pass->mark == 0) {
-        water->bare_ms = pass->claim_ms;
-        water->bare_at_ms = now_ms;
-        water->needed = pass->claim_ms >= CHEAP_CLAIM_MS;
-        if (!water->needed) {
-            water->mark = 0;
-            water->sample_count = 0;
-            return;
+// A sample gives the floor for the ids from its own to the next sample's. It is useless when all of them have ended.
+static void drop_useless_samples(struct low_water *water, const struct low_water_snapshot *snapshot) {
+    for (int i = water->sample_count - 2; i >= 0; i--) {
+        uint64_t first = water->samples[i].xid, end = water->samples[i + 1].xid;
+        bool useful = end > snapshot->xmax;
+        for (int k = 0; k < snapshot->running_count && !useful; k++) {
+            useful = first <= snapshot->running[k] && snapshot->running[k] < end;
+        }
+        if (!useful) {
+            drop_sample(water, i);
         }
     }
-    if (pass->marked + pass->left < pass->claimed) {
-        water->mark = 0; // seen and left: it will be claimed again, wherever it is
+}
+
+// The pass fanned out every event up to the result that was visible and not locked.
+static int64_t reach_of(const struct low_water_claim *claim) {
+    if (claim->unfinished) {
+        return claim->lowest - 1;
+    }
+    return claim->full ? claim->highest : INT64_MAX;
+}
+
+void low_water_on_pass(struct low_water *water, const struct low_water_claim *claim, uint64_t now_ms) {
+    struct low_water_window *window = &water->window;
+    const struct low_water_snapshot *snapshot = &claim->snapshot;
+    if (window->top == 0) {
+        water->sweep_ms = claim->duration_ms;
+        water->swept_at_ms = now_ms;
+        water->needed = claim->duration_ms >= CHEAP_SWEEP_MS;
+    }
+    if (!water->needed) {
+        water->sample_count = 0;
         return;
     }
-    if (pass->left > 0) {
-        return; // above the mark, where the next pass finds it
+    // Transactions at or above xmax may be running too, but the snapshot does not list them.
+    int64_t limit = floor_of(water, snapshot->xmax), reach = reach_of(claim);
+    window->top = reach < limit ? reach : limit;
+    window->writer_count = 0;
+    for (int i = 0; i < snapshot->running_count; i++) {
+        struct low_water_writer writer = {snapshot->running[i], floor_of(water, snapshot->running[i])};
+        if (writer.floor < window->top) {
+            window->writers[window->writer_count++] = writer;
+        }
     }
-    int64_t seq = settled(water, pass->xmin);
-    if (pass->full && pass->highest < seq) {
-        seq = pass->highest;
-    }
-    if (seq > water->mark) {
-        water->mark = seq;
-    }
+    drop_useless_samples(water, snapshot);
+}
+
+int64_t low_water_mark(const struct low_water *water) {
+    return water->window.writer_count > 0 ? water->window.writers[0].floor : water->window.top;
 }

@@ -1,50 +1,71 @@
-// low_water: the low-water mark of claims: rows at or below it need not be looked at. Pure.
+// low_water: decides where a claim starts in the index of waiting events. Pure.
 //
-// A claim that starts at the front of its index walks over every row that was fanned out and not yet vacuumed: for
-// ever, while any old snapshot is held. The mark skips them. It is an optimisation and never a cursor: it only rises
-// past seqs whose writers have all ended and whose rows this relay saw in one snapshot, and passes without it look
-// below it again (a row comes back there when another relay dies in mid-pass).
+// Events that were fanned out stay in that index until vacuum removes them, and any old snapshot stops vacuum. A claim
+// that starts at the front reads all of them. The window lets it start later (docs/decisions/0003 has the proof):
 //
-// The rule (docs/decisions/0003): a sample is (S, X): first the sequence's last value S is read, then a transaction id
-// X of our own is taken. Whoever took a seq <= S got its own id before, so below X. When the oldest running transaction
-// of a pass's snapshot (xmin) is >= X, they have all ended, and that pass saw every row <= S.
+//   seq  0 ........... floor of A ........... floor of B ........... top ...........>
+//          all done    | only the open        | only A and B can     | not examined
+//                      | transaction A can    | add events here      | yet
+//               low-water mark   add events here
+//
+// A claim starts above the top. If A or B has ended in the claim's snapshot, it starts above that writer's floor.
+// The window is an optimisation and never a cursor. A sweep is a pass without it: it finds the events that this relay
+// skipped because they were locked, and that their holder did not fan out.
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { LOW_WATER_SAMPLES = 64 };
+enum { LOW_WATER_SAMPLES = 64, LOW_WATER_WRITERS = 128 };
 
+// The last value of the sequence, and a transaction id that was assigned after it was read. A writer gets its id before
+// its first seq. So a transaction with this id or a higher one writes only above this seq.
 struct low_water_sample {
     int64_t seq;
     uint64_t xid;
 };
 
+// Every transaction below xmax has ended, except those listed. If more are running than fit, xmax is the first id that
+// does not fit.
+struct low_water_snapshot {
+    uint64_t xmax;
+    int running_count;
+    uint64_t running[LOW_WATER_WRITERS]; // ascending
+};
+
+struct low_water_window {
+    int64_t top; // 0: no window, the pass is a sweep
+    int writer_count;
+    struct low_water_writer {
+        uint64_t xid;
+        int64_t floor;            // all events of this transaction are above it
+    } writers[LOW_WATER_WRITERS]; // ascending
+};
+
+// What the claim of a pass found.
+struct low_water_claim {
+    int64_t lowest, highest; // claimed seqs; 0 if there were none
+    bool full;               // a whole batch: more events may wait above highest
+    bool unfinished;         // some claimed events were not fanned out
+    double duration_ms;
+    struct low_water_snapshot snapshot;
+};
+
 struct low_water {
-    int64_t mark;   // 0: none
-    bool needed;    // a claim without it costs too much
-    double bare_ms; // what a claim without it cost last
-    uint64_t bare_at_ms;
-    uint64_t sampled_at_ms;
-    int64_t sampled_seq;
+    struct low_water_window window;
+    bool needed;     // a sweep is expensive
+    double sweep_ms; // duration of the last sweep's claim
+    uint64_t swept_at_ms, sampled_at_ms;
     struct low_water_sample samples[LOW_WATER_SAMPLES]; // oldest first
     int sample_count;
 };
 
-// What a pass says of its claim.
-struct low_water_pass {
-    int64_t mark; // that it was given
-    int64_t claimed, marked;
-    int64_t left;    // of the claimed: to the pass that follows at once
-    int64_t highest; // seq that was claimed; 0: none
-    bool full;       // a whole batch: rows above highest were not looked at
-    double claim_ms;
-    uint64_t xmin; // of the snapshot
-};
+// Reads the text form of a pg_snapshot, "xmin:xmax:id,id".
+struct low_water_snapshot low_water_snapshot_parse(const char *text);
 
 void low_water_init(struct low_water *water); // also after each error and on each new connection
-// The mark for the next pass: 0 when none is needed, or when it is time to look below.
-int64_t low_water_next(const struct low_water *water, uint64_t now_ms);
-// Take a sample with the next pass? About five a second, and only while a mark is needed and the sequence moves.
+// Returns the window for a pass that starts now (view). Passes without one are at most sweep_every_ms apart.
+const struct low_water_window *low_water_begin_pass(struct low_water *water, uint64_t sweep_every_ms, uint64_t now_ms);
 bool low_water_wants_sample(const struct low_water *water, uint64_t now_ms);
 void low_water_on_sample(struct low_water *water, const struct low_water_sample *sample, uint64_t now_ms);
-void low_water_on_pass(struct low_water *water, const struct low_water_pass *pass, uint64_t now_ms);
+void low_water_on_pass(struct low_water *water, const struct low_water_claim *claim, uint64_t now_ms);
+int64_t low_water_mark(const struct low_water *water); // no transaction can add an event at or below it

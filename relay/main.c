@@ -28,7 +28,7 @@ static const struct metric metrics[] = {
 #undef METRIC
 };
 
-struct relay_program {
+struct relay_daemon {
     struct process process;
     struct relay_config config;
     struct relay relay;
@@ -37,35 +37,35 @@ struct relay_program {
 };
 
 static void on_up(void *arg) {
-    struct relay_program *self = arg;
-    admin_endpoint_set_ready(self->process.admin, NULL);
-    if (self->started) {
+    struct relay_daemon *daemon = arg;
+    admin_endpoint_set_ready(daemon->process.admin, NULL);
+    if (daemon->started) {
         log_info("database_connected");
     } else {
-        log_info("relay_started", LOG_TEXT("admin", admin_endpoint_address(self->process.admin)),
-                 LOG_INT("poll_ms", self->config.poll_ms));
-        self->started = true;
+        log_info("relay_started", LOG_TEXT("admin", admin_endpoint_address(daemon->process.admin)),
+                 LOG_INT("poll_ms", daemon->config.poll_ms));
+        daemon->started = true;
     }
 }
 
 static void on_down(void *arg, const struct error *error, bool first) {
-    struct relay_program *self = arg;
-    if (self->process.stopping) {
+    struct relay_daemon *daemon = arg;
+    if (daemon->process.stopping) {
         return;
     }
-    admin_endpoint_set_ready(self->process.admin, "database: not connected");
-    // With --once a lost connection comes back; what takes a person does not.
+    admin_endpoint_set_ready(daemon->process.admin, "database: not connected");
+    // With --once, a lost connection is retried, but an error that needs an operator ends the process.
     bool lost = error->code == ERROR_CONNECT || error->code == ERROR_TIMEOUT;
-    if (first || (self->config.once && !lost)) {
-        process_fail(&self->process, error);
+    if (first || (daemon->config.once && !lost)) {
+        process_fail(&daemon->process, error);
     } else {
         log_warn("database_lost", LOG_TEXT("error", error->text));
     }
 }
 
 static void on_stop(void *arg) {
-    struct relay_program *self = arg;
-    relay_store_pg_close(self->store);
+    struct relay_daemon *daemon = arg;
+    relay_store_pg_close(daemon->store);
 }
 
 static void on_drained(void *arg) {
@@ -73,10 +73,6 @@ static void on_drained(void *arg) {
 }
 
 static bool check_config(const struct relay_config *config, struct error *ret_error) {
-    if (config->batch_size != RELAY_BATCH_SIZE) {
-        return error_set(ret_error, ERROR_USAGE, "--batch-size %ld: only %d is supported", config->batch_size,
-                         RELAY_BATCH_SIZE);
-    }
     if (config->poll_ms != 0 && (config->poll_ms < 10 || config->poll_ms > 60000)) {
         return error_set(ret_error, ERROR_USAGE, "--poll: must be 10ms to 1m, or 0s for none");
     }
@@ -87,35 +83,36 @@ static bool check_config(const struct relay_config *config, struct error *ret_er
 }
 
 int main(int argc, char **argv) {
-    static struct relay_program self;
-    if (!process_init(&self.process, &program, argc, argv, &self.config)) {
-        return self.process.exit_status;
+    static struct relay_daemon daemon;
+    if (!process_init(&daemon.process, &program, argc, argv, &daemon.config)) {
+        return daemon.process.exit_status;
     }
     metrics_init(metrics, METRIC_COUNT);
     struct error error;
-    if (!check_config(&self.config, &error)) {
-        process_fail(&self.process, &error);
-        return process_run(&self.process);
+    if (!check_config(&daemon.config, &error)) {
+        process_fail(&daemon.process, &error);
+        return process_run(&daemon.process);
     }
-    self.store = relay_store_pg_new(&self.process.loop, &(struct relay_store_pg_options){
-                                                            .url = self.config.common.database_url,
-                                                            .direct_url = self.config.common.direct_database_url,
-                                                            .once = self.config.once,
-                                                            .sweep_ms = (unsigned)self.config.sweep_ms,
-                                                            .relay = &self.relay,
-                                                            .arg = &self,
-                                                            .on_up = on_up,
-                                                            .on_down = on_down,
-                                                        });
-    relay_init(&self.relay, relay_store_pg_port(self.store),
+    daemon.store = relay_store_pg_new(&daemon.process.loop, &(struct relay_store_pg_options){
+                                                                .url = daemon.config.common.database_url,
+                                                                .direct_url = daemon.config.common.direct_database_url,
+                                                                .once = daemon.config.once,
+                                                                .sweep_ms = (unsigned)daemon.config.sweep_ms,
+                                                                .relay = &daemon.relay,
+                                                                .arg = &daemon,
+                                                                .on_up = on_up,
+                                                                .on_down = on_down,
+                                                            });
+    relay_init(&daemon.relay, relay_store_pg_port(daemon.store),
                &(struct relay_options){
-                   .poll_ms = (uint32_t)self.config.poll_ms,
-                   .sweep_ms = (uint32_t)self.config.sweep_ms,
-                   .once = self.config.once,
+                   .poll_ms = (uint32_t)daemon.config.poll_ms,
+                   .sweep_ms = (uint32_t)daemon.config.sweep_ms,
+                   .once = daemon.config.once,
+                   .random = random_of_process(),
                    .on_drained = on_drained,
-                   .arg = &self.process,
+                   .arg = &daemon.process,
                });
-    self.process.on_stop = on_stop;
-    self.process.stop_arg = &self;
-    return process_run(&self.process);
+    daemon.process.on_stop = on_stop;
+    daemon.process.stop_arg = &daemon;
+    return process_run(&daemon.process);
 }

@@ -1,15 +1,15 @@
-// The happy path: pass after pass until one finds less than a whole batch and leaves nothing. While events come close
-// together, writers are told that a relay is awake, so that they need not NOTIFY, and it lingers for some passes 1 ms
-// apart; then it tells them that nobody is awake, looks once more, and sleeps until a writer's NOTIFY, the fallback
-// poll or the sweep. A lone event is told by NOTIFY, which is faster than the next look and cheaper than ten. The
-// failure modes: a pass that fails for its data is done again one event at a time, so that one bad row does not hold
-// back the others; a fault of the system (no database, a lock time-out, a full disk) counts against no event and makes
-// the relay as a whole back off. A pass whose conditions take too long is done again one event at a time, too; but
-// first the event's conditions are examined one by one, so that a slow one counts only against its own subscription.
+// The happy path: passes follow each other until one finds less than a batch. While events come close together, the
+// relay holds the awake lock, so writers need not NOTIFY, and passes every millisecond. When events stop, it releases
+// the lock, passes once more, and sleeps until a NOTIFY, the poll or the sweep.
+//
+// The failure modes:
+// - A pass fails because of its data. Its events are retried one by one, so a bad event does not hold back the others.
+// - A pass takes too long. The same, but each event's conditions are examined first, so a slow condition counts only
+//   against its own subscription.
+// - The system fails (a lock timeout, a full disk). This counts against no event, and the whole relay backs off.
 #include "relay/relay.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
-#include "common/base/random.h"
 #include "common/db/db_error.h"
 #include "relay/metrics.h"
 #include <assert.h>
@@ -23,7 +23,7 @@ static const char *const state_names[] = {
     [RELAY_PASSING] = "passing",
     [RELAY_LISTING] = "listing",
     [RELAY_EXAMINING] = "examining",
-    [RELAY_ISOLATING] = "isolating",
+    [RELAY_RETRYING] = "retrying",
     [RELAY_LINGERING] = "lingering",
     [RELAY_FALLING_ASLEEP] = "falling_asleep",
     [RELAY_ASLEEP] = "asleep",
@@ -35,9 +35,9 @@ static const unsigned allowed[] = {
     [RELAY_DOWN] = TO(PASSING),
     [RELAY_PASSING] =
         TO(PASSING) | TO(LISTING) | TO(LINGERING) | TO(FALLING_ASLEEP) | TO(ASLEEP) | TO(BACKING_OFF) | TO(DOWN),
-    [RELAY_LISTING] = TO(EXAMINING) | TO(ISOLATING) | TO(PASSING) | TO(BACKING_OFF) | TO(DOWN),
-    [RELAY_EXAMINING] = TO(EXAMINING) | TO(ISOLATING) | TO(BACKING_OFF) | TO(DOWN),
-    [RELAY_ISOLATING] = TO(EXAMINING) | TO(ISOLATING) | TO(PASSING) | TO(BACKING_OFF) | TO(DOWN),
+    [RELAY_LISTING] = TO(EXAMINING) | TO(RETRYING) | TO(PASSING) | TO(BACKING_OFF) | TO(DOWN),
+    [RELAY_EXAMINING] = TO(EXAMINING) | TO(RETRYING) | TO(BACKING_OFF) | TO(DOWN),
+    [RELAY_RETRYING] = TO(EXAMINING) | TO(RETRYING) | TO(PASSING) | TO(BACKING_OFF) | TO(DOWN),
     [RELAY_LINGERING] = TO(PASSING) | TO(LISTING) | TO(DOWN),
     [RELAY_FALLING_ASLEEP] = TO(PASSING) | TO(DOWN),
     [RELAY_ASLEEP] = TO(PASSING) | TO(LISTING) | TO(DOWN),
@@ -54,59 +54,50 @@ static uint64_t now(const struct relay *relay) {
     return relay->store->now_ms(relay->store->arg);
 }
 
-// What was slow for the event in hand is skipped, and so is what is aside: once, and for all events.
+// The conditions to skip: those that are aside, and those that were slow for the current suspect.
 static struct relay_conditions conditions(struct relay *relay) {
-    struct relay_conditions of = {0};
-    of.aside_count = condition_watch_aside(&relay->conditions, now(relay), of.aside);
-    for (size_t i = 0; i < of.aside_count; i++) {
-        of.skip[of.skip_count++] = of.aside[i];
+    struct relay_conditions keys = {0};
+    keys.aside_count = condition_watch_aside(&relay->conditions, now(relay), keys.aside);
+    for (size_t i = 0; i < keys.aside_count; i++) {
+        keys.skip[keys.skip_count++] = keys.aside[i];
     }
-    relay->aside_count = of.aside_count;
+    relay->aside_count = keys.aside_count;
     for (size_t i = 0; i < relay->slow_count; i++) {
-        of.skip[of.skip_count++] = relay->slow[i];
+        keys.skip[keys.skip_count++] = relay->slow[i];
     }
-    return of;
+    return keys;
 }
 
 static void pass(struct relay *relay) {
     move(relay, RELAY_PASSING);
     relay->slow_count = 0;
-    bool hardly = !relay->woken && (relay->idle_passes > 0 || !relay->busy);
+    bool probe_first = !relay->woken && (relay->idle_passes > 0 || !relay->busy);
     relay->hinted = relay->woken;
     relay->woken = false;
     uint64_t now_ms = now(relay);
-    int64_t mark = low_water_next(&relay->water, now_ms);
-    if (now_ms - relay->swept_ms >= relay->options.sweep_ms) {
-        mark = 0;
-    }
-    if (mark == 0) {
-        relay->swept_ms = now_ms;
-    }
-    struct relay_conditions of = conditions(relay);
-    relay->store->pass(relay->store->arg, mark, low_water_wants_sample(&relay->water, now_ms), hardly, &of);
+    const struct low_water_window *window = low_water_begin_pass(&relay->water, relay->options.sweep_ms, now_ms);
+    struct relay_conditions keys = conditions(relay);
+    relay->store->pass(relay->store->arg, window, low_water_wants_sample(&relay->water, now_ms), probe_first, &keys);
 }
 
 static void list(struct relay *relay, enum relay_suspects which) {
     move(relay, RELAY_LISTING);
+    relay->listed = which;
     relay->store->list(relay->store->arg, which);
 }
 
 static void list_due(struct relay *relay) {
-    relay->examines = true;
+    relay->list_due_at_ms = now(relay) + RETRIES_EVERY_MS;
+    relay->examine_first = true;
     list(relay, RELAY_SUSPECTS_DUE);
 }
 
-static bool retries_are_due(struct relay *relay) {
-    uint64_t now_ms = now(relay);
-    if (now_ms - relay->retries_looked_ms < RETRIES_EVERY_MS) {
-        return false;
-    }
-    relay->retries_looked_ms = now_ms;
-    return true;
+static bool retries_are_due(const struct relay *relay) {
+    return now(relay) >= relay->list_due_at_ms;
 }
 
-// The next pass; once a second the events that were set aside come first, however busy the database is.
-static void look(struct relay *relay) {
+// Retries that are due come before the next pass, even when the database is busy.
+static void work(struct relay *relay) {
     if (!relay->options.once && retries_are_due(relay)) {
         list_due(relay);
     } else {
@@ -121,9 +112,8 @@ static void wake(struct relay *relay) {
     }
 }
 
-// A writer that saw us awake says nothing when it commits after our last look, and some may never speak (wake = poll).
-// So a fresh sleep is light: the next look comes after as long again as the sleep lasted, until the ordinary interval
-// is reached.
+// A writer that saw the awake lock sends no NOTIFY, even if it commits after our last pass. With wake = poll, no writer
+// sends one. So the first sleep is short, and each next one is twice as long, up to the poll interval.
 static unsigned asleep_ms(struct relay *relay) {
     if (relay->options.poll_ms == 0) {
         return relay->options.sweep_ms;
@@ -133,7 +123,7 @@ static unsigned asleep_ms(struct relay *relay) {
     return wait_ms;
 }
 
-// Somebody said that there are events, who may be anybody. Passes that find none have a pace (common/base/hint.h).
+// Any login may send a NOTIFY, so the passes that follow one and find nothing are rate-limited (common/base/hint.h).
 static void follow_hint(struct relay *relay) {
     uint64_t now_ms = now(relay);
     uint64_t due_ms = hint_due_ms(&relay->hints, now_ms);
@@ -147,7 +137,7 @@ static void follow_hint(struct relay *relay) {
     relay->store->wait(relay->store->arg, due_ms - now_ms);
 }
 
-// Nothing was left by the pass that just ended.
+// Decides what follows a pass that left no event.
 static void rest(struct relay *relay) {
     if (relay->options.once) {
         move(relay, RELAY_ASLEEP);
@@ -171,12 +161,13 @@ static void rest(struct relay *relay) {
     }
 }
 
-// A deadlock or a serialization failure is nobody's fault: the same again, soon.
+// After a deadlock or a serialization failure the pause is short, because the next try will probably succeed.
 static void back_off(struct relay *relay, const struct error *error) {
     move(relay, RELAY_BACKING_OFF);
     low_water_init(&relay->water);
-    uint64_t wait_ms = db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, random_unit())
-                                                             : backoff_next_ms(&relay->backoff, random_unit());
+    double unit = random_next(relay->options.random);
+    uint64_t wait_ms =
+        db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, unit) : backoff_next_ms(&relay->backoff, unit);
     log_warn("pass_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate),
              LOG_INT("retry_ms", wait_ms));
     metric_add(METRIC_FANOUT_ERRORS, NULL, NULL, 1);
@@ -185,27 +176,28 @@ static void back_off(struct relay *relay, const struct error *error) {
 
 static void examine(struct relay *relay, int after_subscription) {
     move(relay, RELAY_EXAMINING);
-    struct relay_conditions of = conditions(relay);
-    relay->store->examine(relay->store->arg, relay->suspects[relay->suspect_next].seq, after_subscription, &of);
+    struct relay_conditions keys = conditions(relay);
+    relay->store->examine(relay->store->arg, relay->suspects[relay->suspect_next].seq, after_subscription, &keys);
 }
 
-static void pass_one(struct relay *relay) {
-    move(relay, RELAY_ISOLATING);
-    struct relay_conditions of = conditions(relay);
-    relay->store->pass_one(relay->store->arg, relay->suspects[relay->suspect_next].seq, relay->examined, &of);
+static void retry(struct relay *relay, size_t count) {
+    move(relay, RELAY_RETRYING);
+    relay->retry_count = count;
+    struct relay_conditions keys = conditions(relay);
+    relay->store->retry(relay->store->arg, &relay->suspects[relay->suspect_next], count, relay->examined, &keys);
 }
 
-static void isolate_next(struct relay *relay) {
+static void retry_next(struct relay *relay) {
     if (relay->suspect_next == relay->suspect_count) {
         pass(relay);
         return;
     }
     relay->slow_count = 0;
     relay->examined = false;
-    if (relay->examines) {
+    if (relay->examine_first) {
         examine(relay, 0);
     } else {
-        pass_one(relay);
+        retry(relay, 1);
     }
 }
 
@@ -215,8 +207,7 @@ void relay_init(struct relay *relay, const struct relay_store *store, const stru
         .store = store,
         .options = *options,
         .backoff = {.first_ms = 2000, .most_ms = 60000},
-        .swept_ms = store->now_ms(store->arg),
-        .retries_looked_ms = store->now_ms(store->arg),
+        .list_due_at_ms = store->now_ms(store->arg) + RETRIES_EVERY_MS,
     };
 }
 
@@ -224,7 +215,7 @@ void relay_on_up(struct relay *relay) {
     if (relay->state == RELAY_DOWN) {
         low_water_init(&relay->water);
         relay->awake = relay->woken = false;
-        relay->busy = true; // who was away may have much to do
+        relay->busy = true; // a backlog may have built up
         relay->idle_passes = 0;
         wake(relay);
         pass(relay);
@@ -242,7 +233,7 @@ void relay_on_timer(struct relay *relay) {
     if (relay->state == RELAY_BACKING_OFF) {
         pass(relay);
     } else if (relay->state == RELAY_LINGERING || relay->state == RELAY_ASLEEP) {
-        look(relay);
+        work(relay);
     }
 }
 
@@ -250,7 +241,7 @@ void relay_on_wake(struct relay *relay) {
     relay->woken = true;
     if (relay->state == RELAY_ASLEEP || relay->state == RELAY_LINGERING) {
         relay->idle_passes = 0;
-        follow_hint(relay); // what was set aside does not make new events wait
+        follow_hint(relay); // new events do not wait for retries
     }
 }
 
@@ -260,7 +251,7 @@ void relay_on_asleep(struct relay *relay) {
     }
 }
 
-static void count(struct relay *relay, const struct relay_pass *done) {
+static void account(struct relay *relay, const struct relay_pass *done) {
     metric_add(METRIC_FANOUT_PASSES, NULL, NULL, 1);
     if (done->events > 0) {
         metric_add(METRIC_FANOUT_EVENTS, NULL, NULL, (double)done->events);
@@ -279,7 +270,7 @@ static void found(struct relay *relay, const struct relay_pass *done) {
     uint64_t now_ms = now(relay);
     relay->busy = done->claim.full || now_ms - relay->found_ms <= CLOSE_MS;
     relay->found_ms = now_ms;
-    relay->woken = relay->woken || done->claim.left > 0;
+    relay->woken = relay->woken || done->deferred;
     relay->idle_passes = 0;
     relay->asleep_ms = FIRST_POLL_MS;
     if (relay->busy) {
@@ -287,30 +278,31 @@ static void found(struct relay *relay, const struct relay_pass *done) {
     }
 }
 
-// Class 42 in a batch may be one subscription's condition (an unknown variable); alone, conditions are fenced off, so
-// that it is the system's when it comes again.
-static bool may_be_one_rows(const struct error *error) {
+// In a batch, class 42 may come from one subscription's condition (an unknown variable). A retry catches the errors of
+// conditions, so there class 42 is a fault of the system.
+static bool may_be_bad_event(const struct error *error) {
     return !db_error_is_transient_conflict(error) &&
            (!db_error_is_system(error) || strncmp(error->sqlstate, "42", 2) == 0);
 }
 
-static bool is_time_out(const struct error *error) {
+static bool is_timeout(const struct error *error) {
     return strcmp(error->sqlstate, "57014") == 0;
 }
 
 void relay_on_pass(struct relay *relay, const struct relay_pass *done, const struct error *error) {
     if (relay->state != RELAY_PASSING) {
-        return; // the connection went down meanwhile; the pass is claimed again
+        return; // the connection was lost meanwhile
     }
     if (!error) {
         backoff_reset(&relay->backoff);
-        count(relay, done);
-        if (done->sampled) {
+        account(relay, done);
+        if (done->sample.xid != 0) {
             low_water_on_sample(&relay->water, &done->sample, now(relay));
         }
         low_water_on_pass(&relay->water, &done->claim, now(relay));
-        metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)relay->water.mark);
-        if (done->events > 0 || done->claim.left > 0) {
+        metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)low_water_mark(&relay->water));
+        metric_set(METRIC_WINDOW_TOP, NULL, NULL, (double)relay->water.window.top);
+        if (done->events > 0 || done->deferred) {
             found(relay, done);
         } else {
             relay->idle_passes++;
@@ -318,24 +310,23 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         if (relay->hinted && done->events == 0) {
             hint_spend(&relay->hints, now(relay));
         }
-        if (done->claim.full || done->claim.left > 0) {
-            look(relay);
+        if (done->claim.full || done->deferred) {
+            work(relay);
         } else {
             rest(relay);
         }
-    } else if (!may_be_one_rows(error) && !(is_time_out(error) && done->conditions)) {
+    } else if (!may_be_bad_event(error) && !(is_timeout(error) && done->conditions)) {
         back_off(relay, error);
     } else {
         log_warn("batch_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate));
         metric_add(METRIC_FANOUT_ERRORS, NULL, NULL, 1);
         low_water_init(&relay->water);
-        relay->examines = is_time_out(error);
+        relay->examine_first = is_timeout(error);
         list(relay, RELAY_SUSPECTS_BATCH);
     }
 }
 
-void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, size_t count_of,
-                   const struct error *error) {
+void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, size_t count, const struct error *error) {
     if (relay->state != RELAY_LISTING) {
         return;
     }
@@ -343,11 +334,21 @@ void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, si
         back_off(relay, error);
         return;
     }
-    assert(count_of <= RELAY_BATCH_SIZE);
-    memcpy(relay->suspects, suspects, count_of * sizeof *suspects);
-    relay->suspect_count = count_of;
+    assert(count <= RELAY_BATCH_SIZE);
+    memcpy(relay->suspects, suspects, count * sizeof *suspects);
+    relay->suspect_count = count;
     relay->suspect_next = 0;
-    isolate_next(relay);
+    // An operator requeues events after repairing the cause, so they are first tried as one batch.
+    size_t requeued = 0;
+    while (relay->listed == RELAY_SUSPECTS_DUE && requeued < count && suspects[requeued].attempts == 0) {
+        requeued++;
+    }
+    if (requeued > 1) {
+        relay->examined = false;
+        retry(relay, requeued);
+    } else {
+        retry_next(relay);
+    }
 }
 
 void relay_on_examine(struct relay *relay, const struct relay_examined *examined, const struct error *error) {
@@ -359,7 +360,7 @@ void relay_on_examine(struct relay *relay, const struct relay_examined *examined
         back_off(relay, error);
     } else if (!examined->key[0] || relay->slow_count == CONDITION_WATCH_SLOTS) {
         relay->examined = true;
-        pass_one(relay);
+        retry(relay, 1);
     } else if (examined->slow) {
         bool aside = condition_watch_slow(&relay->conditions, examined->key, now(relay));
         memcpy(relay->slow[relay->slow_count++], examined->key, sizeof examined->key);
@@ -372,22 +373,29 @@ void relay_on_examine(struct relay *relay, const struct relay_examined *examined
     }
 }
 
-// A time-out is the row's own when the row ran alone and no condition of it was slow.
-static bool counts_against_row(const struct error *error) {
-    return is_time_out(error) || (!db_error_is_system(error) && !db_error_is_transient_conflict(error));
+// A timeout counts against the event here, because it ran alone and its slow conditions were skipped.
+static bool counts_against_event(const struct error *error) {
+    return is_timeout(error) || (!db_error_is_system(error) && !db_error_is_transient_conflict(error));
 }
 
-void relay_on_pass_one(struct relay *relay, const struct relay_pass *done, const struct error *error) {
-    if (relay->state != RELAY_ISOLATING) {
+void relay_on_retry(struct relay *relay, const struct relay_pass *done, const struct error *error) {
+    if (relay->state != RELAY_RETRYING) {
         return;
     }
     if (!error) {
-        count(relay, done);
-        relay->suspect_next++;
-        isolate_next(relay);
-    } else if (is_time_out(error) && !relay->examined) {
+        account(relay, done);
+        relay->suspect_next += relay->retry_count;
+        // While most due events go out in batches, such batches alternate with passes. Single retries are slower and
+        // would hold back new events, so they keep their interval.
+        if (done->events > 0 && relay->retry_count > 1 && 2 * relay->retry_count > relay->suspect_count) {
+            relay->list_due_at_ms = 0;
+        }
+        retry_next(relay);
+    } else if (relay->retry_count > 1 && counts_against_event(error)) {
+        retry_next(relay); // the same events, one by one
+    } else if (is_timeout(error) && !relay->examined) {
         examine(relay, 0);
-    } else if (counts_against_row(error)) {
+    } else if (counts_against_event(error)) {
         relay->store->fail(relay->store->arg, &relay->suspects[relay->suspect_next], error->text);
     } else {
         back_off(relay, error);
@@ -395,7 +403,7 @@ void relay_on_pass_one(struct relay *relay, const struct relay_pass *done, const
 }
 
 void relay_on_fail(struct relay *relay, bool counted, bool poisoned, const struct error *error) {
-    if (relay->state != RELAY_ISOLATING) {
+    if (relay->state != RELAY_RETRYING) {
         return;
     }
     if (error) {
@@ -412,5 +420,5 @@ void relay_on_fail(struct relay *relay, bool counted, bool poisoned, const struc
         }
     }
     relay->suspect_next++;
-    isolate_next(relay);
+    retry_next(relay);
 }

@@ -1,29 +1,26 @@
-// relay: the machine that turns outbox rows into jobs. Pure: no clock, no socket; time and the outbox are behind
-// relay_store. Any number of relays work side by side without knowing of each other (G2, G3).
+// relay: the core that turns outbox rows into jobs. Pure: time and the outbox are behind relay_store, and the owner
+// gives it a random source. Any number of relays work side by side and do not know of each other (G2, G3).
 #pragma once
 #include "common/base/backoff.h"
 #include "common/base/hint.h"
+#include "common/base/random.h"
 #include "relay/relay_store.h"
 
-//                 nothing left              several times              the lock is back
-//   PASSING --------------------> LINGERING ----------> FALLING_ASLEEP ------------> PASSING (once more, for who
-//   committed
-//    ^ ^ ^ ^--- more --+          | 1 ms  |                                             | meanwhile)
-//    | | |             |          +-------+                                             v nothing
-//    | | |   NOTIFY, poll, sweep, retries due                                        ASLEEP
-//    | | +------------------------------------------------------------------------------+
-//    | |
-//    | +-- ISOLATING (one by one) <-- LISTING <-- a pass failed for its data, or took too long, or retries are due
-//    |        | ^ took too long
-//    |        v |
-//    |      EXAMINING its conditions
-//    +---- BACKING_OFF <-- any: a fault of the system            DOWN <-- any: the connection is lost
+// Every path starts and ends in PASSING:
+//
+//   PASSING --+-- the batch was full ------------------------------------------------------------+--> PASSING
+//             +-- events come close together ----> LINGERING ------- 1 ms -----------------------+
+//             +-- they have stopped -------------> FALLING_ASLEEP -- the awake lock is released -+
+//             +-- nothing left, lock released ---> ASLEEP ---------- NOTIFY, poll or sweep ------+
+//             +-- bad data, or retries are due --> LISTING --> RETRYING <--> EXAMINING ----------+
+//   any ------+-- a fault of the system ---------> BACKING_OFF ----- 2 s to 1 min ---------------+
+//             +-- the connection is lost --------> DOWN ------------ connected ------------------+
 enum relay_state {
     RELAY_DOWN,
     RELAY_PASSING,
     RELAY_LISTING,
     RELAY_EXAMINING,
-    RELAY_ISOLATING,
+    RELAY_RETRYING,
     RELAY_LINGERING,
     RELAY_FALLING_ASLEEP,
     RELAY_ASLEEP,
@@ -31,9 +28,10 @@ enum relay_state {
 };
 
 struct relay_options {
-    uint32_t poll_ms;  // asleep, look again after so long; 0: only when woken, and at the sweep
-    uint32_t sweep_ms; // look without the low-water mark at least so often: heals a lost NOTIFY
-    bool once;         // call on_drained when nothing is left
+    uint32_t poll_ms;      // time between passes while asleep; 0: only NOTIFY and the sweep wake it
+    uint32_t sweep_ms;     // longest time between passes that read the whole index
+    bool once;             // call on_drained when no event is left
+    struct random *random; // keeps
     void (*on_drained)(void *arg);
     void *arg;
 };
@@ -42,27 +40,32 @@ struct relay {
     const struct relay_store *store; // keeps
     struct relay_options options;
     enum relay_state state;
-    struct backoff backoff; // 2 s doubling to 1 min: faults of the system
+    struct backoff backoff; // after faults of the system
     struct low_water water;
-    bool awake;             // as writers were told
+
+    // When to pass.
+    bool awake;             // what writers were told
     bool busy;              // events come close together
-    uint64_t found_ms;      // when the last ones were found
-    struct hint_pace hints; // passes that were made because of a NOTIFY, and found nothing
-    bool hinted;            // this pass was
-    bool woken;             // something waits: a NOTIFY came meanwhile, or a pass left it
+    bool woken;             // a NOTIFY came since the last pass began, or that pass deferred events
+    bool hinted;            // woken was set when this pass began
+    struct hint_pace hints; // limits hinted passes that find nothing
+    uint64_t found_ms;      // when a pass last found events
     int idle_passes;        // in a row
-    unsigned asleep_ms;     // until the next look
-    uint64_t swept_ms;
-    uint64_t retries_looked_ms;
+    unsigned asleep_ms;     // length of the next sleep
+
+    // Retries.
+    uint64_t list_due_at_ms;
+    enum relay_suspects listed;
     struct relay_suspect suspects[RELAY_BATCH_SIZE];
-    size_t suspect_count;
-    size_t suspect_next;
-    bool examines; // conditions of each suspect first: time may have been over because of them
-    bool examined; // those of this one
+    size_t suspect_count, suspect_next;
+    size_t retry_count; // suspects in the retry that is in flight
+    bool examine_first; // the conditions of each suspect are examined before its retry
+    bool examined;      // the conditions of this suspect have been examined
+
+    // Slow conditions.
     struct condition_watch conditions;
-    size_t aside_count; // of those, that the operation in flight was told of
-    // Of the event that is tried alone: conditions that were slow for it.
-    char slow[CONDITION_WATCH_SLOTS][CONDITION_KEY_BYTES];
+    size_t aside_count;                                    // how many the operation in flight must put aside
+    char slow[CONDITION_WATCH_SLOTS][CONDITION_KEY_BYTES]; // those that were slow for this suspect
     size_t slow_count;
 };
 
@@ -74,10 +77,10 @@ void relay_on_down(struct relay *relay);
 void relay_on_timer(struct relay *relay);
 void relay_on_wake(struct relay *relay); // a NOTIFY
 void relay_on_asleep(struct relay *relay);
-// With an error, only pass->conditions means something.
+// After an error, only pass->conditions is valid.
 void relay_on_pass(struct relay *relay, const struct relay_pass *pass, const struct error *error);
 void relay_on_list(struct relay *relay, const struct relay_suspect *suspects, size_t count, const struct error *error);
 void relay_on_examine(struct relay *relay, const struct relay_examined *examined, const struct error *error);
-void relay_on_pass_one(struct relay *relay, const struct relay_pass *pass, const struct error *error);
-// counted: this relay's report was the one that counted; poisoned: it was the last.
+void relay_on_retry(struct relay *relay, const struct relay_pass *pass, const struct error *error);
+// counted: no other relay had counted this failure. poisoned: it was the last allowed failure.
 void relay_on_fail(struct relay *relay, bool counted, bool poisoned, const struct error *error);

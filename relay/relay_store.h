@@ -1,7 +1,8 @@
-// relay_store: the port between the relay's machine and the outbox. relay_store_pg.c is PostgreSQL; tests bring a fake.
+// relay_store: the port between the relay's core and the outbox. relay_store_pg.c implements it on PostgreSQL, and
+// tests/sim/relay on a model.
 //
-// One operation is in flight at a time (set_awake(true) is none). Each calls the matching relay_on_* function exactly
-// once, later, never from inside.
+// One operation is in flight at a time; set_awake(true) does not count. Each operation calls its relay_on_* function
+// exactly once, after it has returned. Pointer arguments are valid only during the call.
 #pragma once
 #include "common/base/error.h"
 #include "relay/condition_watch.h"
@@ -10,29 +11,29 @@
 #include <stddef.h>
 #include <stdint.h>
 
-enum { RELAY_BATCH_SIZE = 200 };
+enum { RELAY_BATCH_SIZE = 200 }; // the limit in sql/claim.sql, isolate.sql and due.sql
 
-// What a pass did. All zero: there was nothing to claim.
+// The result of a pass.
 struct relay_pass {
     int64_t events;      // fanned out
-    int64_t jobs;        // queued, ready
-    int64_t poisoned;    // jobs whose condition failed: poisoned at once
-    int64_t put_aside;   // of the conditions that were to be: the database knows it
-    double oldest_age_s; // of the oldest event of the batch, since it was captured
-    struct low_water_pass claim;
-    bool sampled;
-    struct low_water_sample sample; // when sampled
-    bool conditions;                // it evaluated some; said of a pass that failed, too
+    int64_t jobs;        // queued as ready
+    int64_t poisoned;    // jobs that were poisoned because their condition failed
+    int64_t put_aside;   // conditions of relay_conditions.aside that the database has recorded
+    double oldest_age_s; // time since the oldest event of the batch was captured
+    struct low_water_claim claim;
+    struct low_water_sample sample; // xid 0: no sample was taken
+    bool deferred;                  // it left claimed events for the next pass on purpose
+    bool conditions;                // set only after an error: the pass evaluated conditions
 };
 
-// A condition that was found slow, or none: key "".
+// The result of an examination. An empty key means that no condition was slow.
 struct relay_examined {
     int subscription;
     char key[CONDITION_KEY_BYTES];
-    bool slow; // false: time was over before this one could be judged; the next examination begins with it
+    bool slow; // false: time ran out before this condition was judged; the next examination starts with it
 };
 
-// Keys of conditions (views, for the call): those that are not to be evaluated, and of these, those to be put aside.
+// Keys of conditions that must not be evaluated (skip), and those among them that must be put aside.
 struct relay_conditions {
     const char *skip[2 * CONDITION_WATCH_SLOTS];
     size_t skip_count;
@@ -40,29 +41,32 @@ struct relay_conditions {
     size_t aside_count;
 };
 
-// An event that is tried alone.
+// An event that has failed, or that was in a batch that failed.
 struct relay_suspect {
     int64_t seq;
-    int attempts; // failures so far
+    int attempts; // failures since it was captured or requeued
 };
 
 enum relay_suspects {
-    RELAY_SUSPECTS_BATCH, // what a failed pass had claimed
-    RELAY_SUSPECTS_DUE,   // set aside earlier, their retry is due
+    RELAY_SUSPECTS_BATCH, // the events that a failed pass had claimed
+    RELAY_SUSPECTS_DUE,   // events that were set aside and are due; requeued ones come first
 };
 
 struct relay_store {
     void *arg;
-    // It may leave some of what it claimed (claim.left) to the next pass; two in a row do not leave everything.
-    // hardly: it will hardly find an event, so look first whether there is one.
-    void (*pass)(void *arg, int64_t mark, bool sample, bool hardly, const struct relay_conditions *conditions);
+    // Claims a batch and fans it out. It may defer events, but two passes in a row never defer all of them.
+    // probe_first: an event is unlikely, so check with a cheaper statement first.
+    void (*pass)(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+                 const struct relay_conditions *conditions);
     void (*list)(void *arg, enum relay_suspects which);
-    // Looks for a slow condition among those that the event meets, of the subscriptions above an id.
+    // Looks for a condition that is slow for this event, among the subscriptions above an id.
     void (*examine)(void *arg, int64_t seq, int after_subscription, const struct relay_conditions *conditions);
-    // patient: without the limit in time that conditions have.
-    void (*pass_one)(void *arg, int64_t seq, bool patient, const struct relay_conditions *conditions);
+    // Fans out these events in one transaction. patient: without the time limit for conditions.
+    void (*retry)(void *arg, const struct relay_suspect *suspects, size_t count, bool patient,
+                  const struct relay_conditions *conditions);
+    // Counts a failure: the event is set aside, or poisoned.
     void (*fail)(void *arg, const struct relay_suspect *suspect, const char *reason);
-    // Says to writers whether a relay is awake. Calls relay_on_asleep after false; true is not answered.
+    // Tells writers whether this relay is awake. Only false is answered, with relay_on_asleep.
     void (*set_awake)(void *arg, bool awake);
     void (*wait)(void *arg, uint64_t ms); // one timer: replaces an earlier wait; calls relay_on_timer
     uint64_t (*now_ms)(void *arg);        // monotonic

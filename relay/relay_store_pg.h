@@ -1,4 +1,4 @@
-// relay_store_pg: the relay's store on PostgreSQL: a connection for passes, one operation in flight, and relay_wake's.
+// relay_store_pg: the relay's store on PostgreSQL. It has one connection for passes; relay_wake has a second one.
 #pragma once
 #include "relay/relay.h"
 #include <uv.h>
@@ -7,8 +7,8 @@ struct relay_store_pg;
 
 struct relay_store_pg_options {
     const char *url;
-    const char *direct_url; // past a transaction pooler; may be NULL
-    bool once;              // what is refused for good is told by on_down, instead of tried again
+    const char *direct_url; // bypasses a transaction pooler; may be NULL
+    bool once;              // a permanent refusal is reported to on_down and not retried
     unsigned sweep_ms;      // how often LISTEN is probed
     struct relay *relay;    // keeps; gets every relay_on_* call
     void *arg;

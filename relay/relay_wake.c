@@ -1,5 +1,5 @@
 #include "relay/relay_wake.h"
-#include "common/base/backoff.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
@@ -19,21 +19,12 @@ struct relay_wake {
     struct relay_wake_options options;
     struct db_conn *conn;
     struct db_conn *sender;
-    uv_timer_t probe_timer; // the next probe, or the end of the patience with this one
-    char nonce[40];         // "probe ..."; "" while none is out
+    uv_timer_t probe_timer; // the next probe, or the deadline of this one
+    char nonce[40];         // "probe ..."; empty while no probe is in flight
     bool working;
-    bool told; // whether `working` was logged
+    bool logged; // whether `working` was logged
     bool awake;
-    int open_handles;
-    void (*on_closed)(void *arg);
-    void *closed_arg;
 };
-
-static void nothing(void *arg, const struct db_reply *reply, const struct error *error) {
-    (void)arg;
-    (void)reply;
-    (void)error; // a lost connection gives the lock back by itself
-}
 
 static void on_asleep(void *arg, const struct db_reply *reply, const struct error *error) {
     struct relay_wake *wake = arg;
@@ -48,15 +39,15 @@ void relay_wake_set_awake(struct relay_wake *wake, bool awake) {
     if (!awake) {
         db_query(wake->conn, &sql_asleep, 0, NULL, DEADLINE_MS, on_asleep, wake);
     } else if (wake->working) {
-        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, nothing, wake);
+        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, NULL, NULL);
     }
 }
 
 static void set_working(struct relay_wake *wake, bool working) {
     if (working && !wake->working && wake->awake) {
-        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, nothing, wake);
+        db_query(wake->conn, &sql_awake, 0, NULL, DEADLINE_MS, NULL, NULL);
     }
-    if (!wake->told || wake->working != working) {
+    if (!wake->logged || wake->working != working) {
         if (working) {
             log_info("listen_working");
         } else {
@@ -65,7 +56,7 @@ static void set_working(struct relay_wake *wake, bool working) {
                                         "meanwhile"));
         }
     }
-    wake->told = true;
+    wake->logged = true;
     wake->working = working;
     metric_set(METRIC_LISTEN_WORKING, NULL, NULL, working ? 1 : 0);
 }
@@ -80,7 +71,7 @@ static void probe(struct relay_wake *wake) {
     }
     snprintf(wake->nonce, sizeof wake->nonce, "probe %d.%llu.%06x", db_conn_backend_pid(wake->conn), ++probes,
              (unsigned)(random_unit() * 0xffffff));
-    db_query(wake->sender, &sql_probe, 1, (const char *const[]){wake->nonce}, DEADLINE_MS, nothing, wake);
+    db_query(wake->sender, &sql_probe, DB_VALUES(wake->nonce), DEADLINE_MS, NULL, NULL);
     uv_timer_start(&wake->probe_timer, on_probe_timer, PROBE_ANSWER_MS, 0);
 }
 
@@ -119,7 +110,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 static void on_up(void *arg, struct db_conn *conn) {
     struct relay_wake *wake = arg;
     wake->conn = conn;
-    // What came while nobody listened is found by a pass.
+    // A pass finds the events that were committed while we did not listen.
     wake->options.on_wake(wake->options.arg);
     wake->nonce[0] = '\0';
     probe(wake);
@@ -137,7 +128,7 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
         log_warn("listen_down", LOG_TEXT("error", error->text));
     }
     wake->working = false;
-    wake->told = pooler;
+    wake->logged = pooler;
     wake->nonce[0] = '\0';
     metric_set(METRIC_LISTEN_WORKING, NULL, NULL, 0);
 }
@@ -160,28 +151,8 @@ struct relay_wake *relay_wake_new(uv_loop_t *loop, const struct relay_wake_optio
     return wake;
 }
 
-static void release(struct relay_wake *wake) {
-    if (--wake->open_handles > 0) {
-        return;
-    }
-    if (wake->on_closed) {
-        wake->on_closed(wake->closed_arg);
-    }
-    free(wake);
-}
-
-static void on_timer_closed(uv_handle_t *timer) {
-    release(timer->data);
-}
-
-static void on_conn_closed(void *arg) {
-    release(arg);
-}
-
 void relay_wake_close(struct relay_wake *wake, void (*on_closed)(void *arg), void *arg) {
-    wake->on_closed = on_closed;
-    wake->closed_arg = arg;
-    wake->open_handles = 2;
-    uv_close((uv_handle_t *)&wake->probe_timer, on_timer_closed);
-    db_conn_close(wake->conn, on_conn_closed, wake);
+    struct closing *closing = closing_begin(free, wake, on_closed, arg);
+    closing_handle(closing, &wake->probe_timer);
+    db_conn_close(wake->conn, closing_done, closing);
 }

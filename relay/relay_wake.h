@@ -1,9 +1,9 @@
-// relay_wake: how a sleeping relay is woken. A direct connection LISTENs on `rowbell_events` and holds the awake lock,
-// which tells writers that they need not NOTIFY.
+// relay_wake: wakes a sleeping relay. A direct connection LISTENs on `rowbell_events` and holds the awake lock, which
+// tells writers that they need not NOTIFY.
 //
-// Nothing is left on a transaction pooler: where one is found (db_setup), there is no LISTEN and no lock, and polling
-// is the way. Whether LISTEN really delivers is probed besides, with a nonce sent over another connection; while the
-// probe is unanswered the lock is not taken. A log line and rowbell_listen_working say so.
+// Behind a transaction pooler there is no LISTEN and no lock, and the relay polls. A probe, sent on another connection,
+// checks that LISTEN delivers. The lock is taken only after a probe has arrived. The log and rowbell_listen_working
+// show the result.
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>
@@ -17,12 +17,12 @@ struct relay_wake_options {
     unsigned probe_every_ms;
     void *arg;
     void (*on_wake)(void *arg);                               // a writer's NOTIFY
-    void (*on_asleep)(void *arg);                             // after relay_wake_set_awake(false), in a later turn
-    void (*on_refused)(void *arg, const struct error *error); // what was given as direct_url is of no use for this
+    void (*on_asleep)(void *arg);                             // answers relay_wake_set_awake(false), later
+    void (*on_refused)(void *arg, const struct error *error); // direct_url does not give a session
 };
 
 struct relay_wake *relay_wake_new(uv_loop_t *loop, const struct relay_wake_options *options);
 void relay_wake_set_awake(struct relay_wake *wake, bool awake);
-// Probes now and from then on; `sender` (borrowed until the next call) is the connection that claims.
+// Starts probing. Keeps sender, the connection for passes, until the next call.
 void relay_wake_probe_from(struct relay_wake *wake, struct db_conn *sender);
 void relay_wake_close(struct relay_wake *wake, void (*on_closed)(void *arg), void *arg);

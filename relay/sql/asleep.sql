@@ -1,4 +1,3 @@
--- Gives the lock of awake.sql back, however often it was taken. Rows: one for each.
-select pg_advisory_unlock_shared(x'726f7766'::int, 0)
-  from pg_locks l
- where l.pid = pg_backend_pid() and l.locktype = 'advisory' and l.classid = x'726f7766'::int and l.objid = 0
+-- Releases the lock of awake.sql, the only advisory lock of this session. The relay takes it again whenever its other connection
+-- comes back, so the session may hold it several times. Rows: one.
+select pg_advisory_unlock_all()

@@ -1,3 +1,3 @@
--- Says that a relay is awake, so that writers need not NOTIFY: a shared session lock that capture tries to take exclusively
--- (rowbell.relays_sleep). Only tried: refused, we work as if awake. Rows: one: taken.
+-- Takes the awake lock, a shared session lock. Writers test it (rowbell.relays_sleep) and send no NOTIFY while it is held.
+-- If it is refused, writers only send more NOTIFYs. Rows: one: taken.
 select pg_try_advisory_lock_shared(x'726f7766'::int, 0) as taken

@@ -1,7 +1,7 @@
 -- Counts a failure of one event: set aside for 2 s, doubling, at most 1 min, +-20 %; the fifth poisons it.
 -- Parameters: $1 seq, $2 the fanout_attempts that was seen (so that relays which failed in the same round count it
 -- once), $3 the error. Rows: one if it was counted: poisoned, attempts. Locks: that event. Index: primary key.
--- A poisoned event leaves an alert, unless it is one.
+-- A poisoned event causes an alert, unless the event is itself an alert.
 with failed as (
 update rowbell.events e
    set fanout_attempts = e.fanout_attempts + 1,

@@ -1,13 +1,11 @@
--- The rest of a pass, after `claimed` (row_id, seq, type_id, scope). Not a statement of its own.
--- Parameters: $2 alone: the event is alone, so that a condition which raises an error is the only thing that fails; $3 text[] keys of
--- conditions that are too slow to be evaluated (rowbell.condition_key); $4 text[] those of them that are to be put aside.
+-- A part of pass.sql and retry.sql, after `claimed` (row_id, seq, type_id, scope).
+-- Parameters: $2 true in a retry: an error in a condition then affects only its own job; $3 text[] keys of conditions that are too slow
+-- to evaluate (rowbell.condition_key); $4 text[] those of them that must be put aside.
 --
--- Events that have to be looked at are looked at up to 1 MiB of their data as it is stored, and at least one; the rest is left to the
--- next pass.
+-- It examines events up to 1 MiB of stored data, and at least one. The rest is deferred to the next pass.
 --
--- Marks the events, and inserts jobs only from what the marking UPDATE returned: a row that changed between the snapshot
--- and its lock is claimed but not found by the UPDATE, and must get no job now (it is claimed again). Joins by ctid stay
--- TID scans whatever the table's size.
+-- UPDATE FIRST: jobs are inserted only for the rows that the UPDATE returned. A row that changed between the snapshot and its lock is
+-- claimed, but the UPDATE does not find it. It gets no job now and is claimed again. Joins by ctid are TID scans at any table size.
 \ir match.sql
 wanting as materialized (
   select m.type_id, m.scope, s.id as subscription_id, s.kind, s.state, s."coalesce", s.condition, s.ordered,
@@ -17,7 +15,7 @@ wanting as materialized (
     join rowbell.subscriptions s on s.id = u.subscription_id
 ),
 examined as materialized (
-  -- What conditions and coalescing look at.
+  -- The input of conditions and coalescing.
   select l.seq, l.type_id, l.scope, l.subject, l.data
     from (select c.seq, c.type_id, m.scope, e.subject, e.data, sum(e.bytes) over (order by c.seq) - e.bytes as bytes_before
             from matched m
@@ -26,7 +24,7 @@ examined as materialized (
                          'table', case when v.key is null then v.subject else left(v.subject, -1 - length(v.key)) end,
                          'key', coalesce(v.key, ''), 'op', v.op)) as data
                                  from rowbell.events v where v.ctid = c.row_id) e
-           where not m.all_plain) l
+           where not m.all_simple) l
    where l.bytes_before < 1048576
 ),
 verdicts as materialized (
@@ -49,66 +47,66 @@ special as materialized (
               when v.verdict = 'true' and v.state = 'active' then 'ready'
               when v.verdict in ('true', '"held"') then 'held'
               when v.verdict in ('false', 'null') then 'unwanted'
-              else 'poisoned' end as fate
+              else 'poisoned' end as outcome
     from verdicts v
 ),
 special_by_event as materialized (
   select s.seq,
-         coalesce(array_agg(s.subscription_id order by s.subscription_id) filter (where s.fate in ('ready', 'held', 'poisoned')),
+         coalesce(array_agg(s.subscription_id order by s.subscription_id) filter (where s.outcome in ('ready', 'held', 'poisoned')),
                   '{}') as fanout,
-         array_agg(distinct s.latest) filter (where s.fate = 'covered') as via
+         array_agg(distinct s.latest) filter (where s.outcome = 'covered') as via
     from special s group by s.seq
 ),
-marked as (
+fanned as (
   update rowbell.events e
      set fanned_out_at = now(), retry_at = null,
-         fanout = case when m.all_plain then m.plain
-                       else m.plain || (select s.fanout from special_by_event s where s.seq = e.seq) end,
-         fanout_via = case when not m.all_plain then (select s.via from special_by_event s where s.seq = e.seq) end
+         fanout = case when m.all_simple then m.simple
+                       else m.simple || (select s.fanout from special_by_event s where s.seq = e.seq) end,
+         fanout_via = case when not m.all_simple then (select s.via from special_by_event s where s.seq = e.seq) end
     from matched m
    where e.ctid = any (array(select c.row_id from claimed c))
      and m.type_id = e.type_id and m.scope = coalesce(e.scope, '')
-     and (m.all_plain or e.seq = any (array(select x.seq from examined x)))
-  returning e.seq, e.occurred_at, m.plain
+     and (m.all_simple or e.seq = any (array(select x.seq from examined x)))
+  returning e.seq, e.occurred_at, m.simple
 ),
 recovered as (
-  delete from rowbell.events_set_aside a using marked k where $2::boolean and a.event_seq = k.seq
+  delete from rowbell.events_set_aside a where $2::boolean and a.event_seq = any (array(select k.seq from fanned k))
 ),
-marked_special as materialized (
-  select s.seq, s.subscription_id, s.kind, s.ordered_by, s.fate
-    from special s where s.fate in ('ready', 'held', 'poisoned') and s.seq = any (array(select k.seq from marked k))
+fanned_special as materialized (
+  select s.seq, s.subscription_id, s.kind, s.ordered_by, s.outcome
+    from special s where s.outcome in ('ready', 'held', 'poisoned') and s.seq = any (array(select k.seq from fanned k))
 ),
 set_apart as (
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class, subject)
-  select s.subscription_id, s.seq, s.fate, case when s.fate = 'poisoned' then 'condition' end, s.ordered_by
-    from marked_special s
-   where s.fate in ('held', 'poisoned')
+  select s.subscription_id, s.seq, s.outcome, case when s.outcome = 'poisoned' then 'condition' end, s.ordered_by
+    from fanned_special s
+   where s.outcome in ('held', 'poisoned')
 ),
 alerted as (
-  -- An alert never alerts about itself. Of a condition that is aside the alert was made when it was put there.
+  -- An alert never causes another alert. A condition that is aside has already caused one.
   select rowbell.alert('rowbell.job.poisoned', 'subscription/' || s.name,
                        jsonb_build_object('subscription', s.name, 'jobs', count(*), 'class', 'condition',
                                           'seqs', to_jsonb((array_agg(a.seq order by a.seq))[1:20])))::text as done
-    from marked_special a join rowbell.subscriptions s on s.id = a.subscription_id
-   where a.fate = 'poisoned' and not s.condition_aside
+    from fanned_special a join rowbell.subscriptions s on s.id = a.subscription_id
+   where a.outcome = 'poisoned' and not s.condition_aside
      and not exists (select from claimed c join rowbell.event_types t on t.id = c.type_id
                       where c.seq = a.seq and starts_with(t.type, 'rowbell.'))
    group by s.name
 ),
 queue as (
-  select unnest(k.plain) as subscription_id, k.seq from marked k
+  select unnest(k.simple) as subscription_id, k.seq from fanned k
   union all
-  select s.subscription_id, s.seq from marked_special s where s.fate = 'ready'
+  select s.subscription_id, s.seq from fanned_special s where s.outcome = 'ready'
 ),
 wanted as (
   select unnest(m.lanes) as lane from matched m
   union all
-  select s.kind || ' ' || s.subscription_id % 64 from marked_special s where s.fate = 'ready'
+  select s.kind || ' ' || s.subscription_id % 64 from fanned_special s where s.outcome = 'ready'
 ),
-apart as (
-  select count(*) filter (where s.fate = 'ready') as jobs, count(*) filter (where s.fate = 'poisoned') as poisoned,
+special_counts as (
+  select count(*) filter (where s.outcome = 'ready') as jobs, count(*) filter (where s.outcome = 'poisoned') as poisoned,
          (select count(l.done) from alerted l) as alerts, (select count(*) from examined x) as examined,
          (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
-    from marked_special s
+    from fanned_special s
 ),
 \ir enqueue.sql

@@ -1,4 +1,4 @@
--- What a failed pass had claimed, more or less: the events to be tried one by one.
+-- The first waiting events, to be retried one by one. They are roughly the batch of the pass that failed.
 -- Rows: seq, fanout_attempts. Locks: none. Index: events_claim.
 select e.seq, e.fanout_attempts
   from rowbell.events e

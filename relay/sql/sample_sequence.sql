@@ -1,3 +1,3 @@
--- The first half of a sample for the low-water mark: the highest seq given out so far. It must be read before the second
--- half, in a statement of its own. Rows: one: last_value. Locks: none.
-select s.last_value from rowbell.events_seq_seq s
+-- The first half of a sample (relay/low_water.h): the highest seq assigned so far. It must run before sample_xid.sql, as a
+-- separate statement. Rows: one: seq. Locks: none.
+select s.last_value - (not s.is_called)::int as seq from rowbell.events_seq_seq s

@@ -1,3 +1,2 @@
--- The second half: a transaction id of our own. Whoever took a seq at or below the first half has a lower one, since a
--- writer gets its id before its seq. Rows: one: xid. Locks: none.
+-- The second half of a sample: a new transaction id. Rows: one: xid. Locks: none.
 select pg_current_xact_id() as xid

@@ -134,7 +134,7 @@ test_programs += {'sequences-e2e': {
 }}
 
 test_programs += {'relay-e2e': {
-  'sources': files('relay/test_relay.c'),
+  'sources': files('relay/test_backlog.c', 'relay/test_relay.c', 'relay/world.c'),
   'logins': 'long',
   'shares': 3,
 }}

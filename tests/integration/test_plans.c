@@ -103,7 +103,7 @@ END_TEST
 
 // By the index of what waits, not by the primary key, which has all history before it.
 START_TEST(test_claims_pass_history_by) {
-    static const struct db_statement *const claims[] = {&sql_pass, &sql_pass_plain, &sql_waiting, &sql_isolate,
+    static const struct db_statement *const claims[] = {&sql_pass, &sql_pass_simple, &sql_waiting, &sql_isolate,
                                                         &sql_job_claim_ordered};
     PGconn *conn = tables_that_seem_empty();
     for (size_t i = 0; i < sizeof claims / sizeof *claims; i++) {

@@ -1,29 +1,10 @@
 // The relay's guarantees with the real program on real PostgreSQL: G2 nothing skipped, G3 fan-out exactly once.
-#include "tests/support/fixture.h"
+#include "tests/e2e/relay/world.h"
 #include "tests/support/pgbouncer.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-static const char *const fast[] = {"--poll", "20ms", NULL};
-#define ALL_FANNED "select count(*) = 0 from rowbell.events where fanned_out_at is null"
-
-static PGconn *fresh(void) {
-    fixture_database();
-    PGconn *conn = fixture_connect();
-    sql_run(conn, "alter sequence rowbell.events_seq_seq restart 4294967296;"
-                  "create table posts (id int primary key, title text, tenant text);"
-                  "select rowbell.publish('posts', scope => 'tenant');"
-                  "select rowbell.declare_type('thing.happened', webhook => true)");
-    return conn;
-}
-
-static struct daemon *relay(void) {
-    struct daemon *daemon = daemon_start("rowbell-relay", fast);
-    daemon_wait_log(daemon, "relay_started", 10000);
-    return daemon;
-}
 
 static int64_t webhook(PGconn *conn, const char *name, const char *types, const char *scope) {
     char sql[300];
@@ -362,7 +343,7 @@ START_TEST(bad_starts_are_one_line_with_a_remedy) {
     } starts[] = {
         {{"--database-url", "postgres://nobody@127.0.0.1:1/x", NULL}, 3, "--database-url"},
         {{"--database-url", "nonsense", NULL}, 2, "postgres://"},
-        {{"--batch-size", "201", NULL}, 2, "--batch-size"},
+        {{"--sweep", "2h", NULL}, 2, "--sweep"},
         {{"--poll", "5", NULL}, 2, "200ms"},
         {{"--frobnicate", NULL}, 2, "--frobnicate"},
         {{"--admin-listen", "127.0.0.1:99999", NULL}, 2, "--admin-listen"},
@@ -568,8 +549,7 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
     PGconn *conn = fresh();
     sql_run(conn, "select rowbell.set_wake('notify'); listen rowbell_events");
     // No fallback poll, and a sweep an hour away: only NOTIFY can wake it.
-    struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
+    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
     daemon_wait_log(daemon, "listen_working", 10000);
     // No lock is not enough: it is taken on another connection than the passes, so perhaps later.
 #define SLEEPS                                                                                                         \
@@ -604,6 +584,22 @@ START_TEST(a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else) {
 }
 END_TEST
 
+START_TEST(the_awake_lock_is_released_after_a_reconnect_while_awake) {
+    PGconn *conn = fresh();
+    PGconn *blocker = fixture_connect();
+    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1h", NULL});
+    daemon_wait_log(daemon, "listen_working", HANG_MS);
+    sql_run(blocker, "begin; lock rowbell.jobs"); // no pass ends, so the relay stays awake after each reconnect
+#define PASSES "from pg_stat_activity where datname = current_database() and application_name = 'rowbell-relay'"
+    for (int i = 0; i < 2; i++) {
+        sql_run(conn, "select pg_terminate_backend(pid, 10000) " PASSES);
+        sql_wait(conn, HANG_MS, "select count(*) = 1 " PASSES " and wait_event_type = 'Lock'");
+    }
+    sql_run(blocker, "rollback");
+    sql_wait(conn, 20000, SLEEPS);
+}
+END_TEST
+
 START_TEST(writers_pay_no_notify_while_a_relay_is_awake) {
     PGconn *conn = fresh();
     PGconn *awake = fixture_connect();
@@ -625,8 +621,7 @@ END_TEST
 
 START_TEST(a_lost_notify_is_healed_by_the_sweep) {
     PGconn *conn = fresh();
-    struct daemon *daemon =
-        daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", NULL});
+    struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", NULL});
     daemon_wait_log(daemon, "listen_working", 10000);
     sql_wait(conn, 10000, SLEEPS);
     sql_run(conn, "select rowbell.set_wake('poll'); insert into posts values (1, 'x', null)"); // nobody says a word
@@ -644,66 +639,6 @@ START_TEST(two_phase_commit_works_under_wake_poll) {
     sql_wait(conn, 10000, "select count(*) = 1 from rowbell.events where fanned_out_at is not null");
     sql_run(conn, "commit prepared 'rowbell_test'");
     sql_wait(conn, 10000, "select count(*) = 3 from rowbell.events where fanned_out_at is not null");
-}
-END_TEST
-
-static double relay_metric(struct daemon *daemon, const char *name) {
-    char url[100];
-    const char *body;
-    snprintf(url, sizeof url, "http://127.0.0.1:%d/metrics", daemon_log_port(daemon, "admin"));
-    ck_assert_int_eq(http_get(url, &body), 200);
-    char line[100];
-    snprintf(line, sizeof line, "\n%s ", name);
-    const char *found = strstr(body, line);
-    ck_assert_ptr_nonnull(found);
-    return strtod(found + strlen(line), NULL);
-}
-
-static bool mark_is_up(void *arg) {
-    return relay_metric(arg, "rowbell_low_water_mark") > 0;
-}
-
-START_TEST(late_commits_below_the_mark_are_found) { // G2, under a held snapshot
-    PGconn *conn = fresh();
-    PGconn *snapshot = fixture_connect();
-    PGconn *late = fixture_connect();
-    PGconn *later = fixture_connect();
-    // Dead rows that cannot be vacuumed: claims become dear, and the mark is used.
-    sql_run(snapshot, "begin isolation level repeatable read; select count(*) from posts");
-    struct daemon *daemon = relay();
-    sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 40000) i");
-    sql_wait(conn, 60000, ALL_FANNED);
-    int id = 200000;
-    for (int round = 0; round < 3; round++) {
-        char sql[200];
-        snprintf(sql, sizeof sql, "begin; insert into posts values (%d, 'late', null)", id++);
-        sql_run(late, sql);
-        snprintf(sql, sizeof sql, "begin; insert into posts values (%d, 'later', null)", id++);
-        sql_run(later, sql);
-        int64_t open_seq = sql_int(late, "select max(seq) from rowbell.events");
-        // The mark follows what is committed meanwhile, and must stay below the two. (Were it not, a pass without it
-        // would find them, too, but seconds later.)
-        for (int i = 0; i < (round == 0 ? 20 : 100); i++) {
-            snprintf(sql, sizeof sql, "insert into posts values (%d, 'x', null); select pg_sleep(0.01)", id++);
-            sql_run(conn, sql);
-            ck_assert(relay_metric(daemon, "rowbell_low_water_mark") < (double)open_seq);
-        }
-        sql_wait(conn, 10000, ALL_FANNED);
-        sql_run(late, "commit");
-        sql_wait(conn, 5000, ALL_FANNED);
-        sql_run(later, "commit");
-        sql_wait(conn, 5000, ALL_FANNED);
-        if (round == 0) {
-            // Traffic moves the sequence, so that samples are taken.
-            for (int i = 0; i < 200 && !mark_is_up(daemon); i++) {
-                snprintf(sql, sizeof sql, "insert into posts values (%d, 'x', null); select pg_sleep(0.02)", id++);
-                sql_run(conn, sql);
-            }
-            wait_for(mark_is_up, daemon, 5000, "a low-water mark");
-        }
-    }
-    ck_assert_int_eq(sql_int(conn, "select count(*) - (select count(*) from posts) from rowbell.jobs"), 0);
-    sql_run(snapshot, "rollback");
 }
 END_TEST
 
@@ -757,10 +692,10 @@ static void add_tests(Suite *suite) {
         plain_events_and_those_with_a_condition_share_batches,
         a_condition_that_raises_an_error_leaves_the_others_jobs_and_poisons_nobody,
         a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else,
+        the_awake_lock_is_released_after_a_reconnect_while_awake,
         writers_pay_no_notify_while_a_relay_is_awake,
         a_lost_notify_is_healed_by_the_sweep,
         two_phase_commit_works_under_wake_poll,
-        late_commits_below_the_mark_are_found,
         behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock,
     };
     TCase *tcase = suite_case(suite, "relay", 90);
@@ -769,6 +704,7 @@ static void add_tests(Suite *suite) {
     }
     tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 2);
     tcase_add_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
+    add_backlog_tests(suite);
 }
 
 int main(void) {

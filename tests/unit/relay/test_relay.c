@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum operation { NOTHING, PASS, LIST, EXAMINE, PASS_ONE, FAIL, WAIT, FALL_ASLEEP };
+enum operation { NOTHING, PASS, LIST, EXAMINE, RETRY, FAIL, WAIT, FALL_ASLEEP };
 
 static struct {
     enum operation in_flight; // at most one: the contract of relay_store.h
@@ -18,14 +18,14 @@ static struct {
     int fails;
     bool drained;
     bool awake; // as the writers see it
-    int64_t mark;
-    bool hardly;
+    size_t retry_count;
+    bool probe_first;
     uint64_t now_ms;
     int after_subscription;
     char skip[200], aside[200]; // keys, each with a space behind it
     bool patient;
     int put_aside;
-    bool plain; // passes evaluate no conditions
+    bool simple; // passes evaluate no conditions
 } fake;
 
 static void begin(enum operation operation) {
@@ -43,10 +43,10 @@ static void keep_conditions(const struct relay_conditions *conditions) {
     keep_keys(fake.skip, conditions->skip, conditions->skip_count);
     keep_keys(fake.aside, conditions->aside, conditions->aside_count);
 }
-static void fake_pass(void *arg, int64_t mark, bool sample, bool hardly, const struct relay_conditions *conditions) {
+static void fake_pass(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+                      const struct relay_conditions *conditions) {
     keep_conditions(conditions);
-    fake.mark = mark;
-    fake.hardly = hardly;
+    fake.probe_first = probe_first;
     begin(PASS);
 }
 static void fake_list(void *arg, enum relay_suspects which) {
@@ -59,11 +59,13 @@ static void fake_examine(void *arg, int64_t seq, int after_subscription, const s
     fake.seq = seq;
     fake.after_subscription = after_subscription;
 }
-static void fake_pass_one(void *arg, int64_t seq, bool patient, const struct relay_conditions *conditions) {
-    begin(PASS_ONE);
+static void fake_retry(void *arg, const struct relay_suspect *suspects, size_t count, bool patient,
+                       const struct relay_conditions *conditions) {
+    begin(RETRY);
     fake.patient = patient;
     keep_conditions(conditions);
-    fake.seq = seq;
+    fake.seq = suspects[0].seq;
+    fake.retry_count = count;
 }
 static void fake_fail(void *arg, const struct relay_suspect *suspect, const char *reason) {
     begin(FAIL);
@@ -92,7 +94,7 @@ static const struct relay_store store = {
     .pass = fake_pass,
     .list = fake_list,
     .examine = fake_examine,
-    .pass_one = fake_pass_one,
+    .retry = fake_retry,
     .fail = fake_fail,
     .set_awake = fake_set_awake,
     .wait = fake_wait,
@@ -109,8 +111,10 @@ static void start(bool once) {
     memset(&fake, 0, sizeof fake);
     fake.now_ms = 1000000;
     metrics_init(metrics, METRIC_COUNT);
-    relay_init(&relay, &store,
-               &(struct relay_options){.poll_ms = 200, .sweep_ms = 60000, .once = once, .on_drained = on_drained});
+    relay_init(
+        &relay, &store,
+        &(struct relay_options){
+            .poll_ms = 200, .sweep_ms = 60000, .once = once, .random = random_of_process(), .on_drained = on_drained});
     relay_on_up(&relay);
 }
 
@@ -129,8 +133,8 @@ static void pass_ends(int64_t events, const char *sqlstate) {
     struct relay_pass pass = {
         .events = events,
         .jobs = events,
-        .claim = {.mark = fake.mark, .claimed = events, .marked = events, .full = events == RELAY_BATCH_SIZE},
-        .conditions = !fake.plain,
+        .claim = {.full = events == RELAY_BATCH_SIZE},
+        .conditions = !fake.simple,
         .put_aside = fake.put_aside,
     };
     relay_on_pass(&relay, &pass, sqlstate ? &error : NULL);
@@ -149,14 +153,14 @@ static void examine_ends(int subscription, const char *key, bool slow) {
     strcpy(examined.key, key);
     relay_on_examine(&relay, &examined, NULL);
 }
-static void pass_one_ends(const char *sqlstate) {
+static void retry_ends(const char *sqlstate) {
     if (fake.in_flight == EXAMINE) {
         examine_ends(0, "", false);
     }
-    ends(PASS_ONE);
+    ends(RETRY);
     struct error error = sql_failure(sqlstate ? sqlstate : "00000");
-    struct relay_pass pass = {.events = 1, .jobs = 1, .claim = {.claimed = 1, .marked = 1}};
-    relay_on_pass_one(&relay, sqlstate ? NULL : &pass, sqlstate ? &error : NULL);
+    struct relay_pass pass = {.events = (int64_t)fake.retry_count};
+    relay_on_retry(&relay, sqlstate ? NULL : &pass, sqlstate ? &error : NULL);
 }
 static void fail_ends(bool counted, bool poisoned) {
     ends(FAIL);
@@ -173,7 +177,7 @@ static void pass_leaves(int64_t events, int64_t left) {
     struct relay_pass pass = {
         .events = events,
         .jobs = events,
-        .claim = {.mark = fake.mark, .claimed = events + left, .marked = events, .left = left},
+        .deferred = left > 0,
     };
     relay_on_pass(&relay, &pass, NULL);
 }
@@ -196,7 +200,7 @@ static void falls_asleep(void) {
     ck_assert(!fake.awake);
     ends(FALL_ASLEEP);
     relay_on_asleep(&relay);
-    ck_assert(fake.hardly);
+    ck_assert(fake.probe_first);
     pass_ends(0, NULL); // what was committed while the lock was given back
     ck_assert_int_eq(relay.state, RELAY_ASLEEP);
     ck_assert_int_eq(fake.wait_ms, 5);
@@ -228,7 +232,7 @@ START_TEST(lingers_and_keeps_writers_silent_only_while_events_come_close_togethe
         ends(WAIT);
         fake.now_ms += 11;
         relay_on_wake(&relay);
-        ck_assert(!fake.hardly);
+        ck_assert(!fake.probe_first);
         pass_ends(1, NULL);
         ck_assert_int_eq(relay.state, RELAY_ASLEEP);
         ck_assert(!fake.awake);
@@ -249,10 +253,10 @@ END_TEST
 START_TEST(what_a_pass_leaves_is_for_the_pass_that_follows_at_once) {
     start(true);
     pass_leaves(0, 3);
-    ck_assert(!fake.drained && !fake.hardly);
+    ck_assert(!fake.drained && !fake.probe_first);
     ck_assert_int_eq(fake.in_flight, PASS);
     pass_leaves(5, 1);
-    ck_assert(!fake.drained && !fake.hardly);
+    ck_assert(!fake.drained && !fake.probe_first);
     pass_ends(1, NULL);
     ck_assert(fake.drained);
 }
@@ -265,15 +269,15 @@ START_TEST(a_notify_wakes_at_once_and_is_not_forgotten_while_busy) {
     fake.in_flight = NOTHING; // the wait goes on, and finds the machine elsewhere when it fires
     relay_on_wake(&relay);
     ck_assert_int_eq(relay.state, RELAY_PASSING);
-    ck_assert(!fake.hardly);
+    ck_assert(!fake.probe_first);
     relay_on_wake(&relay); // during the pass, whose snapshot may be older
     pass_ends(0, NULL);
     ck_assert_int_eq(fake.in_flight, PASS);
-    ck_assert(!fake.hardly);
+    ck_assert(!fake.probe_first);
     pass_ends(0, NULL);
     ck_assert_int_eq(relay.state, RELAY_ASLEEP);
     timer_fires();
-    ck_assert(fake.hardly); // nobody said anything, and nothing was there before
+    ck_assert(fake.probe_first); // nobody said anything, and nothing was there before
 }
 END_TEST
 
@@ -314,11 +318,11 @@ START_TEST(one_bad_row_leaves_the_others_in_the_same_pass) {
     pass_ends(0, "23514");
     ck_assert_int_eq(fake.which, RELAY_SUSPECTS_BATCH);
     list_ends(3);
-    pass_one_ends(NULL);
-    pass_one_ends("23514");
+    retry_ends(NULL);
+    retry_ends("23514");
     ck_assert_int_eq(fake.seq, 2);
     fail_ends(true, false);
-    pass_one_ends(NULL);
+    retry_ends(NULL);
     ck_assert_int_eq(fake.fails, 1);
     ck_assert_int_eq(fake.in_flight, PASS);
 }
@@ -340,18 +344,18 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     ck_assert_int_eq(fake.after_subscription, 8);
     examine_ends(9, "9:1", true);
     examine_ends(0, "", false);
-    ck_assert_int_eq(fake.in_flight, PASS_ONE);
+    ck_assert_int_eq(fake.in_flight, RETRY);
     ck_assert_str_eq(fake.skip, "7:1 9:1 ");
     ck_assert_str_eq(fake.aside, "");
-    pass_one_ends(NULL);
+    retry_ends(NULL);
     ck_assert_int_eq(fake.seq, 2); // another event: only what is aside is known of it
     ck_assert_str_eq(fake.skip, "");
     examine_ends(7, "7:1", true);
-    pass_one_ends(NULL);
+    retry_ends(NULL);
     examine_ends(7, "7:1", true); // the third time
     examine_ends(0, "", false);
     ck_assert_str_eq(fake.aside, "7:1 ");
-    pass_one_ends(NULL);
+    retry_ends(NULL);
     ck_assert_int_eq(fake.fails, 0);
     ck_assert_int_eq(fake.in_flight, PASS); // no condition is tried that was slow three times
     ck_assert_str_eq(fake.skip, "7:1 ");
@@ -365,7 +369,7 @@ START_TEST(a_slow_condition_counts_against_its_own_subscription) {
     pass_ends(0, "57014");
     list_ends(1);
     examine_ends(7, "7:1", true);
-    pass_one_ends(NULL);
+    retry_ends(NULL);
     ck_assert_str_eq(fake.aside, "7:1 ");
     fake.now_ms += CONDITION_FORGET_MS;
     pass_ends(1, NULL);
@@ -419,7 +423,7 @@ END_TEST
 START_TEST(faults_of_the_system_never_count) {
     static const char *const faults[] = {"53100", "55P03", "57P01", "57014", "58030", "XX000", "40001", "25006"};
     start(false);
-    fake.plain = true; // else a time-out may be a condition's
+    fake.simple = true; // else a time-out may be a condition's
     for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
         pass_ends(0, faults[i]);
         ck_assert_int_eq(relay.state, RELAY_BACKING_OFF);
@@ -428,22 +432,22 @@ START_TEST(faults_of_the_system_never_count) {
     // Class 42 is first tried row by row: it may be a condition's.
     pass_ends(0, "42P01");
     list_ends(2);
-    pass_one_ends("42P01");
+    retry_ends("42P01");
     ck_assert_int_eq(relay.state, RELAY_BACKING_OFF);
     timer_fires();
     // Alone too, but for a time-out, which is then the row's own.
     pass_ends(0, "22P02");
     list_ends(2);
-    pass_one_ends("53100");
+    retry_ends("53100");
     ck_assert_int_eq(relay.state, RELAY_BACKING_OFF);
     ck_assert_int_eq(fake.fails, 0);
     timer_fires();
     pass_ends(0, "22P02");
     list_ends(1);
     ck_assert(!fake.patient);
-    pass_one_ends("57014");
+    retry_ends("57014");
     ck_assert_int_eq(fake.in_flight, EXAMINE);
-    pass_one_ends("57014");
+    retry_ends("57014");
     ck_assert(fake.patient);
     ck_assert_int_eq(fake.in_flight, FAIL);
 }
@@ -534,8 +538,31 @@ START_TEST(a_busy_database_does_not_keep_retries_waiting) {
 }
 END_TEST
 
+START_TEST(batches_of_requeued_events_alternate_with_passes) {
+    start(false);
+    fake.now_ms += 1000;
+    for (int i = 0; i < 3; i++) { // no time passes
+        pass_ends(0, NULL);
+        list_ends(RELAY_BATCH_SIZE);
+        ck_assert_uint_eq(fake.retry_count, RELAY_BATCH_SIZE);
+        retry_ends(NULL);
+    }
+    // A batch that fails counts against no event. Its events are retried one by one, and the next list waits.
+    pass_ends(0, NULL);
+    list_ends(2);
+    retry_ends("23514");
+    retry_ends(NULL);
+    retry_ends("23514");
+    ck_assert_int_eq(fake.seq, 2);
+    fail_ends(true, false);
+    ck_assert_int_eq(fake.fails, 1);
+    pass_ends(0, NULL);
+    ck_assert_int_eq(fake.in_flight, WAIT);
+}
+END_TEST
+
 START_TEST(a_lost_connection_forgets_what_was_in_flight) {
-    static const enum operation at[] = {PASS, LIST, EXAMINE, PASS_ONE, FAIL, WAIT, FALL_ASLEEP};
+    static const enum operation at[] = {PASS, LIST, EXAMINE, RETRY, FAIL, WAIT, FALL_ASLEEP};
     for (size_t i = 0; i < sizeof at / sizeof *at; i++) {
         start(false);
         if (at[i] == WAIT) {
@@ -548,7 +575,7 @@ START_TEST(a_lost_connection_forgets_what_was_in_flight) {
             if (at[i] != LIST) {
                 list_ends(2);
                 if (at[i] == FAIL) {
-                    pass_one_ends("22P02");
+                    retry_ends("22P02");
                 }
             }
         }
@@ -559,7 +586,7 @@ START_TEST(a_lost_connection_forgets_what_was_in_flight) {
         relay_on_pass(&relay, NULL, &lost);
         relay_on_list(&relay, NULL, 0, &lost);
         relay_on_examine(&relay, NULL, &lost);
-        relay_on_pass_one(&relay, NULL, &lost);
+        relay_on_retry(&relay, NULL, &lost);
         relay_on_fail(&relay, false, false, &lost);
         relay_on_asleep(&relay);
         fake.awake = false; // the lock went with the connection
@@ -582,75 +609,122 @@ START_TEST(once_ends_when_drained) {
 }
 END_TEST
 
-// The low-water mark's rule, as a bare pass and then passes with it would see it.
+// ---- the low-water mark and the window
+
 static struct low_water water;
 
-static void water_pass(int64_t claimed, int64_t marked, int64_t highest, double claim_ms, uint64_t xmin,
-                       uint64_t now_ms) {
-    low_water_on_pass(&water,
-                      &(struct low_water_pass){.mark = low_water_next(&water, now_ms),
-                                               .claimed = claimed,
-                                               .marked = marked,
-                                               .highest = highest,
-                                               .full = claimed == RELAY_BATCH_SIZE,
-                                               .claim_ms = claim_ms,
-                                               .xmin = xmin},
-                      now_ms);
+static int64_t top_at(uint64_t now_ms) {
+    return low_water_begin_pass(&water, 60000, now_ms)->top;
+}
+static void water_claim(struct low_water_claim claim, const char *snapshot, uint64_t now_ms) {
+    top_at(now_ms);
+    claim.snapshot = low_water_snapshot_parse(snapshot);
+    low_water_on_pass(&water, &claim, now_ms);
+}
+static void water_pass(double duration_ms, const char *snapshot, uint64_t now_ms) {
+    water_claim((struct low_water_claim){.duration_ms = duration_ms}, snapshot, now_ms);
+}
+static void water_sample(int64_t seq, uint64_t xid, uint64_t now_ms) {
+    low_water_on_sample(&water, &(struct low_water_sample){.seq = seq, .xid = xid}, now_ms);
 }
 static void water_needed(void) {
     low_water_init(&water);
-    water_pass(0, 0, 0, 9, 100, 10000);
+    water_pass(9, "100:100:", 10000);
     ck_assert(water.needed);
 }
 
 START_TEST(no_mark_while_claims_are_cheap) {
     low_water_init(&water);
     ck_assert(!low_water_wants_sample(&water, 1000000));
-    water_pass(10, 10, 50, 1.9, 100, 10000);
-    ck_assert_int_eq(low_water_next(&water, 10001), 0);
+    water_pass(1.9, "100:100:", 10000);
+    ck_assert_int_eq(top_at(10001), 0);
     ck_assert(!low_water_wants_sample(&water, 1000000));
 }
 END_TEST
 
 START_TEST(the_mark_never_passes_a_seq_whose_writer_may_still_run) {
     water_needed();
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 500, .xid = 120}, 10001);
-    water_pass(0, 0, 0, 9, 119, 10002); // a transaction older than the sample's still runs
-    ck_assert_int_eq(low_water_next(&water, 10003), 0);
-    water_pass(0, 0, 0, 9, 120, 10004);
-    ck_assert_int_eq(low_water_next(&water, 10005), 500);
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 900, .xid = 130}, 10300);
-    water_pass(0, 0, 0, 0.1, 125, 10301);
-    ck_assert_int_eq(low_water_next(&water, 10302), 500);
+    water_sample(500, 120, 10001);
+    water_pass(9, "119:119:", 10002); // 119 runs, but is not listed
+    ck_assert_int_eq(top_at(10003), 0);
+    water_pass(9, "119:121:119", 10003);
+    ck_assert_int_eq(low_water_mark(&water), 0);
+    water_pass(9, "121:121:", 10004);
+    ck_assert_int_eq(low_water_mark(&water), 500);
+    water_sample(900, 130, 10300);
+    water_pass(0.1, "125:140:125,135", 10301);
+    ck_assert_int_eq(low_water_mark(&water), 500);
+    ck_assert_int_eq(top_at(10302), 900);
+    ck_assert_int_eq(water.window.writer_count, 1); // 135 writes above the top
+}
+END_TEST
+
+START_TEST(a_short_writer_beside_a_long_one_has_a_recent_floor) {
+    water_needed();
+    for (int64_t i = 1; i <= 1000; i++) {
+        char snapshot[60];
+        snprintf(snapshot, sizeof snapshot, "99:%d:99,%d", (int)i * 200 + 1, (int)i * 200 - 1);
+        water_sample(i * 1000, (uint64_t)i * 200, 10001);
+        water_pass(9, snapshot, 10001);
+        ck_assert_int_eq(water.window.top, i * 1000);
+        ck_assert_int_eq(water.window.writers[0].floor, 0);
+        ck_assert_int_eq(water.window.writers[1].floor, (i - 1) * 1000);
+        ck_assert_int_le(water.sample_count, 2);
+    }
+}
+END_TEST
+
+START_TEST(the_top_stays_below_writers_that_do_not_fit_in_the_window) {
+    struct buffer snapshot = {0};
+    buffer_text(&snapshot, "100:2000:100");
+    for (int i = 1; i <= LOW_WATER_WRITERS; i++) {
+        buffer_format(&snapshot, ",%d", 200 + i);
+    }
+    water_needed();
+    water_sample(500, 200, 10001);
+    water_sample(900, 1000, 10201);
+    water_pass(9, snapshot.bytes, 10202);
+    ck_assert_int_eq(top_at(10203), 500);
+    buffer_free(&snapshot);
+}
+END_TEST
+
+START_TEST(a_sequence_that_goes_back_ends_the_window) {
+    water_needed();
+    water_sample(500, 120, 10001);
+    water_pass(9, "121:121:", 10002);
+    water_sample(400, 130, 10201);
+    water_pass(0.1, "131:131:", 10202);
+    ck_assert_int_eq(top_at(10203), 0);
 }
 END_TEST
 
 START_TEST(the_mark_never_passes_a_row_that_was_not_looked_at) {
     water_needed();
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 5000, .xid = 120}, 10001);
-    water_pass(200, 200, 777, 9, 200, 10002); // a full batch: the backlog goes on behind 777
-    ck_assert_int_eq(low_water_next(&water, 10003), 777);
-    water_pass(3, 3, 4000, 0.1, 200, 10004);
-    ck_assert_int_eq(low_water_next(&water, 10005), 5000);
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 6000, .xid = 130}, 10201);
-    struct low_water_pass left = {.mark = 5000, .claimed = 3, .marked = 1, .left = 2, .highest = 5900, .xmin = 200};
-    low_water_on_pass(&water, &left, 10202); // two are for the next pass
-    ck_assert_int_eq(low_water_next(&water, 10203), 5000);
-    water_pass(3, 2, 6000, 0.1, 200, 10204); // claimed and not marked: it is still there
-    ck_assert_int_eq(low_water_next(&water, 10205), 0);
+    water_sample(5000, 120, 10001);
+    water_claim((struct low_water_claim){.highest = 777, .full = true, .duration_ms = 9}, "200:200:", 10002);
+    ck_assert_int_eq(top_at(10003), 777);
+    water_claim((struct low_water_claim){.highest = 4000}, "200:200:", 10004);
+    ck_assert_int_eq(top_at(10005), 5000);
+    water_sample(6000, 130, 10201);
+    water_claim((struct low_water_claim){.lowest = 5001, .highest = 5900, .unfinished = true}, "200:200:", 10202);
+    ck_assert_int_eq(top_at(10203), 5000);
+    // A sweep finds an event below the mark and defers it.
+    water_claim((struct low_water_claim){.lowest = 70, .unfinished = true, .duration_ms = 9}, "200:200:", 14000);
+    ck_assert_int_eq(top_at(14001), 69);
 }
 END_TEST
 
 START_TEST(looks_below_the_mark_every_few_seconds_but_not_more_than_a_twentieth_of_the_time) {
-    water_needed(); // a bare pass of 9 ms at 10000
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 500, .xid = 1}, 10001);
-    water_pass(0, 0, 0, 9, 200, 10002);
-    ck_assert_int_eq(low_water_next(&water, 13001), 500);
-    ck_assert_int_eq(low_water_next(&water, 13002), 0);
-    water_pass(0, 0, 0, 400, 200, 13002); // now so dear that it may come only every 8 s
-    ck_assert_int_eq(low_water_next(&water, 21001), 500);
-    ck_assert_int_eq(low_water_next(&water, 21002), 0);
-    water_pass(0, 0, 0, 0.5, 200, 21002); // vacuumed: cheap again
+    water_needed();
+    water_sample(500, 1, 10001);
+    water_pass(9, "200:200:", 10002);
+    ck_assert_int_eq(top_at(13001), 500);
+    ck_assert_int_eq(top_at(13002), 0);
+    water_pass(400, "200:200:", 13002); // a sweep this slow may run only every 8 s
+    ck_assert_int_eq(top_at(21001), 500);
+    ck_assert_int_eq(top_at(21002), 0);
+    water_pass(0.5, "200:200:", 21002); // vacuumed: cheap again
     ck_assert(!water.needed);
 }
 END_TEST
@@ -658,19 +732,17 @@ END_TEST
 START_TEST(samples_are_few_and_bounded) {
     water_needed();
     ck_assert(low_water_wants_sample(&water, 10200));
-    low_water_on_sample(&water, &(struct low_water_sample){.seq = 1, .xid = 1000}, 10200);
+    water_sample(1, 1000, 10200);
     ck_assert(!low_water_wants_sample(&water, 10399));
-    // A writer that runs for hours: 100,000 samples, none of them usable, and the oldest kept.
-    for (int i = 1; i < 100000; i++) {
-        low_water_on_sample(&water, &(struct low_water_sample){.seq = i + 1, .xid = 1000 + (uint64_t)i},
-                            10200 + 200 * (uint64_t)i);
+    for (int i = 1; i < 100000; i++) { // the oldest and the newest are kept
+        water_sample(i + 1, 1000 + (uint64_t)i, 10200 + 200 * (uint64_t)i);
     }
     ck_assert_int_le(water.sample_count, LOW_WATER_SAMPLES);
-    water_pass(0, 0, 0, 9, 1000, 10201);
-    ck_assert_int_eq(water.mark, 1);
-    water_pass(0, 0, 0, 9, 1 << 30, 10202);
-    ck_assert_int_eq(water.mark, water.samples[0].seq);
-    ck_assert_int_gt(water.mark, 1);
+    water_pass(9, "1000:1000:", 10201);
+    ck_assert_int_eq(low_water_mark(&water), 1);
+    water_pass(9, "9000000:9000000:", 10202);
+    ck_assert_int_eq(low_water_mark(&water), water.samples[0].seq);
+    ck_assert_int_eq(low_water_mark(&water), 100000);
 }
 END_TEST
 
@@ -697,6 +769,10 @@ static void add_tests(Suite *suite) {
         the_mark_never_passes_a_row_that_was_not_looked_at,
         looks_below_the_mark_every_few_seconds_but_not_more_than_a_twentieth_of_the_time,
         samples_are_few_and_bounded,
+        a_short_writer_beside_a_long_one_has_a_recent_floor,
+        the_top_stays_below_writers_that_do_not_fit_in_the_window,
+        a_sequence_that_goes_back_ends_the_window,
+        batches_of_requeued_events_alternate_with_passes,
     };
     TCase *tcase = suite_case(suite, "machine", 10);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
