@@ -10,6 +10,7 @@ subdir('unit')
 subdir('integration')
 subdir('e2e')
 subdir('hostile')
+subdir('sim')
 
 # What reads bytes from outside: a target for each, tests/fuzz/fuzz_NAME.c with seeds/NAME and dict/NAME, and what it links
 # besides common. With -Dfuzz=true (dev/fuzz) each is a program of libFuzzer; else all are one test that runs their seeds.
