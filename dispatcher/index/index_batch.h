@@ -1,7 +1,6 @@
-// index_batch: changes of single rows, many at a time: their present state is read, and written to the target.
+// index_batch: reads the current state of many changed rows and writes it to the target.
 #pragma once
-#include "dispatcher/index/index.h"
+#include "dispatcher/index/index_queue.h"
 
-// Takes the items (all of one version of one subscription) and answers each. A serial target's turn is taken by the
-// caller and given back through on_end, which is called after the last item was answered.
-void index_batch_start(struct index_queue *queue, struct index_item *items, void (*on_end)(struct index_queue *queue));
+// Takes the result of index_queue_take_batch. Finishes each item, then releases the write lock.
+void index_batch_start(struct index_queue *queue, struct index_item *items);

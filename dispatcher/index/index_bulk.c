@@ -1,15 +1,15 @@
 // index_bulk: OpenSearch and Elasticsearch by _bulk. Each item has the event's seq as its external version, so an older
-// write that comes later is a conflict, and a conflict is success.
+// write that comes later is a conflict, and a conflict counts as success.
 // Elasticsearch reference: "Bulk API", "Index API: external versioning", "Delete by query API".
 #include "common/base/memory.h"
-#include "dispatcher/index/index_target.h"
+#include "dispatcher/index/index_engine.h"
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { ID_MOST_BYTES = 512 };
+enum { ID_MAX_BYTES = 512 };
 
 static const char *name_fault(const char *index) {
     size_t length = strlen(index);
@@ -17,20 +17,20 @@ static const char *name_fault(const char *index) {
         return "1 to 255 bytes";
     }
     if (strspn(index, "abcdefghijklmnopqrstuvwxyz0123456789._-") != length || strchr("._-", index[0])) {
-        return "small letters, digits, . _ -, and a letter or digit first";
+        return "lowercase letters, digits, . _ -, and a letter or digit first";
     }
     return NULL;
 }
 
 static bool id_allowed(const char *key) {
     size_t length = strlen(key);
-    return length > 0 && length <= ID_MOST_BYTES;
+    return length > 0 && length <= ID_MAX_BYTES;
 }
 
 static void write_item(const struct index_target *target, const struct index_document *document, struct buffer *body) {
     struct buffer text = {0};
     buffer_format(body, "{\"%s\":{\"_index\":", document->body ? "index" : "delete");
-    index_target_name(target, document->name, &text);
+    index_target_name(target, document->table, &text);
     buffer_json_string(body, text.bytes, text.length);
     buffer_clear(&text);
     index_document_id(document->key, id_allowed, &text);
@@ -84,11 +84,11 @@ static bool judge_item(struct index_document *document, struct json_object *item
              reason ? reason : "");
     bool no_index = type && strcmp(type, "index_not_found_exception") == 0;
     if ((status >= 200 && status < 300) || status == 409 || (status == 404 && !document->body)) {
-        index_document_judge(document, FATE_DONE, NULL);
+        index_document_judge(document, DOCUMENT_WRITTEN, NULL);
     } else if (status == 429 || status >= 500 || status == 401 || status == 403 || no_index) {
-        index_document_judge(document, FATE_RETRY, problem);
+        index_document_judge(document, DOCUMENT_RETRY, problem);
     } else {
-        index_document_judge(document, FATE_REJECTED, problem);
+        index_document_judge(document, DOCUMENT_REJECTED, problem);
     }
     return true;
 }
@@ -105,24 +105,24 @@ static enum index_judgement judge(struct index_document *documents, size_t count
     if (good) {
         return JUDGED_DONE;
     }
-    *ret_problem = memory_copy_text("the target's answer is not that of a bulk request");
+    *ret_problem = memory_copy_text("the target's answer is not a bulk response");
     return JUDGED_FAILED;
 }
 
-static void build_refresh(const struct index_target *target, const char *name, struct index_request *request) {
+static void build_refresh(const struct index_target *target, const char *table, struct index_request *request) {
     buffer_char(&request->path, '/');
-    index_target_name(target, name, &request->path);
+    index_target_name(target, table, &request->path);
     buffer_text(&request->path, "/_refresh");
     request->content_type = "content-type: application/json";
 }
 
-static void build_sweep(const struct index_target *target, const char *name, int64_t mark,
+static void build_sweep(const struct index_target *target, const char *table, int64_t version,
                         struct index_request *request) {
     buffer_char(&request->path, '/');
-    index_target_name(target, name, &request->path);
+    index_target_name(target, table, &request->path);
     buffer_format(&request->path, "/_delete_by_query?conflicts=proceed&refresh=true&max_docs=%d",
                   INDEX_SWEEP_DOCUMENTS);
-    buffer_format(&request->body, "{\"query\":{\"range\":{\"rowbell_seq\":{\"lt\":%" PRId64 "}}}}", mark);
+    buffer_format(&request->body, "{\"query\":{\"range\":{\"rowbell_seq\":{\"lt\":%" PRId64 "}}}}", version);
     request->content_type = "content-type: application/json";
 }
 

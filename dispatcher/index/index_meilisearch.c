@@ -2,45 +2,46 @@
 // arrival; there are no versions, so one write is in flight at a time. A task is all or nothing: one that was refused
 // for its documents is sent again in halves. Meilisearch API reference: "Documents", "Tasks", "Errors".
 #include "common/base/memory.h"
-#include "dispatcher/index/index_target.h"
+#include "common/db/db_array.h"
+#include "dispatcher/index/index_engine.h"
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { ID_MOST_BYTES = 400, NAME_MOST_BYTES = 400 };
+enum { ID_MAX_BYTES = 400, NAME_MAX_BYTES = 400 };
 
 static const char word_characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
 
 static const char *name_fault(const char *index) {
     size_t length = strlen(index);
-    return length > 0 && length <= NAME_MOST_BYTES && strspn(index, word_characters) == length
+    return length > 0 && length <= NAME_MAX_BYTES && strspn(index, word_characters) == length
                ? NULL
                : "letters, digits, _ -, at most 400 bytes";
 }
 
 static bool id_allowed(const char *key) {
     size_t length = strlen(key);
-    return length > 0 && length <= ID_MOST_BYTES && strspn(key, word_characters) == length;
+    return length > 0 && length <= ID_MAX_BYTES && strspn(key, word_characters) == length;
 }
 
-static void write_path(const struct index_target *target, const char *name, const char *rest, struct buffer *path) {
+static void write_path(const struct index_target *target, const char *table, const char *rest, struct buffer *path) {
     buffer_text(path, "/indexes/");
-    index_target_name(target, name, path);
+    index_target_name(target, table, path);
     buffer_text(path, rest);
 }
 
-// Documents of one index and one kind, from the front.
+// Takes the leading documents of one index that are all deletions or all writes.
 static size_t build(const struct index_target *target, const struct index_document *documents, size_t count,
                     struct index_request *request) {
     bool gone = !documents[0].body;
     size_t taken = 0;
-    write_path(target, documents[0].name, gone ? "/documents/delete-batch" : "/documents?primaryKey=rowbell_id",
+    write_path(target, documents[0].table, gone ? "/documents/delete-batch" : "/documents?primaryKey=rowbell_id",
                &request->path);
     request->content_type = "content-type: application/json";
     struct buffer id = {0}, more = {0};
-    while (taken < count && !documents[taken].body == gone && strcmp(documents[taken].name, documents[0].name) == 0 &&
+    while (taken < count && !documents[taken].body == gone && strcmp(documents[taken].table, documents[0].table) == 0 &&
            (taken == 0 || request->body.length < INDEX_REQUEST_BYTES)) {
         buffer_char(&request->body, taken == 0 ? '[' : ',');
         buffer_clear(&id);
@@ -102,7 +103,7 @@ static enum index_judgement judge_status(struct index_document *documents, size_
     bool nothing = refused && !documents[0].body && strcmp(text_of(error, "code"), "index_not_found") == 0;
     if (strcmp(status, "succeeded") == 0 || nothing) {
         for (size_t i = 0; i < count; i++) {
-            index_document_judge(&documents[i], FATE_DONE, NULL);
+            index_document_judge(&documents[i], DOCUMENT_WRITTEN, NULL);
         }
         return JUDGED_DONE;
     }
@@ -123,24 +124,25 @@ static enum index_judgement judge_task(struct index_document *documents, size_t 
     return judgement;
 }
 
-static void build_list(const struct index_target *target, const char *name, int64_t offset, int limit,
+static void build_list(const struct index_target *target, const char *table, int64_t offset, int limit,
                        struct index_request *request) {
-    write_path(target, name, "/documents/fetch", &request->path);
+    write_path(target, table, "/documents/fetch", &request->path);
     request->content_type = "content-type: application/json";
     buffer_format(&request->body, "{\"offset\":%" PRId64 ",\"limit\":%d,\"fields\":[\"rowbell_key\"]}", offset, limit);
 }
 
-static bool judge_list(const char *answer, char ***ret_keys, size_t *ret_count) {
+static bool judge_list(const char *answer, struct buffer *keys, size_t *ret_count) {
     struct json_object *root = json_tokener_parse(answer), *results = NULL;
     bool good = json_object_is_type(root, json_type_object) && json_object_object_get_ex(root, "results", &results) &&
                 json_object_is_type(results, json_type_array);
     size_t count = good ? json_object_array_length(results) : 0;
-    char **keys = memory_alloc(sizeof *keys * (count + 1));
     for (size_t i = 0; i < count; i++) {
-        keys[i] = memory_copy_text(text_of(json_object_array_get_idx(results, i), "rowbell_key"));
+        const char *key = text_of(json_object_array_get_idx(results, i), "rowbell_key");
+        if (*key) { // a document without a key is not ours
+            db_array_text(keys, key);
+        }
     }
     json_object_put(root);
-    *ret_keys = keys;
     *ret_count = count;
     return good;
 }

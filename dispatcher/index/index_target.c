@@ -1,34 +1,21 @@
 #include "dispatcher/index/index_target.h"
 #include "common/base/memory.h"
+#include "common/http/http_client.h"
 #include <json-c/json.h>
-#include <openssl/sha.h>
 #include <stdlib.h>
 #include <string.h>
+
+static const struct index_engine index_postgres = {.in_database = true}; // rowbell.search
 
 static const struct {
     const char *target;
     const struct index_engine *engine;
 } engines[] = {
-    {"postgres", NULL},
+    {"postgres", &index_postgres},
     {"opensearch", &index_bulk},
     {"elasticsearch", &index_bulk},
     {"meilisearch", &index_meilisearch},
 };
-
-void index_document_clear(struct index_document *document) {
-    free(document->name);
-    free(document->key);
-    free(document->scope);
-    free(document->body);
-    free(document->problem);
-    *document = (struct index_document){0};
-}
-
-void index_document_judge(struct index_document *document, enum document_fate fate, const char *problem) {
-    document->fate = fate;
-    free(document->problem);
-    document->problem = memory_copy_text(problem);
-}
 
 static const char *text_setting(struct json_object *settings, const char *key) {
     struct json_object *value;
@@ -45,7 +32,8 @@ static bool read_engine(struct index_target *target, const char *name, struct er
         }
     }
     return error_set(ret_error, ERROR_USAGE,
-                     "target: %.60s is none of postgres, opensearch, elasticsearch, meilisearch", name ? name : "null");
+                     "target: %.60s is not one of postgres, opensearch, elasticsearch, meilisearch",
+                     name ? name : "null");
 }
 
 static bool read_secret(struct index_target *target, const struct subscription *subscription,
@@ -53,7 +41,7 @@ static bool read_secret(struct index_target *target, const struct subscription *
     if (subscription->secret_count == 0) {
         return true;
     }
-    int64_t end_s; // of signatures only
+    int64_t end_s; // only signing secrets expire
     struct buffer line = {0};
     buffer_text(&line, "authorization: ");
     struct seal_place place = {.id = subscription->seal_id, .purpose = SEAL_AUTHORIZATION};
@@ -71,7 +59,7 @@ static bool read_settings(struct index_target *target, struct json_object *setti
     if (!read_engine(target, text_setting(settings, "target"), ret_error)) {
         return false;
     }
-    if (!target->engine) {
+    if (target->engine->in_database) {
         return true;
     }
     struct json_object *allow_http;
@@ -120,55 +108,4 @@ void index_target_unref(struct index_target *target) {
     free(target->url);
     free(target->index);
     free(target);
-}
-
-void index_target_name(const struct index_target *target, const char *table, struct buffer *name) {
-    static const char placeholder[] = "{table}";
-    const char *rest = target->index;
-    for (const char *at; (at = strstr(rest, placeholder)); rest = at + sizeof placeholder - 1) {
-        buffer_append(name, rest, (size_t)(at - rest));
-        buffer_text(name, table);
-    }
-    buffer_text(name, rest);
-}
-
-void index_document_id(const char *key, bool (*allowed)(const char *key), struct buffer *id) {
-    // What looks like a digest is made one as well, so that no key can take another's place.
-    if (strncmp(key, "sha256-", 7) != 0 && allowed(key)) {
-        buffer_text(id, key);
-        return;
-    }
-    unsigned char digest[SHA256_DIGEST_LENGTH];
-    SHA256((const unsigned char *)key, strlen(key), digest);
-    buffer_text(id, "sha256-");
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_format(id, "%02x", digest[i]);
-    }
-}
-
-void index_document_write(const struct index_document *document, const char *more, struct buffer *json) {
-    size_t length = strlen(document->body) - 1; // without the closing brace
-    buffer_append(json, document->body, length);
-    buffer_text(json, length > 1 ? ",\"rowbell_key\":" : "\"rowbell_key\":");
-    buffer_json_string(json, document->key, strlen(document->key));
-    buffer_text(json, ",\"rowbell_scope\":");
-    if (document->scope) {
-        buffer_json_string(json, document->scope, strlen(document->scope));
-    } else {
-        buffer_text(json, "null");
-    }
-    buffer_text(json, more);
-    buffer_char(json, '}');
-}
-
-void index_request_clear(struct index_request *request) {
-    request->get = false;
-    request->content_type = NULL;
-    buffer_clear(&request->path);
-    buffer_clear(&request->body);
-}
-
-void index_request_free(struct index_request *request) {
-    buffer_free(&request->path);
-    buffer_free(&request->body);
 }

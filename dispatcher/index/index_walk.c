@@ -1,186 +1,156 @@
-// The happy path: open (until no older transaction runs), then read and write INDEX_WALK_ROWS rows a step, then remove
-// what no row renewed, then done. The failure modes: a step fails, and the job is tried again from where it was saved;
-// a document is refused, which is told at the end, when the others are in.
+// The happy path: each step reads the walk's phase from the database, handles STEP_ROWS rows or documents, and saves
+// its progress. The failure modes: a step fails, and the job's retry continues from the last save; a document is
+// rejected, which is reported at the end, after all others are written.
 #include "dispatcher/index/index_walk.h"
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
 #include "common/db/db_array.h"
+#include "common/db/db_row.h"
+#include "dispatcher/index/index_outcome.h"
 #include "dispatcher/index/index_write.h"
 #include "dispatcher/sql.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <utlist.h>
 
-enum {
-    WAITING_MS = 100,
-};
+enum { STEP_ROWS = 500, WAITING_MS = 100 };
+
+enum phase { PHASE_WAITING, PHASE_ROWS, PHASE_SWEEP, PHASE_DONE };
+static const char *const phase_names[] = {"waiting", "rows", "sweep", "done"}; // index_walks.phase
 
 struct index_walk {
     struct index_queue *queue;
-    struct index_sink *sink;
+    struct index_io *io;
     struct index_target *target;
     struct index_item *item;
-    void (*on_end)(struct index_queue *queue);
+    const char *table; // view into the item
+    uint64_t started_ms;
+    enum phase phase;
+    int64_t version;     // of its documents: index_walks.mark
+    int64_t list_offset; // of a sweep by list
+    int64_t refused;     // rows that got no document so far
+    char first_refused[300];
+    // The current step.
     struct index_wait wait;
-    struct index_request request;
-    bool wants_turn, has_turn;
-    int64_t mark;
-    char *after_key;
-    bool cut; // the step took less than there was, by its bytes
+    enum { WRITE_LOCK_NONE, WRITE_LOCK_WANTED, WRITE_LOCK_HELD } write_lock;
+    void (*on_result)(struct index_walk *walk, const PGresult *result); // of the statement in flight
+    void (*on_answer)(struct index_walk *walk, const char *answer);     // of the request in flight
+    int64_t ownership_epoch;                                            // of the last statement
+    bool more;                                                          // the phase needs another step
     struct index_document *documents;
     size_t document_count;
-    size_t listed;  // documents on the page of a sweep
-    int64_t offset; // of the sweep
-    int64_t moment; // of the reading
-    uint64_t started_ms;
-    int64_t refused; // rows that are in no document, so far
-    char first_refused[300];
-    struct buffer refused_rows; // of this step, for the database
+    struct buffer refused_rows;
 };
 
-static void walk_open(struct index_walk *walk);
+static void step_begin(void *arg);
 
-static void clear_documents(struct index_walk *walk) {
-    for (size_t i = 0; i < walk->document_count; i++) {
-        index_document_clear(&walk->documents[i]);
-    }
-    free(walk->documents);
+// ---- The end of a step, and of the walk
+
+static void step_clear(struct index_walk *walk) {
+    index_documents_free(walk->documents, walk->document_count);
     walk->documents = NULL;
     walk->document_count = 0;
+    db_array_begin(&walk->refused_rows);
+    if (walk->write_lock == WRITE_LOCK_HELD) {
+        walk->write_lock = WRITE_LOCK_NONE;
+        walk->queue->write_locked = false;
+        walk->io->queues_changed = true;
+    }
 }
 
-static void walk_end(struct index_walk *walk, struct index_outcome *outcome) {
-    struct index_queue *queue = walk->queue;
-    void (*on_end)(struct index_queue *) = walk->on_end;
-    outcome->outcome.total_ms = (double)(clock_ms() - walk->started_ms);
-    if (walk->has_turn) {
-        queue->turn_taken = false;
-    }
-    queue->walk = NULL;
-    index_queue_note(queue, &outcome->outcome);
-    index_item_done(walk->sink, walk->item, &outcome->outcome);
-    index_outcome_clear(outcome);
-    clear_documents(walk);
-    index_request_free(&walk->request);
+static void walk_end(struct index_walk *walk, struct attempt_outcome outcome) {
+    outcome.total_ms = (double)(clock_ms() - walk->started_ms);
+    walk->queue->walk = NULL;
+    index_queue_pace(walk->queue, &outcome);
+    index_queue_finish(walk->queue, walk->item, &outcome);
+    step_clear(walk);
     buffer_free(&walk->refused_rows);
     index_target_unref(walk->target);
-    free(walk->after_key);
     free(walk);
-    on_end(queue);
 }
 
-static void walk_fail(struct index_walk *walk, enum attempt_class class, const char *error) {
-    struct index_outcome outcome = {0};
-    index_outcome_fail(&outcome, class, error);
-    walk_end(walk, &outcome);
-}
-
-static void walk_fail_error(struct index_walk *walk, const struct error *error) {
-    struct index_outcome outcome;
-    index_outcome_of_error(&outcome, error);
-    walk_end(walk, &outcome);
-}
-
-static void walk_done(struct index_walk *walk) {
-    struct index_outcome outcome;
-    index_outcome_delivered(&outcome);
-    if (walk->refused > 0) {
-        outcome.outcome.verdict = VERDICT_REJECTED;
-        outcome.outcome.class = CLASS_REJECTED;
-        snprintf(outcome.error, sizeof outcome.error,
-                 "%" PRId64 " documents were refused, the others are in; the first: %s", walk->refused,
-                 walk->first_refused);
-        outcome.outcome.error = outcome.error;
-    }
-    log_info("index_walk_done", LOG_TEXT("subscription", walk->item->delivery->subscription->name),
-             LOG_TEXT("table", walk->item->table), LOG_INT("refused", walk->refused));
-    walk_end(walk, &outcome);
-}
-
-// ---- Turns: a step of a serial target begins when it has one
-
-static void step_begin(struct index_walk *walk) {
-    if (walk->sink->closing || walk->sink->draining) {
-        struct index_outcome outcome = {0};
-        index_outcome_fail(&outcome, CLASS_LOST, "the process is stopping");
-        outcome.outcome.unsent = !walk->sink->closing;
-        walk_end(walk, &outcome);
+static void step_end(struct index_walk *walk) {
+    if (walk->phase != PHASE_DONE) {
+        step_clear(walk);
+        index_io_wait(walk->io, &walk->wait, walk->phase == PHASE_WAITING ? WAITING_MS : 0, step_begin, walk);
         return;
     }
-    walk_open(walk);
+    log_info("index_walk_done", LOG_TEXT("subscription", walk->item->delivery->subscription->name),
+             LOG_TEXT("table", walk->table), LOG_INT("refused", walk->refused));
+    char error[500];
+    snprintf(error, sizeof error, "%" PRId64 " documents were refused, the others are indexed; the first: %s",
+             walk->refused, walk->first_refused);
+    walk_end(walk, walk->refused > 0 ? index_outcome_rejected(error) : index_outcome_delivered());
 }
 
-static void on_step_due(void *arg) {
-    struct index_walk *walk = arg;
-    if (walk->target->engine && walk->target->engine->serial && !walk->sink->closing && !walk->sink->draining) {
-        walk->wants_turn = true;
-        index_touch(walk->sink);
-    } else {
-        step_begin(walk);
-    }
-}
+// ---- Statements and requests. A failure ends the walk, so their continuations see only successes.
 
-// Gives the turn back. The next step begins when it is due and has a turn.
-static void step_end(struct index_walk *walk, uint64_t delay_ms) {
-    clear_documents(walk);
-    db_array_begin(&walk->refused_rows);
-    if (walk->has_turn) {
-        walk->has_turn = false;
-        walk->queue->turn_taken = false;
-        index_touch(walk->sink);
-    }
-    index_wait_start(walk->sink, &walk->wait, delay_ms, on_step_due, walk);
-}
-
-bool index_walk_wants_turn(const struct index_walk *walk) {
-    return walk->wants_turn;
-}
-
-void index_walk_turn(struct index_walk *walk) {
-    walk->wants_turn = false;
-    walk->has_turn = true;
-    walk->queue->turn_taken = true;
-    step_begin(walk);
-}
-
-// ---- Saving
-
-static void on_saved(void *arg, const struct db_reply *reply, const struct error *error) {
+static void on_reply(void *arg, const struct db_reply *reply, const struct error *error) {
     struct index_walk *walk = arg;
     if (error) {
-        walk_fail_error(walk, error);
+        walk_end(walk, index_outcome_of_error(error));
     } else {
-        step_end(walk, 0);
+        walk->on_result(walk, reply->results[0]);
     }
 }
 
-static void on_saved_done(void *arg, const struct db_reply *reply, const struct error *error) {
+static void query(struct index_walk *walk, const struct db_statement *statement, int value_count,
+                  const char *const *values, void (*on_result)(struct index_walk *walk, const PGresult *result)) {
+    walk->on_result = on_result;
+    walk->ownership_epoch = walk->io->ownership_epoch;
+    db_query(walk->io->conn, statement, value_count, values, INDEX_DEADLINE_MS, on_reply, walk);
+}
+
+static void on_saved(struct index_walk *walk, const PGresult *result) {
+    step_end(walk);
+}
+
+static void save(struct index_walk *walk, enum phase phase, const char *after_key, size_t rows) {
+    walk->phase = phase;
+    query(walk, &sql_index_walk_save,
+          DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, DB_INT(walk->version), phase_names[phase],
+                    after_key, DB_INT(rows), db_array_end(&walk->refused_rows)),
+          on_saved);
+}
+
+static void on_response(void *arg, const struct http_outcome *http) {
     struct index_walk *walk = arg;
-    if (error) {
-        walk_fail_error(walk, error);
+    struct index_answer_texts texts;
+    struct attempt_outcome outcome = index_outcome_of_answer(http, walk->io->clock, &texts);
+    if (http->failure == HTTP_OK && http->status == 404) { // no index, so nothing to sweep
+        save(walk, PHASE_DONE, NULL, 0);
+    } else if (outcome.verdict == VERDICT_DELIVERED) {
+        walk->on_answer(walk, http->answer);
     } else {
-        walk_done(walk);
+        walk_end(walk, outcome);
     }
 }
 
-static void save(struct index_walk *walk, const char *phase, const char *after_key, size_t rows) {
-    char id[16], mark[24], count[24];
-    snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
-    snprintf(mark, sizeof mark, "%" PRId64, walk->mark);
-    snprintf(count, sizeof count, "%zu", rows);
-    const char *values[] = {id, walk->item->table, mark, phase, after_key, count, db_array_end(&walk->refused_rows)};
-    db_query(walk->sink->conn, &sql_index_walk_save, 7, values, INDEX_DEADLINE_MS,
-             strcmp(phase, "done") == 0 ? on_saved_done : on_saved, walk);
+static void sweep_send(struct index_walk *walk, struct index_request *request,
+                       void (*on_answer)(struct index_walk *walk, const char *answer)) {
+    walk->on_answer = on_answer;
+    if (!index_io_send(walk->io, walk->target, request, on_response, walk)) {
+        walk_end(walk, index_outcome_retry(CLASS_LOST, "the process is closing"));
+    }
 }
 
-// ---- Rows
+// ---- Documents
 
-static void note_refused(struct index_walk *walk, const struct index_document *document, const char *problem) {
-    char row[300];
-    snprintf(row, sizeof row, "%.80s: %.200s", document->key, problem);
+static void add_document(struct index_walk *walk, const char *key, const char *scope, const char *body) {
+    walk->documents[walk->document_count++] = (struct index_document){.table = memory_copy_text(walk->table),
+                                                                      .key = memory_copy_text(key),
+                                                                      .scope = memory_copy_text(scope),
+                                                                      .body = memory_copy_text(body),
+                                                                      .version = walk->version};
+}
+
+static void note_refused(struct index_walk *walk, const char *key, const char *problem) {
+    char row[sizeof walk->first_refused];
+    snprintf(row, sizeof row, "%.80s: %.200s", key, problem);
     plain_text_make(row, strlen(row)); // it may be cut within a character
     db_array_text(&walk->refused_rows, row);
     if (walk->refused++ == 0) {
@@ -188,280 +158,164 @@ static void note_refused(struct index_walk *walk, const struct index_document *d
     }
 }
 
-// True: the step goes on. Refused documents are remembered; anything else ends the walk for now.
-static bool written_well(struct index_walk *walk, const struct index_outcome *whole) {
-    const char *retry = NULL;
-    for (size_t i = 0; i < walk->document_count; i++) {
+static void on_written(void *arg, struct attempt_outcome overall) {
+    struct index_walk *walk = arg;
+    size_t count = walk->document_count;
+    for (size_t i = 0; i < count && overall.verdict == VERDICT_DELIVERED; i++) {
         const struct index_document *document = &walk->documents[i];
-        if (document->fate == FATE_RETRY && !retry) {
-            retry = document->problem ? document->problem : "the target refuses for now";
-        }
-        if (document->fate == FATE_REJECTED) {
-            note_refused(walk, document, document->problem ? document->problem : "");
+        if (document->state == DOCUMENT_RETRY) {
+            overall = index_outcome_retry(CLASS_HTTP_5XX, document->problem);
+        } else if (document->state == DOCUMENT_REJECTED) {
+            note_refused(walk, document->key, document->problem);
         }
     }
-    if (whole->outcome.verdict == VERDICT_DELIVERED && !retry) {
-        return true;
-    }
-    struct index_outcome outcome = {0};
-    if (whole->outcome.verdict == VERDICT_DELIVERED) {
-        index_outcome_fail(&outcome, CLASS_HTTP_5XX, retry);
+    if (overall.verdict != VERDICT_DELIVERED) {
+        walk_end(walk, overall);
+    } else if (walk->phase == PHASE_ROWS && walk->more && count > 0) {
+        save(walk, PHASE_ROWS, walk->documents[count - 1].key, count);
+    } else if (walk->phase == PHASE_ROWS) {
+        save(walk, PHASE_SWEEP, NULL, count);
+    } else if (walk->more) {
+        walk->list_offset -= (int64_t)count; // later documents have moved up
+        step_end(walk);
     } else {
-        index_outcome_fail(&outcome, whole->outcome.class, whole->error);
-        outcome.outcome.status = whole->outcome.status;
-        outcome.outcome.after_ms = whole->outcome.after_ms;
-    }
-    walk_end(walk, &outcome);
-    return false;
-}
-
-static void on_rows_written(void *arg, const struct index_outcome *whole) {
-    struct index_walk *walk = arg;
-    if (!written_well(walk, whole)) {
-        return;
-    }
-    size_t rows = walk->document_count;
-    if (rows < INDEX_WALK_ROWS && !walk->cut) {
-        save(walk, "sweep", NULL, rows);
-    } else {
-        save(walk, "rows", walk->documents[rows - 1].key, rows);
+        save(walk, PHASE_DONE, NULL, 0);
     }
 }
 
-static void on_rows(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct index_walk *walk = arg;
-    if (error) {
-        walk_fail_error(walk, error);
-        return;
-    }
-    const PGresult *rows = reply->results[0];
-    size_t count = 0;
-    while (count < (size_t)PQntuples(rows) && strcmp(PQgetvalue(rows, (int)count, 4), "t") != 0) {
-        count++;
-    }
-    walk->cut = count < (size_t)PQntuples(rows);
-    if (count == 0) {
-        save(walk, "sweep", NULL, 0);
-        return;
-    }
-    walk->documents = memory_alloc(sizeof *walk->documents * count);
-    for (size_t i = 0; i < count; i++) {
-        walk->documents[i] = (struct index_document){.name = memory_copy_text(walk->item->table),
-                                                     .key = index_row_text(rows, (int)i, 0),
-                                                     .scope = index_row_text(rows, (int)i, 1),
-                                                     .body = index_row_text(rows, (int)i, 2),
-                                                     .version = walk->mark};
-        if (!PQgetisnull(rows, (int)i, 3)) { // it has no body, so what the target has of it goes
-            note_refused(walk, &walk->documents[i], PQgetvalue(rows, (int)i, 3));
+static void on_rows(struct index_walk *walk, const PGresult *rows) {
+    enum { KEY, SCOPE, BODY, PROBLEM, POSTPONED };
+    int row = 0, count = PQntuples(rows);
+    walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)count + 1));
+    for (; row < count && !db_bool(rows, row, POSTPONED); row++) {
+        add_document(walk, db_text(rows, row, KEY), db_text(rows, row, SCOPE), db_text(rows, row, BODY));
+        if (!PQgetisnull(rows, row, PROBLEM)) { // it has no body, so its old document is deleted
+            note_refused(walk, PQgetvalue(rows, row, KEY), PQgetvalue(rows, row, PROBLEM));
         }
     }
-    walk->document_count = count;
-    index_write_start(walk->sink, walk->target, walk->documents, count,
-                      walk->target->engine->serial ? walk->moment : INDEX_ANY_MOMENT, on_rows_written, walk);
-}
-
-static void walk_rows(struct index_walk *walk) {
-    char id[16], limit[16];
-    snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
-    snprintf(limit, sizeof limit, "%d", INDEX_WALK_ROWS);
-    const char *values[] = {id, walk->item->table, walk->after_key, limit};
-    walk->moment = index_moment(walk->sink);
-    db_query(walk->sink->conn, &sql_index_walk_rows, 4, values, INDEX_DEADLINE_MS, on_rows, walk);
-}
-
-// ---- The sweep by a query
-
-static void request(struct index_walk *walk, http_done *done) {
-    if (!index_request_send(walk->sink, walk->target, &walk->request, done, walk)) {
-        walk_fail(walk, CLASS_LOST, "the process is closing");
-    }
-}
-
-// True: an answer of status 2xx. No index: nothing to sweep. Anything else ends the walk for now.
-static bool answered_well(struct index_walk *walk, const struct http_outcome *http) {
-    if (http->failure == HTTP_OK && http->status == 404) {
-        save(walk, "done", NULL, 0);
-        return false;
-    }
-    struct index_outcome outcome = {0};
-    index_outcome_of_answer(walk->queue->sink, &outcome, http);
-    if (outcome.outcome.verdict == VERDICT_DELIVERED) {
-        index_outcome_clear(&outcome);
-        return true;
-    }
-    walk_end(walk, &outcome);
-    return false;
-}
-
-static void on_swept(void *arg, const struct http_outcome *http) {
-    struct index_walk *walk = arg;
-    bool more;
-    if (!answered_well(walk, http)) {
-        return;
-    }
-    if (!walk->target->engine->judge_sweep(http->answer, &more)) {
-        walk_fail(walk, CLASS_HTTP_5XX, "the target could not remove old documents");
-    } else if (more) {
-        step_end(walk, 0);
-    } else {
-        save(walk, "done", NULL, 0);
-    }
-}
-
-static void on_refreshed(void *arg, const struct http_outcome *http) {
-    struct index_walk *walk = arg;
-    if (!answered_well(walk, http)) {
-        return;
-    }
-    index_request_clear(&walk->request);
-    walk->target->engine->build_sweep(walk->target, walk->item->table, walk->mark, &walk->request);
-    request(walk, on_swept);
-}
-
-// ---- The sweep by a list
-
-static void on_gone_written(void *arg, const struct index_outcome *whole) {
-    struct index_walk *walk = arg;
-    size_t removed = walk->document_count;
-    if (!written_well(walk, whole)) {
-        return;
-    }
-    if (walk->listed < INDEX_WALK_ROWS) {
-        save(walk, "done", NULL, 0);
-        return;
-    }
-    // What was removed makes the later ones move up.
-    walk->offset += (int64_t)(walk->listed - removed);
-    step_end(walk, 0);
-}
-
-static void on_keys_read(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct index_walk *walk = arg;
-    if (error) {
-        walk_fail_error(walk, error);
-        return;
-    }
-    const PGresult *rows = reply->results[0];
-    walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
-    for (int row = 0; row < PQntuples(rows); row++) {
-        if (strcmp(PQgetvalue(rows, row, 1), "f") == 0) {
-            walk->documents[walk->document_count++] =
-                (struct index_document){.name = memory_copy_text(walk->item->table),
-                                        .key = index_row_text(rows, row, 0),
-                                        .version = walk->mark};
-        }
-    }
-    index_write_start(walk->sink, walk->target, walk->documents, walk->document_count, walk->moment, on_gone_written,
+    walk->more = row < count || count >= STEP_ROWS;
+    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->ownership_epoch, on_written,
                       walk);
 }
 
-static void on_list(void *arg, const struct http_outcome *http) {
-    struct index_walk *walk = arg;
-    char **keys;
-    if (!answered_well(walk, http)) {
-        return;
-    }
-    bool good = walk->target->engine->judge_list(http->answer, &keys, &walk->listed);
-    struct buffer array = {0};
-    db_array_begin(&array);
-    for (size_t i = 0; i < walk->listed; i++) {
-        if (keys[i][0] != '\0') { // one that we did not write
-            db_array_text(&array, keys[i]);
-        }
-        free(keys[i]);
-    }
-    free(keys);
-    char id[16];
-    snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
-    const char *values[] = {id, walk->item->table, db_array_end(&array)};
-    walk->moment = index_moment(walk->sink);
-    if (good) {
-        db_query(walk->sink->conn, &sql_index_read_keys, 3, values, INDEX_DEADLINE_MS, on_keys_read, walk);
+// ---- The sweep by query: the engine deletes documents with an older version
+
+static void on_swept(struct index_walk *walk, const char *answer) {
+    if (!walk->target->engine->judge_sweep(answer, &walk->more)) {
+        walk_end(walk, index_outcome_retry(CLASS_HTTP_5XX, "the target could not remove old documents"));
+    } else if (walk->more) {
+        step_end(walk);
     } else {
-        walk_fail(walk, CLASS_HTTP_5XX, "the target's answer is not a list of documents");
+        save(walk, PHASE_DONE, NULL, 0);
     }
-    buffer_free(&array);
 }
 
-static void walk_sweep(struct index_walk *walk) {
-    index_request_clear(&walk->request);
+static void on_refreshed(struct index_walk *walk, const char *answer) {
+    struct index_request request = {0};
+    walk->target->engine->build_sweep(walk->target, walk->table, walk->version, &request);
+    sweep_send(walk, &request, on_swept);
+}
+
+// ---- The sweep by list: the engine lists its keys, and we delete those without a row
+
+static void on_keys_read(struct index_walk *walk, const PGresult *rows) {
+    enum { KEY, EXISTS };
+    walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)PQntuples(rows) + 1));
+    for (int row = 0; row < PQntuples(rows); row++) {
+        if (!db_bool(rows, row, EXISTS)) {
+            add_document(walk, db_text(rows, row, KEY), NULL, NULL);
+        }
+    }
+    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->ownership_epoch, on_written,
+                      walk);
+}
+
+static void on_listed(struct index_walk *walk, const char *answer) {
+    struct buffer keys = {0};
+    size_t count;
+    db_array_begin(&keys);
+    if (walk->target->engine->judge_list(answer, &keys, &count)) {
+        walk->more = count >= STEP_ROWS;
+        walk->list_offset += (int64_t)count;
+        query(walk, &sql_index_read_keys,
+              DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, db_array_end(&keys)), on_keys_read);
+    } else {
+        walk_end(walk, index_outcome_retry(CLASS_HTTP_5XX, "the target's answer is not a list of documents"));
+    }
+    buffer_free(&keys);
+}
+
+// ---- The beginning of a step
+
+static enum phase phase_of(const char *name) {
+    enum phase phase = PHASE_DONE;
+    while (phase != PHASE_WAITING && strcmp(phase_names[phase], name) != 0) {
+        phase--;
+    }
+    return phase;
+}
+
+static void on_opened(struct index_walk *walk, const PGresult *result) {
+    enum { PHASE, VERSION, AFTER_KEY, REFUSED, FIRST_REFUSED };
     const struct index_engine *engine = walk->target->engine;
-    if (engine->build_sweep) {
-        engine->build_refresh(walk->target, walk->item->table, &walk->request);
-        request(walk, on_refreshed);
+    walk->phase = phase_of(PQgetvalue(result, 0, PHASE));
+    walk->refused = db_int64(result, 0, REFUSED);
+    snprintf(walk->first_refused, sizeof walk->first_refused, "%.299s", PQgetvalue(result, 0, FIRST_REFUSED));
+    if (walk->version != db_int64(result, 0, VERSION)) { // the walk has started again
+        walk->version = db_int64(result, 0, VERSION);
+        walk->list_offset = 0;
+    }
+    struct index_request request = {0};
+    if (engine->in_database || walk->phase == PHASE_WAITING || walk->phase == PHASE_DONE) {
+        step_end(walk);
+    } else if (walk->phase == PHASE_ROWS) {
+        query(walk, &sql_index_walk_rows,
+              DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, db_text(result, 0, AFTER_KEY),
+                        DB_INT(STEP_ROWS)),
+              on_rows);
+    } else if (engine->build_sweep) {
+        engine->build_refresh(walk->target, walk->table, &request);
+        sweep_send(walk, &request, on_refreshed);
     } else {
-        engine->build_list(walk->target, walk->item->table, walk->offset, INDEX_WALK_ROWS, &walk->request);
-        request(walk, on_list);
+        engine->build_list(walk->target, walk->table, walk->list_offset, STEP_ROWS, &request);
+        sweep_send(walk, &request, on_listed);
     }
 }
 
-// ---- Opening
-
-static const struct {
-    const char *phase;
-    void (*step)(struct index_walk *walk);
-} phases[] = {
-    {"rows", walk_rows},
-    {"sweep", walk_sweep},
-    {"done", walk_done},
-};
-
-static void on_open(void *arg, const struct db_reply *reply, const struct error *error) {
+static void step_begin(void *arg) {
     struct index_walk *walk = arg;
-    if (error) {
-        walk_fail_error(walk, error);
-        return;
-    }
-    const PGresult *row = reply->results[0];
-    const char *phase = PQgetvalue(row, 0, 0);
-    walk->refused = index_row_int(row, 0, 3);
-    snprintf(walk->first_refused, sizeof walk->first_refused, "%.299s", PQgetvalue(row, 0, 4));
-    if (!walk->target->engine) { // the step is done already
-        if (strcmp(phase, "done") == 0) {
-            walk_done(walk);
-        } else {
-            step_end(walk, strcmp(phase, "waiting") == 0 ? WAITING_MS : 0);
-        }
-        return;
-    }
-    int64_t mark = index_row_int(row, 0, 1);
-    if (mark != walk->mark) {
-        walk->offset = 0;
-    }
-    walk->mark = mark;
-    free(walk->after_key);
-    walk->after_key = index_row_text(row, 0, 2);
-    for (size_t i = 0; i < sizeof phases / sizeof *phases; i++) {
-        if (strcmp(phases[i].phase, phase) == 0) {
-            phases[i].step(walk);
-            return;
-        }
-    }
-    step_end(walk, WAITING_MS);
-}
-
-static void walk_open(struct index_walk *walk) {
-    char id[16], seq[24], limit[16];
-    snprintf(id, sizeof id, "%d", walk->queue->subscription_id);
-    snprintf(seq, sizeof seq, "%" PRId64, walk->item->delivery->event_seq);
-    snprintf(limit, sizeof limit, "%d", INDEX_WALK_ROWS);
-    const char *values[] = {id, seq, walk->item->table, limit};
-    if (walk->target->engine) {
-        db_query(walk->sink->conn, &sql_index_walk_open, 3, values, INDEX_DEADLINE_MS, on_open, walk);
+    const char *id = DB_INT(walk->queue->subscription_id), *seq = DB_INT(walk->item->delivery->event_seq);
+    if (walk->io->state != INDEX_RUNNING) {
+        struct attempt_outcome outcome = index_outcome_retry(CLASS_LOST, "the process is stopping");
+        outcome.unsent = walk->io->state == INDEX_DRAINING;
+        walk_end(walk, outcome);
+    } else if (walk->target->engine->serial && walk->write_lock != WRITE_LOCK_HELD) {
+        walk->write_lock = WRITE_LOCK_WANTED;
+        walk->io->queues_changed = true;
+    } else if (walk->target->engine->in_database) { // the whole step is one transaction
+        query(walk, &sql_index_walk_step, DB_VALUES(id, seq, walk->table, DB_INT(STEP_ROWS)), on_opened);
     } else {
-        db_query(walk->sink->conn, &sql_index_walk_step, 4, values, INDEX_DEADLINE_MS, on_open, walk);
+        query(walk, &sql_index_walk_open, DB_VALUES(id, seq, walk->table), on_opened);
     }
 }
 
-struct index_walk *index_walk_start(struct index_queue *queue, struct index_item *item,
-                                    void (*on_end)(struct index_queue *queue)) {
-    struct index_walk *walk = memory_alloc(sizeof *walk);
-    *walk = (struct index_walk){.queue = queue,
-                                .sink = queue->sink,
-                                .target = index_target_ref(item->delivery->subscription->sink_state),
-                                .item = item,
-                                .on_end = on_end,
-                                .started_ms = clock_ms()};
-    step_end(walk, 0);
-    return walk;
+void index_walk_advance(struct index_queue *queue) {
+    struct index_walk *walk = queue->walk;
+    struct index_item *item = queue->tables;
+    if (walk && walk->write_lock == WRITE_LOCK_WANTED && !queue->write_locked) {
+        walk->write_lock = WRITE_LOCK_HELD;
+        queue->write_locked = true;
+        step_begin(walk);
+    } else if (!walk && item) {
+        DL_DELETE(queue->tables, item);
+        walk = queue->walk = memory_alloc(sizeof *walk);
+        *walk = (struct index_walk){.queue = queue,
+                                    .io = queue->io,
+                                    .target = index_target_ref(item->delivery->subscription->sink_state),
+                                    .item = item,
+                                    .table = item->delivery->subject,
+                                    .started_ms = clock_ms()};
+        step_clear(walk);
+        index_io_wait(walk->io, &walk->wait, 0, step_begin, walk);
+    }
 }

@@ -1,15 +1,11 @@
-// index_walk: one walk over a whole table, for a rebuild or an event without a key.
+// index_walk: indexes a whole table, for a rebuild or for an event without a key.
 //
-//   waiting (older transactions still run) --> rows --> sweep --> done
-// Each step is saved, so that whoever gets the job next goes on. Between steps other work of the subscription goes on
-// too; with a serial target each step takes a turn.
+//   waiting (for older transactions) --> rows --> sweep (removes documents without a row) --> done
+//
+// Each step is saved in rowbell.index_walks, so any process can continue. Batches run between the steps.
 #pragma once
-#include "dispatcher/index/index.h"
+#include "dispatcher/index/index_queue.h"
 
-struct index_walk;
-// Answers the item when the walk is done, failed, or cancelled (unsent), then frees itself and calls on_end.
-struct index_walk *index_walk_start(struct index_queue *queue, struct index_item *item,
-                                    void (*on_end)(struct index_queue *queue));
-// With a serial target: does it wait for its turn? The queue gives it with index_walk_turn.
-bool index_walk_wants_turn(const struct index_walk *walk);
-void index_walk_turn(struct index_walk *walk);
+// Starts a walk for the queue's next table, or continues the running walk if it waits for the write lock and that is
+// free. A walk finishes its item when it is done, has failed, or the sink stops.
+void index_walk_advance(struct index_queue *queue);

@@ -1,5 +1,5 @@
-// sink_index: deliveries of index subscriptions. The sends of one loop turn are collected into batches; a batch
-// re-reads the rows by their address and writes what it found to the subscription's target.
+// sink_index: deliveries of index subscriptions. The sends of one loop iteration are collected into batches; a batch
+// re-reads the rows by their address and writes them to the subscription's target.
 //
 // Settings of a subscription (JSON; made by rowbell.add_index):
 //   target       "postgres" (rowbell.search of this database), "opensearch", "elasticsearch" or "meilisearch"
@@ -14,7 +14,7 @@
 
 struct sink_index_options {
     const char *url;                    // of the database, copied
-    const char *direct_url;             // past a transaction pooler; may be NULL. Copied
+    const char *direct_url;             // bypasses a transaction pooler; may be NULL. Copied
     const struct egress_policy *egress; // keeps
     const struct database_clock *clock; // keeps
     const char *ca_file;                // PEM; NULL: the system's

@@ -1,3 +1,3 @@
--- Parameters: $1 text chore, $2 text error; NULL: it succeeded. Rows: 1: the unix time since which it fails; NULL: it does not.
+-- Parameters: $1 text chore, $2 text error; NULL: it succeeded. Rows: 1: the unix time of the first failure, or NULL.
 -- Locks: rows of rowbell.housekeeping. Index: housekeeping_pkey.
 select rowbell.housekeeping_result($1, $2);

@@ -1,2 +1,2 @@
--- Parameters: none. Rows: 1: how many went.
+-- Parameters: none. Rows: 1: the number of deleted rows.
 select rowbell.prune_orphans();

@@ -1,5 +1,5 @@
 // stream_append: the SSE lane. Moves jobs of the streams' subscriptions into rowbell.stream_log, where they get their
-// positions, and tells the gateways. Any dispatcher appends to any stream: an advisory lock makes
+// positions, and notifies the gateways. Any dispatcher appends to any stream: an advisory lock makes
 // appenders take turns, so there are no shards, leases or acks; deleting the job and inserting the entry is one
 // transaction (G3, G5). It has a connection of its own, so that it never waits behind webhook claims.
 #pragma once
@@ -11,18 +11,18 @@ struct stream_append;
 
 struct stream_append_options {
     const char *url;        // PostgreSQL; may be behind a transaction pooler. Copied
-    const char *direct_url; // past it; may be NULL. Copied
+    const char *direct_url; // bypasses the pooler; may be NULL. Copied
     const char *redis_url;  // NULL: NOTIFY rowbell_stream with each append instead of PUBLISH. Copied
     const char *redis_ca;   // rediss: certificate authorities (PEM); NULL: the system's. Copied
     void *arg;
     void (*on_up)(void *arg);
     void (*on_down)(void *arg, const struct error *error, bool first);
-    void (*on_drained)(void *arg); // nothing is left to append; may be called again and again. May be NULL
+    void (*on_drained)(void *arg); // nothing is left to append; may be called repeatedly. May be NULL
 };
 
 struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_append_options *options);
-void stream_append_wake(struct stream_append *sse);                 // NOTIFY rowbell_jobs said so
-const char *stream_append_unready(const struct stream_append *sse); // NULL: ready; else why not (static)
-// Begins no append; on_stopped once none is in flight (5 s at the most).
-void stream_append_stop(struct stream_append *sse, void (*on_stopped)(void *arg), void *arg);
-void stream_append_close(struct stream_append *sse, void (*on_closed)(void *arg), void *arg); // NULL is allowed
+void stream_append_wake(struct stream_append *appender);                 // call on NOTIFY rowbell_jobs
+const char *stream_append_unready(const struct stream_append *appender); // NULL: ready; else the reason (static)
+// Starts no more appends. Calls on_stopped when none is in flight, or after 5 s.
+void stream_append_stop(struct stream_append *appender, void (*on_stopped)(void *arg), void *arg);
+void stream_append_close(struct stream_append *appender, void (*on_closed)(void *arg), void *arg); // NULL is allowed

@@ -1,5 +1,6 @@
 // Any bytes as the answer of a search engine: what is not the answer to a request is no success for any document.
-#include "dispatcher/index/index_target.h"
+#include "common/db/db_array.h"
+#include "dispatcher/index/index_engine.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { DOCUMENTS = 2 };
@@ -7,7 +8,7 @@ enum { DOCUMENTS = 2 };
 static void check_documents(struct index_document *documents, enum index_judgement judgement, char *problem) {
     require((judgement == JUDGED_FAILED || judgement == JUDGED_SPLIT) == (problem != NULL));
     for (size_t i = 0; i < DOCUMENTS; i++) {
-        require(judgement != JUDGED_DONE || documents[i].fate != FATE_OPEN);
+        require(judgement != JUDGED_DONE || documents[i].state != DOCUMENT_PENDING);
         index_document_clear(&documents[i]);
     }
     free(problem);
@@ -23,7 +24,9 @@ static void judge_as(const struct index_engine *engine, const char *answer, bool
 }
 
 FUZZ_TARGET(index_answer) {
-    char *answer = input_text(bytes, length), **keys = NULL;
+    char *answer = input_text(bytes, length);
+    struct buffer keys = {0};
+    db_array_begin(&keys);
     size_t count = 0;
     bool more;
     judge_as(&index_bulk, answer, false);
@@ -31,10 +34,7 @@ FUZZ_TARGET(index_answer) {
     judge_as(&index_meilisearch, answer, true);
     index_bulk.judge_sweep(answer, &more);
     require(index_meilisearch.judge_list(answer, &keys, &count) || count == 0);
-    for (size_t i = 0; i < count; i++) {
-        free(keys[i]);
-    }
-    free(keys);
+    buffer_free(&keys);
     free(answer);
     return 0;
 }

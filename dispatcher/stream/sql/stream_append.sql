@@ -1,7 +1,7 @@
 -- Gives waiting events their positions in the stream. Runs in the transaction that holds stream_lock, with
 -- synchronous_commit on.
 -- Parameters: $1 int stream, $2 bigint and $3 bigint the lowest and highest seq to take (the whole range, or one job),
--- $4 bigint[] seqs to leave alone (their append failed for data), $5 boolean also NOTIFY (there is no Redis).
+-- $4 bigint[] seqs to skip (their append had a data fault), $5 boolean also NOTIFY (there is no Redis).
 -- Rows, in order: position, prev, scope, name, key, op. Locks: jobs rows, SKIP LOCKED;
 -- the streams row after a failover. Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
 with here as materialized (
@@ -38,7 +38,7 @@ entries as materialized (
       where v.seq = k.event_seq and v.op is not null
       limit 1) e
 ),
--- Only with an entry: what finds nothing to append must leave the jump below to whoever does.
+-- Only if there is an entry: an empty append must leave the jump (below) to the next append.
 noted as (
   update rowbell.streams t
      set timeline = h.timeline, system_identifier = h.system_identifier

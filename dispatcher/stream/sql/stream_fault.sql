@@ -1,6 +1,6 @@
--- Counts a failure of one job's append; the fifth poisons the job and leaves a mark in the log, which resets every
+-- Counts a failure of one job's append; the fifth poisons the job and appends a `damaged` entry, which resets every
 -- subscriber of the stream (G5). Runs in the transaction that holds stream_lock.
--- Parameters: $1 int stream, $2 bigint seq. Rows: 1 when the job was there: attempts, whether it is poisoned now,
+-- Parameters: $1 int stream, $2 bigint seq. Rows: 1 if the job exists: attempts, whether it is poisoned now,
 -- subscription. Locks: the jobs row. Index: jobs_pkey, stream_log_pkey.
 with failed as materialized (
   select k.subscription_id, k.event_seq, k.attempts + 1 as attempts
@@ -26,8 +26,8 @@ poisoned as (
   select g.subscription_id, g.event_seq, 'poisoned', g.attempts, 'rejected' from gone g
   on conflict (subscription_id, event_seq) do update set state = 'poisoned', run_at = null
 ),
--- Its position follows the rule of stream_append.sql. Scope * is everybody's. Gateways are woken whether or not there
--- is Redis, whose messages have no marks: to them it is a gap, and the log has it.
+-- Its position follows the rule of stream_append.sql. Scope * reaches every subscriber. Redis messages cannot carry this
+-- entry, so gateways are always woken by NOTIFY and read it from the log.
 mark as (
   insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
   select $1::int,

@@ -1,4 +1,4 @@
--- After an append failed for data: the jobs that were in it, to be appended one by one.
+-- Lists the jobs of an append that had a data fault, so that they can be appended one by one.
 -- Parameters: $1 int stream, $2 bigint[] seqs that are known to fail. Rows: event_seq, ascending. Locks: none. Index: jobs_pkey.
 select k.event_seq
   from rowbell.jobs k

@@ -1,0 +1,66 @@
+#include "dispatcher/index/index_engine.h"
+#include "common/base/memory.h"
+#include <openssl/sha.h>
+#include <stdlib.h>
+#include <string.h>
+
+void index_document_clear(struct index_document *document) {
+    free(document->table);
+    free(document->key);
+    free(document->scope);
+    free(document->body);
+    free(document->problem);
+    *document = (struct index_document){0};
+}
+
+void index_documents_free(struct index_document *documents, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        index_document_clear(&documents[i]);
+    }
+    free(documents);
+}
+
+void index_document_judge(struct index_document *document, enum document_state state, const char *problem) {
+    document->state = state;
+    free(document->problem);
+    document->problem = memory_copy_text(problem);
+}
+
+void index_target_name(const struct index_target *target, const char *table, struct buffer *name) {
+    static const char placeholder[] = "{table}";
+    const char *rest = target->index;
+    for (const char *at; (at = strstr(rest, placeholder)); rest = at + sizeof placeholder - 1) {
+        buffer_append(name, rest, (size_t)(at - rest));
+        buffer_text(name, table);
+    }
+    buffer_text(name, rest);
+}
+
+void index_document_id(const char *key, bool (*allowed)(const char *key), struct buffer *id) {
+    // A key that looks like a digest is hashed too, so that two keys never share an id.
+    if (strncmp(key, "sha256-", 7) != 0 && allowed(key)) {
+        buffer_text(id, key);
+        return;
+    }
+    unsigned char digest[SHA256_DIGEST_LENGTH];
+    SHA256((const unsigned char *)key, strlen(key), digest);
+    buffer_text(id, "sha256-");
+    for (size_t i = 0; i < sizeof digest; i++) {
+        buffer_format(id, "%02x", digest[i]);
+    }
+}
+
+void index_document_write(const struct index_document *document, const char *more, struct buffer *json) {
+    size_t length = strlen(document->body) - 1; // without the closing brace
+    buffer_append(json, document->body, length);
+    buffer_text(json, length > 1 ? ",\"rowbell_key\":" : "\"rowbell_key\":");
+    buffer_json_string(json, document->key, strlen(document->key));
+    buffer_text(json, ",\"rowbell_scope\":");
+    if (document->scope) {
+        buffer_json_string(json, document->scope, strlen(document->scope));
+    } else {
+        buffer_text(json, "null");
+    }
+    buffer_text(json, more);
+    buffer_char(json, '}');
+}

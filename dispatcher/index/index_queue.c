@@ -1,0 +1,110 @@
+#include "dispatcher/index/index_queue.h"
+#include "common/base/memory.h"
+#include "common/base/random.h"
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { BATCH_MAX_ITEMS = 1000 };
+
+struct index_subject {
+    char *name; // owned
+    int items;
+    int64_t batch_number;
+    UT_hash_handle hh;
+};
+
+// The subject of a whole table is its name. The subject of a row continues with a slash and the key.
+static bool names_whole_table(const struct delivery *delivery) {
+    struct json_object *data = json_tokener_parse(delivery->data);
+    const char *table = json_object_get_string(json_object_object_get(data, "table"));
+    bool whole = table && delivery->subject && strcmp(table, delivery->subject) == 0;
+    json_object_put(data);
+    return whole;
+}
+
+void index_queue_add(struct index_queue *queue, const struct delivery *delivery, sink_done *done, void *done_arg) {
+    struct index_item *item = memory_alloc(sizeof *item);
+    *item = (struct index_item){.delivery = delivery, .done = done, .done_arg = done_arg};
+    struct index_item **list = names_whole_table(delivery) ? &queue->tables : &queue->rows;
+    DL_APPEND(*list, item);
+    queue->io->queues_changed = true;
+}
+
+// Several jobs of one subject may share a batch, where they become one document.
+static bool subject_take(struct index_queue *queue, struct index_item *item) {
+    const char *name = item->delivery->subject;
+    struct index_subject *subject;
+    if (!name) {
+        return true;
+    }
+    HASH_FIND_STR(queue->subjects, name, subject);
+    if (subject && subject->batch_number != queue->batch_number) {
+        return false;
+    }
+    if (!subject) {
+        subject = memory_alloc(sizeof *subject);
+        *subject = (struct index_subject){.name = memory_copy_text(name), .batch_number = queue->batch_number};
+        HASH_ADD_KEYPTR(hh, queue->subjects, subject->name, strlen(subject->name), subject);
+    }
+    subject->items++;
+    item->subject = subject;
+    return true;
+}
+
+static bool is_serial(const struct index_item *item) {
+    const struct index_target *target = item->delivery->subscription->sink_state;
+    return target->engine->serial;
+}
+
+struct index_item *index_queue_take_batch(struct index_queue *queue) {
+    struct index_item *batch = NULL, *item, *next;
+    size_t count = 0;
+    queue->batch_number++;
+    DL_FOREACH_SAFE(queue->rows, item, next) {
+        bool other_version = batch && item->delivery->subscription != batch->delivery->subscription;
+        if (count == BATCH_MAX_ITEMS || other_version || (is_serial(item) && queue->write_locked)) {
+            break;
+        }
+        if (subject_take(queue, item)) {
+            DL_DELETE(queue->rows, item);
+            DL_APPEND(batch, item);
+            count++;
+        }
+    }
+    queue->write_locked |= batch && is_serial(batch);
+    return batch;
+}
+
+void index_queue_finish(struct index_queue *queue, struct index_item *item, const struct attempt_outcome *outcome) {
+    struct index_subject *subject = item->subject;
+    if (subject && --subject->items == 0) {
+        HASH_DEL(queue->subjects, subject);
+        free(subject->name);
+        free(subject);
+    }
+    queue->io->queues_changed = true;
+    item->done(item->done_arg, outcome);
+    free(item);
+}
+
+void index_queue_finish_all(struct index_queue *queue, struct index_item **items,
+                            const struct attempt_outcome *outcome) {
+    struct index_item *list = *items, *item, *next;
+    *items = NULL;
+    DL_FOREACH_SAFE(list, item, next) {
+        index_queue_finish(queue, item, outcome);
+    }
+}
+
+void index_queue_pace(struct index_queue *queue, struct attempt_outcome *outcome) {
+    if (outcome->verdict != VERDICT_RETRY) {
+        backoff_reset(&queue->backoff);
+    } else if (outcome->class != CLASS_LOST) {
+        // Without a pause, every waiting job would probe the failing target.
+        uint64_t pause_ms = backoff_next_ms(&queue->backoff, random_unit());
+        outcome->after_ms = pause_ms > outcome->after_ms ? pause_ms : outcome->after_ms;
+        outcome->pause_endpoint = true;
+    }
+}
