@@ -1,7 +1,7 @@
--- Least privilege: what each group of roles needs and nothing more. Skipped by `migrate --no-roles`. functions/closed.sql, before this,
--- closed all to everybody. tests/hostile/rights.txt lists what comes of it.
+-- Least privilege for each group role. `migrate --no-roles` skips this file. functions/closed.sql has already revoked the privileges of
+-- PUBLIC. tests/hostile/rights.txt lists the result.
 
--- What is granted below is all that there is, whatever an earlier version granted.
+-- Remove the grants of earlier versions first.
 revoke all on all tables in schema rowbell from rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index,
   rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 revoke all on all sequences in schema rowbell from rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index,
@@ -16,12 +16,12 @@ grant usage on schema rowbell to public;
 grant execute on function rowbell.record, rowbell.declare_type, rowbell.receipt_status, rowbell.stream_reached to rowbell_record;
 -- publish needs this grant, and works only for the owner of a table.
 grant execute on function rowbell.publish, rowbell.unpublish to rowbell_publish;
--- What these change belongs to the caller.
+-- These change only the caller's own subscriptions.
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,
   rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_index, rowbell.rebuild_index to rowbell_index, rowbell_operator;
--- Each finds what is in indexes that belong to a role of the caller.
+-- These search only indexes that belong to one of the caller's roles.
 grant execute on function rowbell.search_documents, rowbell.search_documents_of to rowbell_app, rowbell_index, rowbell_operator;
 
 grant select on rowbell.migrations to rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
@@ -53,12 +53,12 @@ grant execute on function rowbell.prune_orphans(int), rowbell.disable_failing(bi
   rowbell.alert_backlog(bigint, bigint), rowbell.list_set_aside(bigint, int), rowbell.follow_failover(),
   rowbell.housekeeping_result(text, text) to rowbell_dispatcher;
 grant select on rowbell.streams, rowbell.stream_log to rowbell_gateway;
--- The keys of messages on Redis: who signs and who checks, nobody else.
+-- Only dispatchers (to sign) and gateways (to verify) may read the keys of Redis messages.
 grant select on rowbell.stream_keys to rowbell_dispatcher, rowbell_gateway;
 grant execute on function rowbell.stream_signing_key to rowbell_dispatcher;
 grant execute on function rowbell.receipt_status to rowbell_gateway, rowbell_operator;
 
--- People. Not: secrets, the values of headers and client keys (subscription_health shows settings without them), documents of indexes.
+-- Operators. They cannot read secrets, header values, client keys (subscription_health redacts them) or indexed documents.
 grant select on rowbell.events, rowbell.events_set_aside, rowbell.event_types, rowbell.published, rowbell.routes, rowbell.jobs,
   rowbell.jobs_waiting, rowbell.job_states, rowbell.attempts, rowbell.streams, rowbell.stream_log, rowbell.subscription_state,
   rowbell.subscription_health, rowbell.index_walks, rowbell.status, rowbell.housekeeping to rowbell_operator;

@@ -42,6 +42,8 @@ function_files = files(
   'functions/requeue.sql',
   'functions/index_read.sql',
   'functions/index_write.sql',
+  'functions/indexes.sql',
+  'functions/failover.sql',
   'functions/search.sql',
   'functions/housekeeping.sql',
   'functions/stream_keys.sql',

@@ -1,9 +1,9 @@
--- What keeps a migration from being safe: one row for each problem; none: go on. It reads the catalog only, so nothing of the
--- schema rowbell is evaluated. It runs first in each transaction of `rowbell migrate`, with --status and --dry-run too.
--- Settings: rowbell.no_roles on, off; rowbell.trusted names of roles, with commas between. Rows: place, problem, remedy. Locks: none.
+-- Checks that it is safe to migrate, and returns one row for each problem. It reads only the catalog, so no code in the schema rowbell
+-- runs. It runs first in each transaction of `rowbell migrate`, also with --status and --dry-run.
+-- Settings: rowbell.no_roles (on, off), rowbell.trusted (comma-separated roles). Rows: place, problem, remedy. Locks: none.
 --
--- The owner of the schema may change whatever is in it, so it must be a role that may do already what this login may do.
--- All else must belong to the owner of the schema; what only an owner can do (rules, policies, columns, indexes) follows.
+-- The schema's owner can change everything in it, so that role must already have this login's privileges. All objects in the schema
+-- must belong to that role. This also covers rules, policies, columns and indexes, which only an owner can add.
 with
 settings as (
   select coalesce(current_setting('rowbell.no_roles', true), '') <> 'on' as roles,
@@ -73,12 +73,13 @@ problems as (
     from ours o
    where o.rolcanlogin or o.rolsuper or o.rolcreaterole or o.rolcreatedb or o.rolreplication or o.rolbypassrls
   union all
-  -- Who makes a role before we do keeps its administration. Later, members are what an administrator made them.
+  -- If another role created one of our roles first, it can still administer it. After installation, membership is up to the
+  -- administrator.
   select 3, format('role %I', o.rolname),
          format('%s %s', m.member::regrole, case when o.rolname = 'rowbell_owner' then 'is a member of it, and may change what others run'
                                                  else 'may make anybody a member of it' end),
          format('revoke %I from %s%s cascade, or, if that role administrates Rowbell here, say so: --trust %2$s', o.rolname, m.member::regrole,
-                -- Since PostgreSQL 16 a membership is one for each who granted it.
+                -- Since PostgreSQL 16 there is one membership for each grantor.
                 case when current_setting('server_version_num')::int >= 160000 then format(' granted by %s', m.grantor::regrole) else '' end)
     from ours o join pg_auth_members m on m.roleid = o.oid
    where not exists (select from home) and (m.admin_option or o.rolname = 'rowbell_owner') and m.member not in (select t.oid from trusted t)

@@ -1,9 +1,8 @@
--- The latest requests of the caller's subscriptions, newest first: of one subscription, that ended in one class, or all (NULL). A log
--- for people.
+-- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional.
 --
--- attempts has no index by subscription and time, which each delivery would pay for. The summary of pages by time
--- (attempts_started) finds the last minute, then the two before, then four, until there are enough rows. A rare subscription among
--- hundreds of millions of attempts ends the search after some three seconds; what is older is then left out.
+-- attempts has no index by subscription and time, because every delivery would pay for it. The BRIN index attempts_started finds the
+-- last minute, then the two before, then four, until there are enough rows. The search stops after about three seconds, so old attempts
+-- of a rarely used subscription may be left out.
 create or replace function rowbell.attempt_log(of_subscription text default null, of_class text default null, most int default 50)
 returns table (subscription text, seq bigint, attempt smallint, manual boolean, started_at timestamptz, class text, status smallint,
                total_ms numeric, peer text)

@@ -1,7 +1,7 @@
--- Who calls, for what only reads: a call (functions/calls.sql) is an INSERT, which a read-only transaction and a standby refuse. A
--- function with the caller's own rights reads this view: current_user, as PostgreSQL sees it, and a ticket that is good for
--- this transaction of this session. It hands both to a function with our rights, which asks rowbell.caller_is. The key of the
--- tickets is read with the rights of the view's owner, so nobody can make one for another role.
+-- Identifies the caller of a read-only function. A call (calls.sql) is an INSERT, which read-only transactions and standbys refuse.
+-- Instead, a SECURITY INVOKER function reads this view. It gets current_user and a ticket that is valid for this transaction of this
+-- session, and passes both to a SECURITY DEFINER function, which checks them with rowbell.caller_is. Only the view's owner can read the
+-- signing key, so a ticket for another role cannot be forged.
 create or replace view rowbell.caller with (security_barrier) as
   select current_user as name,
          encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, current_user, pg_backend_pid(), extract(epoch from now())), 'UTF8')), 'hex') as ticket

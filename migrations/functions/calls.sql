@@ -1,10 +1,10 @@
--- Who calls? A function that runs with our rights cannot tell: its current_user is its owner, and session_user stays a superuser's
--- while an autovacuum, or a function of somebody else, runs other people's code. So what depends on the caller is a call: a row
--- inserted into this view, by a function that runs with the caller's own rights. Two INSTEAD OF triggers handle it. The first runs
--- as the caller and notes current_user and lastval(), as PostgreSQL sees them. The second runs as the schema's owner and does the work for that
--- role. Nothing is stored, and a caller who inserts by hand gains nothing: the name is noted all the same.
+-- Identifies the caller of a function that writes. A SECURITY DEFINER function cannot do that: its current_user is its owner, and
+-- session_user may be a superuser while autovacuum or another function runs untrusted code. So a SECURITY INVOKER function makes a
+-- "call": it inserts a row into this view, and two INSTEAD OF triggers handle the row. The first runs as the caller and records
+-- current_user and lastval(). The second runs as the schema's owner and does the work for that role. Nothing is stored. Inserting a row
+-- by hand gains nothing, because the first trigger overwrites the caller.
 --
--- A call of NAME is done by rowbell.NAME_as(caller name, arguments jsonb) returns jsonb. Who has EXECUTE on rowbell.NAME may make it.
+-- A call of NAME needs EXECUTE on rowbell.NAME. Its worker is rowbell.NAME_as(caller name, arguments jsonb) returns jsonb.
 create or replace view rowbell.calls as
   select null::text as name, null::jsonb as arguments, null::name as caller, null::jsonb as result, null::bigint as lastval where false;
 

@@ -2,13 +2,13 @@
 -- transition tables, one INSERT ... SELECT a statement whatever its row count, and run as the schema's owner, so that writers
 -- need no rights.
 --
--- The owner of the table chooses the types of its columns, and may change them later. PostgreSQL looks for casts, operators and
--- functions each time it plans a statement, so none may be looked for that the owner of a type can make. Rows are compared byte by
--- byte (*=, *<>). A value is rendered by its type's output function, which only a superuser can make: concat() calls it, whatever
--- the type is by then. A cast to text is quicker; it stands behind a test, made anew with each plan, that the column still has the
--- type of PostgreSQL's own that it had when the function was written. All else is done with the rendered text.
+-- The table's owner chooses the column types and may change them later. PostgreSQL resolves casts, operators and functions each time it
+-- plans a statement, so the generated code must use none that the owner of a type can define. Rows are compared byte by byte (*=, *<>).
+-- Values are rendered by concat(), which calls the type's output function; only a superuser can define that. A cast to text is faster.
+-- It is guarded by a test, repeated for each plan, that the column still has its original built-in type. Everything else works on the
+-- rendered text.
 
--- True of types whose values need no escaping, no pinned setting and no look at their length.
+-- True for types whose values need no escaping, no pinned setting and no length check.
 create or replace function rowbell.capture_plain_type(type oid) returns boolean
 language sql immutable strict
 return type in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype, 'oid'::regtype, 'bool'::regtype);
@@ -18,9 +18,9 @@ create or replace function rowbell.capture_settled_type(type oid) returns boolea
 language sql immutable strict
 return rowbell.capture_plain_type(type) or type in ('text'::regtype, 'varchar'::regtype, 'bpchar'::regtype, 'numeric'::regtype);
 
--- Whether a value has a type. To be called with `case when false then COLUMN end`, of which the planner makes a NULL of the column's type,
--- and so computes this and drops the branch that it rules out, unseen: what it sees, it may evaluate. The type is the one that the statement
--- was parsed with, never one from the catalog: a snapshot of a transaction (REPEATABLE READ) may be older than the table.
+-- True if a value has the given type. Call it with `case when false then COLUMN end`. The planner folds that to a NULL of the column's
+-- type, evaluates this function, and drops the excluded branch before it can evaluate anything in it. The type comes from the parsed
+-- statement. The catalog would be wrong here, because a REPEATABLE READ snapshot may be older than the table's definition.
 create or replace function rowbell.type_is(value anyelement, type oid) returns boolean
 language sql immutable set search_path = pg_catalog, pg_temp as $$ select pg_typeof(value)::oid = type $$;
 
@@ -33,8 +33,8 @@ set lc_monetary = 'C' set quote_all_identifiers = off set search_path = pg_catal
                                when 'bpchar'::regtype then rtrim(concat(value), ' ')
                                else concat(value) end collate "C" $$;
 
--- The expression for a column as text, given a reference to it, escaped by a function of text (NULL: not at all). Plain types need no
--- escape; a type that is not PostgreSQL's own is rendered with the settings that capture_create pins.
+-- The SQL expression that renders a column reference as text. escape names a function to apply, or is NULL. Plain types need no
+-- escaping. Types that are not built in are rendered with the settings that capture_create pins.
 create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null) returns text
 language sql stable
 return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
@@ -50,8 +50,8 @@ return (select string_agg(rowbell.capture_text_sql(a, format('%s.%I', alias, a.a
           from unnest(key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
 
--- True when every relay sleeps (or none runs), so that this writer should wake one. Relays hold this lock shared while they
--- are awake; it is tried and given back at once, since a lock kept to the end of a long transaction would silence others.
+-- True if no relay is awake, so that this writer should wake one. Relays hold this lock in shared mode while they are awake. The writer
+-- releases it at once: if a long transaction kept it, other writers would wake no relay.
 create or replace function rowbell.relays_sleep() returns boolean
 language sql volatile
 return pg_try_advisory_lock(x'726f7766'::int, 0) and pg_advisory_unlock(x'726f7766'::int, 0);
@@ -75,7 +75,7 @@ begin
   perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
 end $$;
 
--- Whether statements on a table keep lastval(): as publish was told; NULL: where a column takes numbers of a sequence.
+-- True if statements on a table preserve lastval(). Without an explicit option, they do if a column takes values from a sequence.
 create or replace function rowbell.keeps_lastval(relation oid, told boolean) returns boolean
 language sql stable
 begin atomic
@@ -89,14 +89,13 @@ create or replace function rowbell.capture_kinds() returns text[]
 language sql immutable
 return array['insert', 'update', 'delete', 'truncate', 'lastval'];
 
--- The same as GRANT and DROP list them.
+-- The same functions as a list for GRANT and DROP.
 create or replace function rowbell.capture_functions(published_id bigint) returns text
 language sql immutable
 return (select string_agg(format('rowbell.%I()', 'capture_' || published_id || '_' || op), ', ') from unnest(rowbell.capture_kinds()) as op);
 
--- True where the statements of a table are those of a published one: it is that table, its partition or its child. A trigger stays on
--- a partition that was detached; it captures nothing there. The numbers of this database are looked at first: rowbell.published_tables()
--- takes longer.
+-- True if the relation is the published table or one of its partitions or children. A detached partition keeps its triggers, and they
+-- must capture nothing. The stored OIDs are checked first, because rowbell.published_tables() is slower.
 create or replace function rowbell.capture_covers(published_id int, relation oid) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -121,13 +120,13 @@ create or replace function rowbell.capture_body(p rowbell.published, op text) re
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   keyed    constant boolean := cardinality(p.key) > 0;
-  -- The alias is what PostgreSQL's error names when a captured column is gone, so it says what to do.
+  -- PostgreSQL's error quotes this alias when a captured column is missing, so the alias gives the remedy.
   row_ref  constant text := '"rowbell.publish must be called again: row"';
   old_ref  constant text := '"rowbell.publish must be called again: old row"';
   new_ref  constant text := '"rowbell.publish must be called again: new row"';
   key_sql  constant text := coalesce(rowbell.capture_key_sql(p.relation, p.key, row_ref) || ' collate "C"', 'null::text');
-  -- True of a row whose rendered key may have over 1,024 bytes, told without escaping it: a byte becomes %XX, and outside of
-  -- UTF-8 up to three of these. NULL: no key can.
+  -- A condition that is true if a row's rendered key may exceed 1,024 bytes. It estimates without escaping: a byte becomes one %XX, or
+  -- up to three if the encoding is not UTF-8. NULL if no key can be that long.
   long_sql constant text := (
     select format('%s > %s', string_agg(format('octet_length(%s)', rowbell.capture_text_sql(a, format('%s.%I', row_ref, a.attname))), ' + '),
                   (1024 - 40 * cardinality(p.key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end)
@@ -138,18 +137,18 @@ declare
   gone_sql  text := 'false';
   image_sql text;
   address   text;   -- the columns that address a row, as one record
-  stays_sql text;   -- a row has the same address before and after, and is there
+  stays_sql text;   -- the row exists before and after, at the same address
   old_side  text;   -- a transition table, rendered: key, scope, gone, image
   new_side  text;
-  its_side  text;   -- the one whose rows are the events
-  emit      text;   -- what ends a statement: rows of changes(op, scope, key) become events
+  its_side  text;   -- the side whose rows become events
+  emit      text;   -- the end of a statement: turns rows of changes(op, scope, key) into events
   emit_long text;   -- the same where a key may be long
   each      text;   -- an event for each row
   whole     text;   -- an event for each scope
-  pairs     text;   -- an UPDATE's old and new rows, each with the other
+  pairs     text;   -- the old and new rows of an UPDATE, paired
   create_id int; update_id int; delete_id int;
 begin
-  -- Runs with the writer's rights: every name is qualified. What it notes is good for the function that fires next, which knows it by the id.
+  -- Runs with the writer's rights, so every name is qualified. The next trigger function recognizes the saved value by the id.
   if op = 'lastval' then
     return case when rowbell.keeps_lastval(p.relation, p.lastval) then format($body$
 declare
@@ -171,10 +170,10 @@ end $body$, p.id) else ' begin return null; end ' end;
   if p.scope is not null then
     scope_sql := rowbell.capture_text_sql(a, format('%s.%I', row_ref, p.scope), 'rowbell.scope_of')
       from pg_attribute a where a.attrelid = p.relation and a.attname = p.scope and not a.attisdropped;
-    scope_sql := coalesce(scope_sql, format('%s.%I', row_ref, p.scope));   -- gone: the error names it
+    scope_sql := coalesce(scope_sql, format('%s.%I', row_ref, p.scope));   -- the column is missing; the error will name it
   end if;
   if p.soft_delete is not null then
-    gone_sql := format('%s.%I is distinct from null', row_ref, p.soft_delete);   -- of a composite value IS NOT NULL asks for each field
+    gone_sql := format('%s.%I is distinct from null', row_ref, p.soft_delete);   -- IS NOT NULL would test each field of a composite
   end if;
   if p.watch is null then
     image_sql := row_ref;
@@ -232,9 +231,9 @@ end $body$, p.id) else ' begin return null; end ' end;
       format('%s *= %s', replace(address, row_ref, old_ref), replace(address, row_ref, new_ref)),
       'not ' || replace(gone_sql, row_ref, old_ref), 'not ' || replace(gone_sql, row_ref, new_ref),
       'not ' || replace(long_sql, row_ref, new_ref));
-    -- The usual case, one row that stays where it is, is told without pairs: each new row has an old one. In any other case changed is
-    -- NULL. A pair that has not one key is no pair: these rows are joined on the key. A row that is there before and not after (its key
-    -- changed, it moved to another scope, it was soft-deleted) is a delete; one that is there after and not before is a create, and comes last.
+    -- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL. If the rows of a pair
+    -- have different keys, they are joined on the key instead. A row that exists before but not after (changed key or scope, soft
+    -- delete) is a delete. A row that exists only after is a create, and comes last.
     each := format($sql$
     select case when %s and not exists (select from "rowbell$old" offset 1) then %s *<> %s end into changed
       from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
@@ -265,7 +264,7 @@ end $body$, p.id) else ' begin return null; end ' end;
       stays_sql, replace(image_sql, row_ref, old_ref), replace(image_sql, row_ref, new_ref), old_ref, new_ref,
       each, pairs, emit_long);
   when 'truncate' then
-    -- Of a table that is captured as a collection, all kinds of statements come here: see publish_triggers.
+    -- For a table that is captured as a collection, this function handles every kind of statement (see publish_triggers).
     whole := format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return null;
@@ -276,7 +275,7 @@ end $body$, p.id) else ' begin return null; end ' end;
       p.id, create_id, update_id, delete_id, case when p.scope is not null then '*' end, p.name);
   end case;
 
-  -- The published table itself is told by its number and its name; a partition, a child, and one that was renamed or restored, by a look.
+  -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
   return format($body$
 declare
   kept bigint;%s
@@ -308,9 +307,9 @@ end $body$,
     end if;$wake$ else '' end);
 end $$;
 
--- An UPDATE adds its old rows and its new rows to the transition tables in one order, so they are paired by their places and read
--- once: a join, or a sort, of rows that do not fit into memory would write them once more, out-of-line values included. Cursors
--- over the rendered sides (key, scope, gone, image).
+-- Pairs the rows of two cursors over the rendered transition tables (key, scope, gone, image). An UPDATE adds old and new rows in the
+-- same order, so they are paired by position and read once. A join or a sort would spill large sets to disk again, TOAST values
+-- included.
 create or replace function rowbell.capture_pairs(old_rows refcursor, new_rows refcursor)
 returns table (old_key text, old_scope text, old_gone boolean, new_key text, new_scope text, new_gone boolean, changed boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$

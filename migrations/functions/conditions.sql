@@ -1,15 +1,14 @@
--- Conditions: the jsonpath of a subscription that must be true for an event's data. The relay evaluates them for everybody, so one
--- of them must not take long, whatever the data is.
+-- A condition is a subscription's jsonpath, which must be true for an event's data. The relay evaluates the conditions of all
+-- subscriptions, so each must be fast on any data.
 --
--- A condition is of a subset of jsonpath whose cost is linear in the data: each step of a path goes from a value to values inside of it,
--- and comes to none of them twice. So each path reads the data at most once for each of its steps. jsonpath can do otherwise in these
--- ways, all refused: `.**` (a value and what is inside of it), `[0,0]` (a value twice), `[$.i]`, `$` inside of a filter (everything again
--- for each item), a comparison of two paths (each item with each), like_regex.
+-- Conditions use a subset of jsonpath whose cost is linear in the data. Each step of a path goes from a value to values inside it and
+-- visits each at most once. These forms break that rule and are refused: `.**` (visits a value and its contents), `[0,0]` (a value
+-- twice), `[$.i]` and `$` inside a filter (all data again for each item), a comparison of two paths (each item with each), like_regex.
 
--- NULL: the condition is in the subset; else what is wrong with it, and where.
+-- Returns what is wrong with a condition and where, or NULL if it is in the subset.
 --
--- It reads the canonical text, which PostgreSQL prints and the condition is made again from, so that what is read is what is evaluated.
--- Each token becomes one letter, then the letters are reduced by the grammar until one is left. What is not recognised is refused.
+-- It checks the canonical text that PostgreSQL prints. The stored condition is parsed from the same text, so exactly the checked form
+-- is evaluated. Each token becomes one letter, and the grammar reduces the letters until one is left. Unknown syntax is refused.
 create or replace function rowbell.condition_problem(condition jsonpath) returns text
 language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -20,8 +19,8 @@ declare
   rest text := case when is_strict then substr(path_text, 8) else path_text end;
   token text;
   letter text;
-  letters text := '';   -- what was read
-  opened text := '';    -- the brackets that are open: ( or ? for that of a filter
+  letters text := '';   -- the tokens so far
+  opened text := '';    -- the open brackets: (, or ? for a filter
   before text;
   paths int := 0;
   root text;
@@ -72,7 +71,7 @@ begin
     paths := paths + case when letter in ('$', '@') then 1 else 0 end;
     opened := case when right(letter, 1) = '(' then opened || left(letter, 1)
                    when letter = ')' then left(opened, -1) else opened end;
-    -- [*] and .* are told from a step that gives one value, for comparisons of two paths.
+    -- [*] and .* can yield several values, which matters when two paths are compared.
     letters := letters || case when letter = 'm' and token in ('[*]', '.*') then 'w' else letter end;
     rest := substr(rest, length(token) + 1);
   end loop;
@@ -86,7 +85,7 @@ begin
     letters := regexp_replace(letters, 'e\(' || root || '[mwf]*\)', done, 'g');
     letters := regexp_replace(letters, root || '[mwf]*\^s', done, 'g');
     letters := regexp_replace(letters, root || '[mwf]*t?=[sn]|[sn]=' || root || '[mwf]*t?(?![mwft])', done, 'g');
-    -- In strict mode an array is not taken apart, so that each side is one value.
+    -- Strict mode does not unwrap arrays, so each side is one value.
     if is_strict then
       letters := regexp_replace(letters, root || 'm*t?=' || root || 'm*t?(?![mwft])', done, 'g');
     end if;
@@ -106,7 +105,7 @@ begin
     else 'it is not made of comparisons, exists and starts with' end;
 end $$;
 
--- A condition as a subscription may have it, from what a person wrote.
+-- Parses and validates a condition. Returns the form to store.
 create or replace function rowbell.condition_check(condition text) returns jsonpath
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -130,10 +129,10 @@ begin
       'Allowed: paths such as $.a.b, $.list[*], $.list[0]; == != < <= > >= with a text, number, true, false or null; starts with; '
       'exists($.list[*] ? (@.a == 1)); size(), type(); && || ! and brackets; is unknown.';
   end if;
-  return path::text::jsonpath;   -- what was read
+  return path::text::jsonpath;   -- the form that was checked
 end $$;
 
--- Whoever writes the table, no other condition is stored or comes back into use.
+-- Keeps invalid conditions from being stored or reactivated, also by direct writes to the table.
 create or replace function rowbell.condition_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
@@ -148,15 +147,15 @@ end $$;
 create or replace trigger condition_of_subscription before insert or update of condition, state on rowbell.subscriptions
   for each row execute function rowbell.condition_of_subscription();
 
--- What a condition sees of an event.
+-- The data of an event that conditions are evaluated on.
 create or replace function rowbell.condition_data(e rowbell.events) returns jsonb
 language sql immutable set search_path = pg_catalog, pg_temp
 return coalesce(e.data, jsonb_build_object('table', case when e.key is null then e.subject else left(e.subject, -1 - length(e.key)) end,
                                            'key', coalesce(e.key, ''), 'op', e.op));
 
--- One condition on one event, with nothing else in danger: for events that are fanned out alone after their batch failed.
--- NULL: it failed for the data. A fault of the system goes through. 'held': a fault that looks like the system's but is the
--- condition's (an unknown object, an unsupported feature): nobody's poison, so the job is held.
+-- Evaluates one condition on one event and catches its errors. Used when an event is fanned out alone after its batch failed. Returns
+-- NULL after a data fault. Returns 'held' if the condition itself is broken (an unknown object, an unsupported feature); the job is
+-- then held, not poisoned. System faults are raised.
 create or replace function rowbell.condition_alone(data jsonb, condition jsonpath) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -168,15 +167,15 @@ exception
     return null;
 end $$;
 
--- A condition of a subscription: a changed one is another.
+-- Identifies one version of a subscription's condition.
 create or replace function rowbell.condition_key(subscription int, condition jsonpath) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return subscription || ':' || hashtext(condition::text);
 
--- Tries the conditions that one event meets, of the subscriptions after an id, in their order. Stops at the first that is slow: that
--- takes longer than 100 ms, or is being evaluated when the statement's time is over. Returns that subscription and the key of its
--- condition; slow false: the statement's time is over, but not for this one: begin with it the next time. No row: none was slow.
--- Keys of known: are left out. It is for one who has set statement_timeout.
+-- Finds the first slow condition for one event, among the subscriptions after after_id. A condition is slow if it takes over 100 ms or
+-- uses up the statement's time. Returns its subscription and key, or no row if none is slow. slow = false means that the time ran out
+-- because of earlier conditions: the next call should begin with this one. Skips the keys in known. The caller must set
+-- statement_timeout.
 create or replace function rowbell.condition_examine(event_seq bigint, after_id int, known text[])
 returns table (subscription int, condition_key text, slow boolean)
 language plpgsql volatile set search_path = pg_catalog, pg_temp as $$
@@ -206,7 +205,7 @@ begin
       slow := clock_timestamp() - began > interval '100 ms';
     exception when query_canceled then
       slow := clock_timestamp() - began > interval '100 ms';
-      -- Cancelled at once, with all the time for itself: not for this.
+      -- The first condition was cancelled before it became slow, so the cancellation has another cause.
       if not slow and tried = 0 then
         raise;
       end if;
@@ -221,9 +220,9 @@ begin
   end loop;
 end $$;
 
--- Puts a condition aside that a relay found slow, and disables its subscription, with an alert; it is not evaluated any more, and the
--- jobs of events that come now wait for a person. False: somebody holds its row, for whom no relay waits: try again. True as well when
--- it is aside already, or there is no such condition any more.
+-- Sets a slow condition aside, disables its subscription and raises an alert. The condition is no longer evaluated, and new jobs wait
+-- for an operator. Returns false if the subscription's row is locked; the relay does not wait, and tries again later. Returns true also
+-- if the condition is already set aside or no longer exists.
 create or replace function rowbell.condition_put_aside(key text) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -245,8 +244,8 @@ begin
   return true;
 end $$;
 
--- What was stored before there was a subset, or when it was larger: put aside, never evaluated (a comparison of two paths runs for
--- minutes and cannot be cancelled).
+-- Sets aside stored conditions that are outside the current subset. They must never be evaluated: a comparison of two paths can run for
+-- minutes and cannot be cancelled.
 do $$
 declare
   outside rowbell.subscriptions;

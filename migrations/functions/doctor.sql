@@ -1,6 +1,5 @@
--- Advisory locks of ours that somebody else holds. PostgreSQL lets every login of the database take any of them, so this is how it is
--- noticed. Ours is whoever may do what the holder's program does. A writer tries the relays' lock for an instant, so whoever holds one
--- is looked at twice.
+-- Finds other sessions that hold our advisory locks, which PostgreSQL lets any login take. A session counts as ours if its role has the
+-- privileges of the program that uses the lock. Writers hold the relays' lock for an instant, so each holder is checked twice.
 create or replace function rowbell.foreign_locks() returns table (pid int, holder name, application text, stops text)
 language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
@@ -40,8 +39,8 @@ begin
       from unnest(seen) as s join pg_stat_activity a on a.pid = split_part(s, ' ', 1)::int order by 1, 4;
 end $$;
 
--- What is wrong with this installation, as the database can tell: one row a problem. `rowbell doctor` prints it. Compiling so large a query
--- would take longer than to run it.
+-- The problems of this installation that the database can see, one row each. `rowbell doctor` prints them. JIT is off because compiling
+-- this query takes longer than running it.
 create or replace function rowbell.doctor() returns table (problem text, subject text, detail text, remedy text)
 language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off
 begin atomic
@@ -93,7 +92,7 @@ begin atomic
   union all
   -- The function remembers how its table was published.
   select 'not published', r.relation::regclass::text, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',
-         -- Where the table is there that the command names, this one is what was detached from it.
+         -- If the table that the command names exists, this table was detached from it.
          case when n.command is null or n.name <> r.relation::regclass::text and exists (select from pg_class c where c.oid::regclass::text = n.name)
                 then format('select rowbell.unpublish(%L)', r.relation::regclass)
               else format('select rowbell.publish(%L', r.relation::regclass) || n.options end
@@ -218,4 +217,4 @@ begin atomic
     from pg_stat_activity a
    where a.datname = current_database() and a.backend_xmin is not null and a.xact_start < now() - interval '1 hour';
 end;
-drop function if exists rowbell.publish_triggers(int, oid);   -- until version 16; the doctor before this one called it
+drop function if exists rowbell.publish_triggers(int, oid);   -- used by doctor until version 16

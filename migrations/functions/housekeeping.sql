@@ -1,7 +1,7 @@
--- Alerts, and what keeps the tables from growing.
+-- Alerts and retention.
 
--- An alert is an event like any other, of a reserved type; who wants it names the type. Alerts about alerts are not made: callers
--- see to it.
+-- An alert is an ordinary event of a reserved type. A subscription must name the type to get it. Callers must not raise alerts about
+-- alerts.
 create or replace function rowbell.alert(type text, subject text, data jsonb) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
@@ -15,7 +15,7 @@ begin
   end if;
 end $$;
 
--- What came of a step of a chore: what was wrong, or NULL when it succeeded. Returns the unix time since which the chore fails, or NULL.
+-- Records the result of a chore's step; error is NULL after a success. Returns the Unix time at which the chore began to fail, or NULL.
 create or replace function rowbell.housekeeping_result(chore text, error text) returns double precision
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -28,9 +28,9 @@ begin atomic
   returning extract(epoch from h.failing_since)::double precision;
 end;
 
--- Deletes fanned-out events that are older than their retention, among at most so many after a seq (0 to begin). Never one that is not
--- fanned out (so no poisoned one), nor one that a job names; one that somebody's transaction holds goes the next time; cancelled jobs are as old as their event and go first. Returns how many
--- went, and the last seq that was looked at (NULL: what follows is too young).
+-- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first). Keeps events
+-- that are not fanned out (including poisoned ones), that a job refers to, or that are locked. Cancelled jobs expire with their event
+-- and are deleted first. Returns the number deleted and the last seq examined (NULL if the remaining events are too young).
 create or replace function rowbell.prune_events(older_ms bigint, after_seq bigint default 0, most int default 1000)
 returns table (pruned bigint, last_seq bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -71,8 +71,8 @@ begin
   return next;
 end $$;
 
--- Deletes at most so many attempts that are older than their retention. Returns how many. A person's look at a job needs them, no
--- program does. Index: attempts_started, a summary of pages in the order of time.
+-- Deletes at most `most` attempts that are past their retention, and returns the number. No program depends on attempts. Index:
+-- attempts_started (BRIN).
 create or replace function rowbell.prune_attempts(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_bitmapscan = on set enable_seqscan = off
 begin atomic
@@ -84,8 +84,8 @@ begin atomic
   select count(*) from gone;
 end;
 
--- Deletes at most so many entries of the stream log that are older than its retention, of each stream, but never its newest one: the
--- log is never empty (G5). Returns how many.
+-- Deletes at most `most` expired entries of each stream's log, and returns the number. Keeps the newest entry: the log is never empty
+-- (G5).
 create or replace function rowbell.prune_stream_log(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -103,9 +103,9 @@ begin atomic
   select count(*) from gone;
 end;
 
--- What belongs to something that is gone: jobs of a removed subscription (a relay's older snapshot may have made them after the
--- removal), and entries of events_set_aside whose event a person deleted, or a relay older than version 6 fanned out: they would keep
--- their subject waiting for ever. Returns how many went.
+-- Deletes orphans and returns their number. These are jobs of a removed subscription, which a relay with an older snapshot can create,
+-- and entries of events_set_aside whose event was deleted by hand or fanned out by a relay older than version 6. Such entries would
+-- block their subject forever.
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -142,11 +142,11 @@ begin atomic
   select (select count(*) from ready) + (select count(*) from waiting) + (select count(*) from set_aside);
 end;
 
--- What a relay older than version 6 of the schema, still connected, does to events without saying it in events_set_aside: sets them aside,
--- so that no newer relay would retry them, and poisons them. Looks at no more than so many events after a seq (0 to begin), and only
--- below those that wait for their first pass, so that whoever goes on from there has seen each event once; one that is committed late,
--- below that, is found by the next housekeeper. A month after the migration no such relay is left. Returns how many entries were set
--- right, and the last seq that was looked at (NULL: there were not so many; the next look begins where this one did).
+-- Repairs events_set_aside. Relays older than schema version 6 set events aside and poison them without updating that table, so newer
+-- relays would never retry them. Examines at most `most` events after after_seq (0 at first), and stops below the events that wait for
+-- their first pass, so a scan sees each event once. The next housekeeper finds events that commit late. A month after the migration, no
+-- such relay is assumed to be left. Returns the number of repaired entries and the last seq examined (NULL if there were fewer than
+-- `most`; the next call should then begin at the same seq).
 create or replace function rowbell.list_set_aside(after_seq bigint default 0, most int default 5000)
 returns table (listed bigint, last_seq bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -178,8 +178,8 @@ begin
   return next;
 end $$;
 
--- Disables webhooks that had no success for so long although they were tried; their jobs are held, and an alert says so. Returns how
--- many. Enabled again, the time begins anew.
+-- Disables webhooks that have only failed for older_ms, holds their jobs and raises an alert. Returns their number. The period starts
+-- again when a webhook is resumed.
 create or replace function rowbell.disable_failing(older_ms bigint) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -188,7 +188,7 @@ begin atomic
       from rowbell.subscription_state h
      where h.subscription_id = s.id and s.kind = 'webhook' and s.state = 'active'
        and h.failing_since < now() - older_ms * interval '1 millisecond'
-       and s.id = any (array(   -- not one that a transaction of its owner holds
+       and s.id = any (array(   -- skips locked subscriptions
              select k.id from rowbell.subscriptions k join rowbell.subscription_state f on f.subscription_id = k.id
               where k.kind = 'webhook' and k.state = 'active' and f.failing_since < now() - older_ms * interval '1 millisecond'
                 for update of k skip locked))
@@ -201,8 +201,8 @@ begin atomic
   select count(a.done) from alerted a;
 end;
 
--- Blocked jobs of ordered subscriptions whose way is free: what they waited for went without a dispatcher seeing it (an event that was
--- set aside and then matched nothing, a job that a person removed). Looks at the first blocked job of at most so many subjects.
+-- Releases blocked jobs of ordered subscriptions whose predecessor disappeared without a dispatcher noticing: an event that was set
+-- aside and then matched nothing, or a job that was removed by hand. Examines the first blocked job of at most `most` subjects.
 create or replace function rowbell.unblock_subjects(most int default 500) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -230,8 +230,8 @@ begin atomic
   select count(*) from free;
 end;
 
--- An alert when work waits for longer than it should: events that no relay takes, jobs that are ready and not sent. One an hour for each
--- cause; the events themselves are the memory. Returns how many.
+-- Raises an alert if events wait too long for a relay, or ready jobs for a dispatcher. Earlier alerts in rowbell.events limit it to one
+-- per hour and cause. Returns the number of alerts.
 create or replace function rowbell.alert_backlog(events_ms bigint default 60000, jobs_ms bigint default 600000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic

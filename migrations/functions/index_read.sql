@@ -1,39 +1,32 @@
--- What an index reads: the rows of published tables, by their address, with the rights of the dispatcher's login, in a statement that
--- begins after the event was committed. So a document is never older than the event that asked for it.
+-- Reads the rows of published tables for an index, by address and with the rights of the dispatcher's login. The statement begins after
+-- the event has committed, so a document is never older than its event.
 --
--- Two questions come before each reading, once the table is locked, so that neither the table nor its types change meanwhile:
+-- Each read first locks the table, so that the table and its types cannot change, and then makes two checks.
 --
--- Whose rights? The dispatcher may read more than the owner of the subscription. So the owner's own SELECT is looked at, column by column.
+-- Privileges. The dispatcher may be able to read more than the subscription's owner, so the owner's SELECT is checked for each column.
 --
--- Whose code? PostgreSQL runs code of others when it plans and runs a query of their table, with the rights of whoever reads: a
--- view's functions, a policy, a function in an index's predicate or expression, in statistics, in a partition key; casts, operators
--- and functions that are found by a type's name. All of it may change while a reader has its lock, which stops no CREATE INDEX. So:
+-- Untrusted code. Planning and running a query can run code with the reader's rights: functions in views, policies, index predicates
+-- and expressions, statistics and partition keys, and the casts, operators and functions of a type. These can change while the reader
+-- holds its lock, which does not block CREATE INDEX. Therefore:
 --   * The owner of the table and of its schema must be trusted, and so must be the owner of each function, operator and type
 --     that the indexes, statistics and partition keys of the table name.
---   * A view is never read, nor a policy, nor a CHECK constraint (row_security and constraint_exclusion are off).
---   * A value is rendered by the output function of its type, which only a superuser can make. Only types of PostgreSQL itself become
---     JSON or are compared as what they are; the others are their text.
+--   * Views, policies and CHECK constraints are never evaluated (row_security and constraint_exclusion are off).
+--   * Values are rendered by their type's output function, which only a superuser can define. Only built-in types are converted to
+--     JSON or compared directly. Other types are treated as text.
 
--- Signatures of before.
+-- Signatures of earlier versions.
 drop function if exists rowbell.index_read(int, bigint[]), rowbell.index_read_keys(int, text, text[]), rowbell.index_walk_rows(int, text, text, int),
   rowbell.index_read_rows(rowbell.subscriptions, rowbell.published, text[]), rowbell.index_next_keys(rowbell.published, text, int), rowbell.index_rows_sql(rowbell.published, text[]),
   rowbell.index_next_keys_sql(rowbell.published, boolean), rowbell.index_document_sql(rowbell.published, text[]),
   rowbell.index_table_sql(rowbell.published), rowbell.index_column_sql(oid, name), rowbell.index_plain_type(oid), rowbell.index_document_sql(text[]),
   rowbell.index_problem(text, text, rowbell.published);
 
-create or replace function rowbell.percent_decode(value text) returns text
-language sql immutable strict parallel safe
-return case when position('%' in value) = 0 then value
-            else convert_from((select string_agg(case when left(m[1], 1) = '%' then decode(substr(m[1], 2), 'hex')
-                                                      else convert_to(m[1], 'UTF8') end, ''::bytea order by i)
-                                 from regexp_matches(value, '%[0-9A-Fa-f]{2}|[^%]+', 'g') with ordinality as t(m, i)), 'UTF8') end;
-
 create or replace function rowbell.index_columns(settings jsonb) returns text[]
 language sql immutable
 return case when settings -> 'columns' is null then null
             else array(select jsonb_array_elements_text(settings -> 'columns')) end;
 
--- What keeps a role from reading what an index reads of a table; NULL: nothing. columns NULL: all of them.
+-- Returns why a role may not read the indexed columns of a table, or NULL if it may. columns NULL means all columns.
 create or replace function rowbell.index_denied(reader name, p rowbell.published, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -81,7 +74,7 @@ begin atomic
   select b.oid from below b;
 end;
 
--- Whose code PostgreSQL could run when this table is read: what it is, and who owns it.
+-- The objects that could make PostgreSQL run code when this table is read, with their owners.
 create or replace function rowbell.index_code(relation oid) returns table (what text, owner oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -114,8 +107,8 @@ begin
   select 'type ' || y.oid::regtype, y.typowner from named n join pg_type y on n.refclassid = 'pg_type'::regclass and y.oid = n.refobjid;
 end $$;
 
--- Locks a table and looks whether it may be read for a subscription. Answers how a FROM clause names it. To be called by the
--- function that reads, with the settings that the functions below have.
+-- Locks a table and checks that it may be read for a subscription. Returns its name for a FROM clause. The caller must have the
+-- settings of index_read_rows.
 create or replace function rowbell.index_lock(s rowbell.subscriptions, p rowbell.published) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -124,7 +117,7 @@ declare
   code   record;
   fault  text;
 begin
-  -- The server refuses itself to read a view or a foreign table that takes the table's place (since 14.13, 15.8, 16.4).
+  -- Makes the server refuse a view or foreign table that replaces the table (since 14.13, 15.8, 16.4).
   if current_setting('restrict_nonsystem_relation_kind', true) is not null then
     perform set_config('restrict_nonsystem_relation_kind', 'view, foreign-table', true);
   end if;
@@ -162,7 +155,7 @@ begin
   return source;
 end $$;
 
--- What a domain is a domain of, and so on.
+-- Resolves nested domains to their base type.
 create or replace function rowbell.index_base_type(type oid) returns oid
 language sql stable
 begin atomic
@@ -172,14 +165,14 @@ begin atomic
   select b.oid from base b where b.typbasetype = 0;
 end;
 
--- True of the types that PostgreSQL itself has, and of domains of them. Nobody can make a cast or an operator between these.
+-- True for built-in types and domains over them. Users cannot define casts or operators that replace the built-in ones.
 create or replace function rowbell.index_own_type(type oid) returns boolean
 language sql stable
 begin atomic
   select t.typnamespace = 'pg_catalog'::regnamespace and t.typtype in ('b', 'r', 'm') from pg_type t where t.oid = rowbell.index_base_type(type);
 end;
 
--- What a true array is an array of; NULL: it is none.
+-- The element type of an array type, or NULL for other types.
 create or replace function rowbell.index_element_type(type oid) returns oid
 language sql stable
 begin atomic
@@ -187,8 +180,8 @@ begin atomic
    where t.oid = rowbell.index_base_type(type) and t.typelem <> 0 and t.typsubscript = 'array_subscript_handler'::regproc;
 end;
 
--- The expression of a column for a document, given a reference to it. to_jsonb looks for casts of the types that PostgreSQL
--- did not bring along, also of those within arrays and records: these are rendered first.
+-- The SQL expression that puts a column into a document. to_jsonb looks up casts for types that are not built in, also inside arrays
+-- and records, so those are rendered as text first.
 create or replace function rowbell.index_column_sql(type oid, reference text) returns text
 language sql stable
 begin atomic
@@ -200,8 +193,8 @@ begin atomic
     else format('case when num_nonnulls(%1$s) = 1 then concat(%1$s) end', reference) end;
 end;
 
--- The parts of a rendered key (an SQL expression) as values of the key's types: a comma-separated list. A domain's values are
--- those of its base type, so that none of its checks runs. A value of a type that is not PostgreSQL's own is compared as text.
+-- Splits a rendered key (an SQL expression) into a comma-separated list of typed values. Domains are cast to their base type, so their
+-- checks do not run. Types that are not built in are compared as text.
 create or replace function rowbell.index_key_values_sql(p rowbell.published, key_sql text) returns text
 language sql stable
 return (select string_agg(format('rowbell.percent_decode(split_part(%s, ''/'', %s))%s', key_sql, k.i,
@@ -217,7 +210,7 @@ return (select string_agg(format(case when rowbell.index_own_type(a.atttypid) th
           from unnest(p.key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = p.relation and a.attname = k.attname and not a.attisdropped);
 
--- Rows that are there for subscribers: not soft-deleted.
+-- The SQL condition that a row is not soft-deleted.
 create or replace function rowbell.index_alive_sql(p rowbell.published) returns text
 language sql immutable
 return case when p.soft_delete is null then 'true' else format('"rowbell$r".%I is not distinct from null', p.soft_delete) end;
@@ -231,12 +224,12 @@ return case when p.scope is null then 'null::text'
               format('"rowbell$r".%I', p.scope))) end;
 
 create or replace function rowbell.index_document_max_bytes() returns int language sql immutable return 1048576;
--- What a dispatcher takes into its memory by one reading: no further document once there is so much.
+-- Bounds a dispatcher's memory: after this many bytes, one read returns no more documents.
 create or replace function rowbell.index_reading_max_bytes() returns int language sql immutable return 16777216;
 
--- A query of the present state of some addresses. $1 text[] keys, $2 text the subscription's scope (NULL: all).
--- Rows: the number of the key, key, scope, document, problem. document NULL: gone, outside the scope, or there is a problem: it is too large. How large a row
--- is, is asked before its values are fetched, as far as PostgreSQL knows it without.
+-- Builds the query for the current state of some rows. $1 text[] keys, $2 text the subscription's scope (NULL: all).
+-- Rows: position of the key, key, scope, document, problem. document is NULL if the row is deleted, outside the scope, or too large (a
+-- problem). Where possible, the size is checked before the values are fetched.
 create or replace function rowbell.index_rows_sql(p rowbell.published, columns text[], source text) returns text
 language sql stable
 return (
@@ -260,8 +253,7 @@ return (
    cross join lateral (select v.c, v.i, format('"rowbell$r".%I', v.c) as reference) as u
     left join pg_attribute a on a.attrelid = p.relation and a.attname = u.c and not a.attisdropped);
 
--- The next keys of a table, in key order. $1 text the key to begin after (NULL: from the start), $2 int how many. Keys that
--- are too long to be an address have none.
+-- Builds the query for the next keys of a table, in key order. $1 text the key to begin after (NULL: from the start), $2 int how many.
 create or replace function rowbell.index_next_keys_sql(p rowbell.published, resumed boolean, source text) returns text
 language sql stable
 return format('select %s as key from %s as "rowbell$r" where ($1::text is null or true) and %s order by %s limit $2::int',
@@ -270,30 +262,29 @@ return format('select %s as key from %s as "rowbell$r" where ($1::text is null o
                    else 'true' end,
               rowbell.index_key_columns_sql(p));
 
--- Why a table cannot be read, for people, with the remedy where there is one.
+-- The message for a table that cannot be read, with a remedy if one is known.
 create or replace function rowbell.index_problem(state text, message text, p rowbell.published) returns text
 language sql stable
 return case when state = '42501' and message like 'permission denied for %' then format('%s: grant select on %s to %I', message, p.relation::regclass, current_user)
             when state = '42703' then format('%s: the index names a column that table %s does not have', message, p.relation::regclass)
             else message end;
 
--- True of an error that is not the rows': what comes next would have it, too.
+-- True for errors that no single row causes, so other rows would fail too.
 create or replace function rowbell.index_fault_of_system(state text) returns boolean
 language sql immutable
 return left(state, 2) in ('08', '25', '40', '42', '53', '55', '57', '58');
 
--- The present state of some rows of one table. A row that cannot be read has a problem, and spoils no other: halves are read
--- until it is alone. Errors that are not the rows' are raised. postponed: there is a document, and too much was read to take it now; the
--- first of the keys never is.
+-- Reads the current state of some rows of one table. A row that fails is isolated by bisection and returned with a problem. Errors that
+-- no single row causes are raised. postponed: the row has a document, but the byte limit was reached. The first key is never postponed.
 create or replace function rowbell.index_read_rows(s rowbell.subscriptions, p rowbell.published, keys text[])
 returns table (key text, scope text, document text, problem text, postponed boolean)
 language plpgsql set search_path = pg_catalog, pg_temp set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
 set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
 #variable_conflict use_column
 declare
-  -- A statement of its own: the next one, which reads the columns' types, must have a snapshot from after the lock.
+  -- A separate statement: the next one reads the column types, and needs a snapshot taken after the lock.
   source constant text := rowbell.index_lock(s, p);
-  -- In order, so that the first row comes when the last one is made: what was returned before an error would stay.
+  -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
   query  constant text := format(
     'select r.key, r.scope, case when r.before < %1$s then r.document end, r.problem, r.before >= %1$s and r.document is not null '
     'from (select d.*, coalesce(sum(octet_length(d.document)) over (order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
@@ -321,9 +312,9 @@ begin
   end loop;
 end $$;
 
--- The present state of what some events name. For targets outside of the database.
--- Rows: one for each event: seq, name, key, scope, document (NULL: gone), state (an SQLSTATE when it could not be read, `later` when
--- it was postponed) and problem.
+-- Reads the current state of the rows that some events name, for external targets.
+-- Rows, one for each event: seq, name, key, scope, document (NULL: deleted), state, problem. state is NULL on success, `later` if the
+-- row was postponed, 55000 for a permanent problem, and another SQLSTATE if the job should be retried.
 create or replace function rowbell.index_read(subscription int, seqs bigint[])
 returns table (seq bigint, name text, key text, scope text, document text, state text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -357,7 +348,7 @@ begin
   end loop;
 end $$;
 
--- The same for keys of one table: whether there is a document.
+-- Returns for each key of one table whether it should have a document.
 create or replace function rowbell.index_read_keys(subscription int, name text, keys text[])
 returns table (key text, is_there boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -378,14 +369,14 @@ create or replace function rowbell.index_next_keys(s rowbell.subscriptions, p ro
 language plpgsql set search_path = pg_catalog, pg_temp set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
 set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
 declare
-  source constant text := rowbell.index_lock(s, p);   -- first, and alone: see index_read_rows
+  source constant text := rowbell.index_lock(s, p);   -- a separate statement: see index_read_rows
   keys text[];
 begin
   execute format('select array(%s)', rowbell.index_next_keys_sql(p, after_key is not null, source)) into keys using after_key, "limit";
   return keys;
 end $$;
 
--- One step of a walk's reading, for targets outside of the database: up to so many rows after a key.
+-- Reads one step of a walk for an external target: at most "limit" rows after a key.
 -- Rows, in key order: key, scope, document (NULL: outside the scope, soft-deleted, or gone in between), problem, postponed.
 create or replace function rowbell.index_walk_rows(subscription int, name text, after_key text, "limit" int)
 returns table (key text, scope text, document text, problem text, postponed boolean)

@@ -1,10 +1,10 @@
 -- Writing rowbell.search, and walks over whole tables.
 
--- Signatures of before.
+-- Signatures of earlier versions.
 drop function if exists rowbell.index_write_keys(rowbell.subscriptions, rowbell.published, text[], bigint[]),
   rowbell.index_write(int, bigint[]), rowbell.index_walk_step(int, bigint, text, int), rowbell.index_walk_save(int, text, bigint, text, text, bigint);
 
--- The text search configuration of an index. Only those of PostgreSQL itself: a dictionary of others is code of theirs.
+-- The text search configuration of an index. Only built-in ones are allowed, because a dictionary can run untrusted code.
 create or replace function rowbell.index_language(settings jsonb) returns regconfig
 language sql stable
 return ('pg_catalog.' || quote_ident(coalesce(settings ->> 'language', 'simple')))::regconfig;
@@ -25,9 +25,9 @@ begin
   return vector;
 end $$;
 
--- Brings the documents of some keys of one table in line with their rows. Writers of one document take turns by an
--- advisory lock; the rows are read in a later statement, so whoever comes last has read what is newest.
--- Rows: the keys whose rows are in no document though they are there, and why.
+-- Updates the documents of some keys of one table. An advisory lock serializes the writers of each document. The rows are read in a
+-- later statement, so the last writer has read the newest state.
+-- Rows: the keys of existing rows that got no document, and the reason.
 create or replace function rowbell.index_write_keys(s rowbell.subscriptions, p rowbell.published, keys text[], seqs bigint[])
 returns table (key text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
@@ -56,8 +56,8 @@ begin
     using array(select distinct k from unnest(keys) as k), s.scope, s.id, p.name, language, columns, seqs, keys;
 end $$;
 
--- The same, where a row that fails spoils no other: halves are written until it is alone. It keeps no document of before.
--- Errors that are not the rows' are raised.
+-- The same, but a row that fails is isolated by bisection, and its old document is deleted. Errors that no single row causes are
+-- raised.
 create or replace function rowbell.index_write_rows(s rowbell.subscriptions, p rowbell.published, keys text[], seqs bigint[])
 returns table (key text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -86,7 +86,7 @@ begin
   end loop;
 end $$;
 
--- Writes what some events name into rowbell.search. Rows: one for each event that could not be: seq, SQLSTATE, problem.
+-- Updates rowbell.search for some events. Rows, one for each event that failed: seq, SQLSTATE (as in index_read), problem.
 create or replace function rowbell.index_write(subscription int, seqs bigint[])
 returns table (seq bigint, state text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -98,7 +98,7 @@ declare
 begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
   if not found then
-    return;   -- removed: so are its jobs and documents
+    return;   -- it was removed, with its jobs and documents
   end if;
   for g in select t.published_id, array_agg(e.seq order by e.seq) as seqs, array_agg(e.key order by e.seq) as keys,
                   min(left(t.type, -length(e.op) - 1)) as name
@@ -121,8 +121,8 @@ begin
   end loop;
 end $$;
 
--- Begins or goes on with a walk for an event that names a whole table. Answers the walk; phase `done`: nothing to do.
--- A walk that began after the event was committed serves it; one that began before begins anew.
+-- Starts or continues the walk for an event that names a whole table, and returns it. Phase `done` means that nothing is left to do. A
+-- walk that started after the event committed covers the event. An older walk starts again.
 create or replace function rowbell.index_walk_open(subscription int, event bigint, name text)
 returns rowbell.index_walks language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -136,7 +136,7 @@ begin
     w.phase := 'done';
     return w;
   end if;
-  -- A transaction that is yet to come is one of another cluster, whose dump was restored.
+  -- A transaction id in the future comes from a restored dump of another cluster.
   if w.phase is null or w.phase = 'done' or w.mark < event or (w.phase = 'waiting' and w.mark_xact > greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id_if_assigned())) then
     select * into target from rowbell.published_tables() o where o.name = index_walk_open.name;
     if not found or cardinality(target.key) = 0 then
@@ -157,8 +157,8 @@ begin
   return w;
 end $$;
 
--- Writes how far a walk came. phase done: the events up to its mark need no walk any more. refused: the rows of this step that are
--- in no document, key and reason.
+-- Saves the progress of a walk. Phase `done` covers all events up to its mark. refused: key and reason of each row of this step that
+-- got no document.
 create or replace function rowbell.index_walk_save(subscription int, name text, mark bigint, phase text, after_key text, rows_done bigint,
                                                   refused text[] default '{}')
 returns rowbell.index_walks language sql set search_path = pg_catalog, pg_temp
@@ -171,7 +171,7 @@ begin atomic
    returning o.*;
 end;
 
--- One step of a walk in rowbell.search: rows first, then documents that no row renewed. Answers the walk as it is now.
+-- Runs one step of a walk for rowbell.search, and returns the walk. The documents and the progress commit together.
 create or replace function rowbell.index_walk_step(subscription int, event bigint, name text, "limit" int)
 returns rowbell.index_walks language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable

@@ -1,9 +1,9 @@
--- lastval() is the value of the sequence that the session used last, and drivers ask for it (PDO's lastInsertId). Each event takes
--- a number of rowbell.events, so what the writer had is kept before and put back afterwards. PostgreSQL tells it only to those who may
--- read the sequence: it is read with the writer's rights, by a trigger before the one that captures (capture_body), by the default
--- of an argument (record), or by the trigger that notes the caller (calls).
+-- lastval() returns the sequence value that the session took last, and drivers rely on it (PDO's lastInsertId). Each event takes a
+-- value from our sequence, so the writer's value is saved before and restored afterwards. lastval() needs a privilege on the sequence,
+-- so it is read with the writer's rights: by a trigger before the capturing one (capture_body), by an argument's default (record), or
+-- by the trigger that records the caller (calls).
 
--- The caller's lastval(). NULL: there is none, or it is not the caller's to read. Runs as the caller, so every name in it is qualified.
+-- The caller's lastval(), or NULL if it is undefined or not readable. Runs as the caller, so every name is qualified.
 create or replace function rowbell.lastval_kept() returns bigint
 language plpgsql as $$
 begin
@@ -15,7 +15,7 @@ exception when others then
   return null;
 end $$;
 
--- The sequence that this session uses; names that a dump keeps.
+-- The sequence that this session uses. It is found by name, because a dump keeps names.
 create or replace function rowbell.lastval_sequence() returns regclass
 language sql stable
 return (array[
@@ -24,8 +24,8 @@ return (array[
   'rowbell.lastval_8'::regclass, 'rowbell.lastval_9'::regclass, 'rowbell.lastval_10'::regclass, 'rowbell.lastval_11'::regclass,
   'rowbell.lastval_12'::regclass, 'rowbell.lastval_13'::regclass, 'rowbell.lastval_14'::regclass, 'rowbell.lastval_15'::regclass])[1 + pg_backend_pid() % 16];
 
--- Makes it what lastval() is; NULL: leaves that as it is. The session has the value for itself: other sessions can read from the sequence
--- that it is at 1. One expression, which PostgreSQL puts in the place of the call; each argument is made before its call.
+-- Sets the session's lastval(); does nothing for NULL. The value stays private: other sessions see the sequence at 1. This is one
+-- expression so that PostgreSQL inlines it. The nesting of the calls fixes their order.
 create or replace function rowbell.lastval_put(kept bigint) returns bigint
 language sql volatile
 return case when kept is not null then

@@ -1,6 +1,6 @@
--- Every NOTIFY of ours. What it tells is found without it, a little later. So none is sent while the queue, which all databases of
--- the cluster share, is half full: a full one fails whatever notifies, and any login can fill it by a LISTEN in a transaction that
--- it leaves open.
+-- Sends all of our notifications. Polling finds the same work a little later, so nothing is sent while the cluster's notification queue
+-- is half full. A full queue fails every transaction that notifies, and any login can fill it by listening and leaving a transaction
+-- open.
 create or replace function rowbell.notify(channel text, payload text) returns void
 language sql volatile
 begin atomic

@@ -1,7 +1,7 @@
--- Who may do what with which subscription. Callers are names that rowbell.calls noted.
+-- Permissions on subscriptions. A caller is a role name that rowbell.calls recorded.
 
--- Two rights that no single function stands for. The functions do nothing: who has EXECUTE on one has the right.
--- administer: every subscription, type, event and job of the installation.
+-- Two empty functions that serve as privileges: a role has the privilege if it has EXECUTE on the function.
+-- administer: manage every subscription, type, event and job of the installation.
 create or replace function rowbell.administer() returns void
 language sql immutable set search_path = pg_catalog, pg_temp return null;
 -- all_scopes: subscriptions that get the events of every scope.
@@ -12,13 +12,13 @@ create or replace function rowbell.is_operator(caller name) returns boolean
 language sql stable set search_path = pg_catalog, pg_temp
 return has_function_privilege(caller, 'rowbell.administer()', 'execute');
 
--- What a role owns may be changed by its members and by operators; what belongs to a role that is gone, by operators.
+-- Members of the owner and operators may change an object. If the owner was dropped, only operators may.
 create or replace function rowbell.may_manage(caller name, owner name) returns boolean
 language sql stable set search_path = pg_catalog, pg_temp
 return rowbell.is_operator(caller) or exists (select from pg_roles r where r.rolname = owner and pg_has_role(caller, r.oid, 'usage'));
 
--- The subscription of this name, if the caller may manage it, else NULL: nobody is told of what is not theirs. change: its row is
--- locked; rows of others never are.
+-- Returns the named subscription if the caller may manage it, otherwise NULL. change: also locks its row. Subscriptions of other owners
+-- are never revealed or locked.
 create or replace function rowbell.subscription_find(caller name, name text, change boolean default false) returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -34,7 +34,7 @@ begin
   return found_row;
 end $$;
 
--- The same, or an error, which is one for names that are not there and for those of others.
+-- The same, but raises an error. The error is identical for unknown names and for subscriptions of other owners.
 create or replace function rowbell.subscription_require(caller name, name text, change boolean default false) returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -48,12 +48,12 @@ begin
   return found_row;
 end $$;
 
--- An array of texts among the arguments of a call; NULL: there is none.
+-- Reads a text array from the arguments of a call. Returns NULL if it is absent.
 create or replace function rowbell.call_texts(arguments jsonb, key text) returns text[]
 language sql immutable set search_path = pg_catalog, pg_temp
 return case when jsonb_typeof(arguments -> key) = 'array' then array(select jsonb_array_elements_text(arguments -> key)) end;
 
--- One more subscription for an owner: an error when it has as many as it may.
+-- Raises an error if the owner has reached its limit of subscriptions.
 create or replace function rowbell.owner_limit_check(owner name) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -66,7 +66,7 @@ begin
   end if;
 end $$;
 
--- A scope where a caller names one, as it is stored. NULL: none was named.
+-- Validates a scope from a caller and returns its stored form. NULL stays NULL.
 create or replace function rowbell.scope_named(scope text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -77,8 +77,8 @@ begin
   return rowbell.scope_of(scope);
 end $$;
 
--- The scope of a subscription, as it is stored; NULL: all scopes. Operators may leave the scope out. Everybody else names one, or
--- says all_scopes and has that right: an application that has lost its tenant's name must not be given every tenant's events.
+-- Returns the stored scope of a subscription; NULL means all scopes. Operators may omit the scope. Other callers must give one, or pass
+-- all_scopes and have that privilege. An application that passes NULL by mistake must not get every tenant's events.
 create or replace function rowbell.subscription_scope(caller name, scope text, all_scopes boolean) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -96,8 +96,8 @@ begin
   return rowbell.scope_named(scope);
 end $$;
 
--- Gives a subscription to another role. False: there is no subscription of this name. A caller who is no operator must be a
--- member of both roles.
+-- Transfers a subscription to another role. Returns false if it does not exist. The caller must be an operator or a member of both
+-- roles.
 create or replace function rowbell.set_subscription_owner(name text, owner name) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -123,7 +123,7 @@ begin
   if found_row.id is null then
     return to_jsonb(false);
   end if;
-  -- An index reads what its owner may read, so its target gets what the new owner sees: operators are no exception.
+  -- An index reads with its owner's privileges and sends the rows to its target, so this applies to operators too.
   if found_row.kind = 'index' and not pg_has_role(caller, new_owner, 'usage') then
     raise exception 'rowbell.set_subscription_owner: must be a member of role %, with whose rights the index will read', quote_ident(new_owner)
       using errcode = 'insufficient_privilege';

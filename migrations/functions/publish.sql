@@ -1,6 +1,6 @@
--- rowbell.publish and rowbell.unpublish. They run as their caller, who owns the table and so may lock it and make its triggers; what
--- needs the schema's owner are calls (functions/calls.sql), whose workers are the *_as functions. A worker believes nothing that
--- it is told: it looks at the catalog, and what it makes is safe whatever becomes of the table later.
+-- rowbell.publish and rowbell.unpublish. They run as the caller, who owns the table and can lock it and create its triggers. Steps that
+-- need the schema's owner are calls (calls.sql), handled by the *_as workers. A worker checks its arguments against the catalog, and
+-- the functions that it creates stay safe however the table changes later.
 
 -- Every table whose statements must be captured: the published one, its partitions and its children.
 create or replace function rowbell.publish_relations(root oid) returns setof oid
@@ -12,10 +12,10 @@ begin atomic
   select t.relation from tree t join pg_class c on c.oid = t.relation where c.relkind in ('r', 'p') and c.relpersistence <> 't';
 end;
 
--- The triggers that capture a table, on itself, its partitions and its children, and which of them are there as they should be. PostgreSQL
--- stores every changed row as soon as a trigger names a transition table, and fails where one is in a foreign table. So of a table that is
--- captured as a collection, or has a foreign one below, only that there was a statement is captured, and the function for TRUNCATE
--- tells of the whole collection.
+-- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right form. If a
+-- trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So tables that are
+-- captured as a collection or have a foreign descendant use no transition tables: the TRUNCATE function reports each statement as a
+-- change of the whole collection.
 create or replace function rowbell.publish_triggers(published_id int, root oid, capture text, lastval boolean)
 returns table (target regclass, name name, is_there boolean, ddl text)
 language sql stable set search_path = pg_catalog, pg_temp
@@ -36,8 +36,8 @@ begin atomic
                 nullif(concat(case when w.has_old or w.has_new then 'referencing' end, case when w.has_old then ' old table as "rowbell$old"' end,
                               case when w.has_new then ' new table as "rowbell$new"' end), ''), w.function)
     from targets t
-   -- The names sort last, since an AFTER trigger of the application may change the row again. Nothing fires between ~rowbell and the next
-   -- one, which puts back the lastval() that it keeps. The numbers are pg_trigger's.
+   -- The names sort last, because an AFTER trigger of the application may change the row again. ~rowbell saves lastval() and the next
+   -- trigger restores it; nothing fires between them. The numbers are values of pg_trigger.tgtype.
     join lateral (
           select v.name::name, v.event, format('capture_%s_%s', published_id, case when t.blind and v.op <> 'lastval' then 'truncate' else v.op end) as function,
                  v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new, v.only_parents
@@ -51,8 +51,8 @@ begin atomic
            where v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) w on t.has_children or not w.only_parents;
 end;
 
--- Whether a role owns a table, is a member of its owner, or is a superuser. A snapshot may be older than a change of the owner; the
--- second look is not, and only an owner, and who has it from one, has this option.
+-- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of owner. The second
+-- test reads the current catalog: only an owner has the grant option, or a role that got it from an owner.
 create or replace function rowbell.owns(caller name, relation oid) returns boolean
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
@@ -60,7 +60,7 @@ begin atomic
                      from pg_class c where c.oid = relation), false);
 end;
 
--- Whether the capture functions are those that would be made now: a renamed column, another type, another mode are seen here.
+-- True if the capture functions equal those that would be generated now. Detects a renamed column, a changed type or a changed mode.
 create or replace function rowbell.capture_is_current(p rowbell.published) returns boolean
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
@@ -70,9 +70,9 @@ begin atomic
                        and f.prosrc = rowbell.capture_body(p, op);
 end;
 
--- Locks these tables, all or none, and the right to change what is published. Whoever comes to a table while a lock is waited for queues
--- up behind it, so it is waited for in short turns with pauses between them, in which everybody else goes on: up to 0.8 s where
--- writers would wait, 0.1 s where readers would. All of it takes at most lock_timeout, or 10 s where that is not set; then 55P03.
+-- Takes the publication lock and locks all of these tables, or none. Other sessions queue behind a waiting lock request, so it makes
+-- short attempts with pauses between them: up to 0.8 s if writers would wait, 0.1 s if readers would. Raises 55P03 after lock_timeout,
+-- or after 10 s if that is not set.
 create or replace function rowbell.lock_gently(relations oid[], mode text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -96,7 +96,7 @@ begin
       end if;
       perform set_config('lock_timeout', theirs, true);
       return;
-    exception when lock_not_available or deadlock_detected then   -- two that have written, and both publish
+    exception when lock_not_available or deadlock_detected then   -- two transactions have written, and both publish
       if clock_timestamp() >= give_up then
         raise exception 'rowbell: other transactions were in the way for too long: %', sqlerrm using errcode = 'lock_not_available';
       end if;
@@ -119,9 +119,8 @@ begin
   end if;
 end $$;
 
--- publish, as far as it needs the schema's owner, in steps (arguments.step). look: may the caller publish the table with these options,
--- and is anything to be done? make: do it. Both return {id, changed}: changed says whether functions or options are, or would
--- be, other ones. lend, return: see above.
+-- The steps of publish that need the schema's owner (arguments.step). `look` checks privileges and options. `make` applies them. Both
+-- return {id, changed}; changed is true if the functions or options differ from the stored ones. `lend` and `return`: see publish_lend.
 create or replace function rowbell.publish_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -185,8 +184,8 @@ begin
         using errcode = 'undefined_column';
     end if;
   end loop;
-  -- PostgreSQL 18: such a column is computed by whoever reads the table. No trigger sees a value of it. (An expression has no side
-  -- effect: where its value changes, a column that is stored has changed.)
+  -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column
+  -- changes.
   select a.attname into column_name from pg_attribute a
    where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.soft_delete || p.watch) and a.attgenerated not in ('', 's') limit 1;
   if found then
@@ -270,11 +269,10 @@ end $$;
 --   watch        only updates that change one of these columns count; NULL: every column
 --   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
 --   name         `table` on the wire; NULL: the table's name without its schema
---   webhook      may its events leave by webhook
---   capture      rows: an event for each row; collection: one for each statement, which costs the same whatever it changes
---   lastval      do statements on it keep lastval(); NULL: where a column takes numbers of a sequence
--- Readers never wait for it. Writers wait while it makes triggers; see rowbell.lock_gently. What is as it should be is not touched, and no
--- lock is taken then.
+--   webhook      whether its events may be sent to webhooks
+--   capture      rows: an event for each row; collection: one for each statement, at a constant cost
+--   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
+-- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
 create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
   watch name[] default null, key name[] default null, name text default null, webhook boolean default true, capture text default 'rows',
   lastval boolean default null)
@@ -297,7 +295,7 @@ begin
   if not (published ->> 'changed')::boolean and missing = '{}' then
     return;
   end if;
-  -- First and once, where triggers are made; what that needs, and no more. After it nothing is waited for, or hardly anything.
+  -- Lock all tables that need new triggers first, in the weakest sufficient mode, so that later steps rarely wait.
   perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t
                                      where not t.is_there), 'share row exclusive');
   perform set_config('lock_timeout', '1s', true);
@@ -316,11 +314,11 @@ begin
         using hint = 'Detach them, or publish the tables that hold rows here, to be told of rows.';
     end if;
   end if;
-  perform set_config('lock_timeout', lock_timeout, true);   -- a setting of a function outlives it
+  perform set_config('lock_timeout', lock_timeout, true);   -- the setting would outlive the function
 end $$;
 
--- unpublish, as far as it needs the schema's owner, in steps (arguments.step). look: which publication it is. remove: do it; its
--- triggers are gone, or dropping their functions fails. Both return its id; NULL: it is not published.
+-- The steps of unpublish that need the schema's owner (arguments.step). `look` finds the publication. `remove` deletes it, and fails if
+-- its triggers still exist. Both return its id, or NULL if the table is not published.
 create or replace function rowbell.unpublish_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -353,8 +351,8 @@ begin
     raise exception 'rowbell.unpublish: relation is NULL' using errcode = 'null_value_not_allowed';
   end if;
   insert into rowbell.calls (name, arguments) values ('unpublish', call) returning result into found_id;
-  -- Those of this publication wherever they are, also on what was a partition or a child once; and on this table those of any, also of another
-  -- installation, whose dump was restored here.
+  -- All triggers of this publication, also on former partitions and children, and all capture triggers on this table, also those from a
+  -- restored dump of another installation.
   select coalesce(array_agg(distinct g.tgrelid), '{}'),
          coalesce(array_agg(format('drop trigger if exists %I on %s', g.tgname, g.tgrelid::regclass)), '{}')
     into targets, drops
@@ -375,9 +373,8 @@ begin
   return found_id is not null;
 end $$;
 
--- What is published of these relations (or of a table that they are partitions or children of), with the columns' present
--- names; a dropped column is left out, and named in `lost`; `gone`: tables that are no partitions or children any more. Only of the
--- caller's own tables. Tells, of everybody's, what came and went with partitions.
+-- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped columns, and `gone`
+-- former partitions and children. Also records events for attached and detached partitions, for tables of any owner.
 create or replace function rowbell.published_now_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
@@ -424,8 +421,8 @@ begin
                                                                 watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[]);
 end $$;
 
--- The command that publishes a table again with its options, as its columns are named now. One that is gone is left out, except the scope:
--- without it addresses would go to others, so that is for people to say.
+-- The command that publishes a table again with its options and current column names. Dropped columns are omitted, except the scope:
+-- without it, addresses would reach other subscribers, so a person must decide.
 create or replace function rowbell.publish_command(p rowbell.published) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
@@ -440,8 +437,8 @@ begin atomic
     from rowbell.published_columns(p) c;
 end;
 
--- Follows the application's migrations: columns and tables that are renamed, columns that are dropped, partitions that come and go. It
--- never fails the application's command: what it cannot follow is a warning.
+-- Follows the application's migrations: renamed tables and columns, dropped columns, attached and detached partitions. It never fails
+-- the application's command; a failure becomes a warning.
 create or replace function rowbell.follow_tables(relations oid[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -449,7 +446,7 @@ declare
   p      record;
   target record;
 begin
-  -- Others wait for what the command has locked.
+  -- Keep waits short, because other sessions wait for the command's locks.
   if (select s.setting::int not between 1 and 1000 from pg_settings s where s.name = 'lock_timeout') then
     perform set_config('lock_timeout', '1s', true);
   end if;
@@ -463,7 +460,7 @@ begin
       raise warning 'rowbell: cannot follow the change of table %: %', p.relation::regclass, sqlerrm
         using hint = 'Run rowbell.publish for it again, else writes to it may fail.';
     end;
-    -- What was detached is locked by the command.
+    -- The command has already locked the detached tables.
     for target in
         select g.tgrelid::regclass as relation, g.tgname from pg_trigger g join pg_proc f on f.oid = g.tgfoid
          where g.tgrelid = any (p.gone) and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_[0-9]+_' loop
@@ -483,7 +480,7 @@ declare
   relations constant oid[] := array(select c.objid from pg_event_trigger_ddl_commands() c
                                      where c.classid = 'pg_class'::regclass and c.schema_name is distinct from 'pg_temp');
 begin
-  -- Of a role without a right to the schema (where roles are not wanted) nothing is published.
+  -- With --no-roles, a role may have no access to the schema. Such a role has published nothing.
   if relations <> '{}' and has_schema_privilege('rowbell', 'usage') then
     perform rowbell.follow_tables(relations);
   end if;
@@ -504,8 +501,7 @@ exception when others then
   raise warning 'rowbell: cannot follow the removal of a table: %', sqlerrm;
 end $$;
 
--- Optional, for a superuser: from now on captured tables are published again by themselves when they are altered, and partitions that
--- come and go are told.
+-- Optional; needs a superuser. Installs event triggers that publish altered tables again and report attached and detached partitions.
 create or replace function rowbell.follow_ddl(follow boolean default true) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -518,7 +514,7 @@ begin
   end if;
 end $$;
 
--- The generated functions of this installation, made anew by the generator above, and what publish used before version 7.
+-- Regenerates the capture functions of this installation, and drops the objects that publish used before version 7.
 do $$
 begin
   perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
@@ -532,4 +528,4 @@ drop function if exists rowbell.publish_proof();
 drop function if exists rowbell.truncate_is_covered(oid, text, text);
 drop function if exists rowbell.capture_functions(oid);
 drop function if exists rowbell.capture_text_sql(oid, text);
-drop function if exists rowbell.column_is(oid, name, oid);   -- until capture read the type from the statement itself
+drop function if exists rowbell.column_is(oid, name, oid);   -- used by earlier capture functions

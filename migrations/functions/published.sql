@@ -1,16 +1,14 @@
--- What is published, and which table that is in this database.
+-- Maps publications to the tables of this database.
 --
--- A dump keeps names: of tables, columns and functions. It does not keep numbers: a restored table has another OID, and its columns
--- are numbered anew; the old numbers may be other tables' and other columns'. So rowbell.published is kept by names, and its
--- numbers (relation_oid, function_oid, attnums, those in parts) serve to follow what is renamed. They are believed as long as they name the
--- capture functions and the table together.
+-- A dump keeps the names of tables, columns and functions, but changes OIDs and column numbers. After a restore, the old numbers may
+-- belong to other objects. So rowbell.published stores names, and uses numbers (relation_oid, function_oid, attnums, parts) only to
+-- follow renames. The numbers are trusted while they match both the capture functions and the table.
 --
--- Neither is enough: a name or a number may by now be a table that was never published. The table of a publication is the one
--- that also has the trigger which calls its capture function. Only the owner of a published table, and who restores a dump,
--- can have made that.
+-- A name or a number may now refer to a table that was never published. So the table must also have the trigger that calls the
+-- publication's capture function. Only the table's owner or a restore can have created that trigger.
 
--- The tables that may be a published one: at most one by its number, and one by its name. known: the numbers are this database's; proven: it has
--- the trigger.
+-- The candidate tables of a publication: at most one by OID and one by name. known: the stored numbers are valid in this database.
+-- proven: the table has the trigger.
 create or replace function rowbell.published_candidates(p rowbell.published)
 returns table (relation oid, known boolean, proven boolean)
 language sql stable
@@ -31,8 +29,8 @@ begin atomic
    order by v.oid, v.known desc;
 end;
 
--- rowbell.published with the column relation: the table of each publication in this database, now; NULL: there is none. Numbers that are
--- not this database's are left out. All that acts on a published table reads this.
+-- rowbell.published with each publication's current table (relation; NULL if not found). Numbers from another database are omitted. All
+-- code that acts on a published table reads this function.
 create or replace function rowbell.published_tables() returns setof rowbell.published
 language sql stable
 begin atomic
@@ -42,8 +40,8 @@ begin atomic
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;
 
--- The tables that have the triggers of a publication, and are not below another one: the published one, what was detached from it, and what
--- a dump of another installation brought.
+-- The top-level tables that have a publication's triggers: the published table, detached partitions, and tables restored from another
+-- installation.
 create or replace function rowbell.published_carriers(published_id int) returns table (relation oid)
 language sql stable
 begin atomic
@@ -53,8 +51,7 @@ begin atomic
   select c.tgrelid from carriers c where not exists (select from pg_inherits i join carriers a on a.tgrelid = i.inhparent where i.inhrelid = c.tgrelid);
 end;
 
--- The publication of a table, for who publishes or unpublishes it: also one that it is not proven to be, whose triggers are missing. No row's
--- id is NULL.
+-- Finds the publication of a table for publish and unpublish, even if its triggers are missing. The id is NULL if none is found.
 create or replace function rowbell.published_of(relation oid) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
@@ -71,8 +68,8 @@ begin
   return p;
 end $$;
 
--- The captured columns as they are named now. One of the same name is the column, whatever its number (dropped and added again, it
--- is what the application means); else the one that was renamed; else NULL: it is gone.
+-- The current names of the captured columns. A column with the same name wins, even if it was dropped and added again. Otherwise the
+-- column number finds a renamed column. NULL means that the column was dropped.
 create or replace function rowbell.published_columns(p rowbell.published) returns table (was name, now name)
 language sql stable
 begin atomic
@@ -82,7 +79,7 @@ begin atomic
     left join pg_attribute moved on moved.attrelid = (p).relation and moved.attnum = ((p).attnums ->> w.name)::int and not moved.attisdropped;
 end;
 
--- The tables below a published one, foreign ones included: number and name.
+-- The OIDs and names of a table's descendants, including foreign tables.
 create or replace function rowbell.published_parts(root oid) returns jsonb
 language sql stable
 begin atomic
@@ -94,7 +91,7 @@ begin atomic
    where c.relkind in ('r', 'p', 'f') and c.relpersistence <> 't';
 end;
 
--- Which of them came (create) or went (delete) since subscribers were told. Where numbers are not known, names tell.
+-- The descendants that were added (create) or removed (delete) since the last report. Compares names if the stored OIDs are not valid.
 create or replace function rowbell.published_parts_changed(p rowbell.published) returns table (part oid, name text, op text)
 language sql stable
 begin atomic
@@ -109,12 +106,13 @@ begin atomic
      and not exists (select from present n where case when (p).function_oid is null then t.value = n.value else t.key = n.key end);
 end;
 
--- Rows that come or go with a partition are told as TRUNCATE is: an event of the whole collection, to every scope. Not of one that came
--- and is empty. (One that went may be empty by now.) Notes what is told. It goes by the catalog alone, so it does not matter who asks.
+-- Reports added and removed partitions like a TRUNCATE: one event for the whole collection, in every scope. Skips added partitions that
+-- are empty. A removed one is always reported, since it may have been emptied later. Stores the new list. It depends only on the
+-- catalog, so any role may trigger it.
 create or replace function rowbell.published_parts_tell(p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform pg_current_xact_id();   -- before the numbers of the events are taken: the low-water mark rests on it
+  perform pg_current_xact_id();   -- before the events take their seq: the low-water mark depends on this order
   insert into rowbell.events (type_id, scope, key, op, subject)
     select t.id, case when p.scope is not null then '*' end, null, c.op, p.name
       from (select distinct d.op from rowbell.published_parts_changed(p) d left join pg_class r on r.oid = d.part
@@ -128,7 +126,7 @@ begin
    where o.id = p.id and o.parts is distinct from rowbell.published_parts(p.relation);
 end $$;
 
--- Notes names and numbers of this database, once the capture functions are there.
+-- Stores the current names and numbers. The capture functions must exist.
 create or replace function rowbell.published_note(p rowbell.published) returns void
 language sql
 begin atomic
@@ -140,8 +138,7 @@ begin atomic
     from pg_class c join pg_namespace n on n.oid = c.relnamespace where o.id = (p).id and c.oid = (p).relation;
 end;
 
--- What was written for a table that a restored dump gave other numbers, or that has another name by now, is written for it as it is. Not
--- while somebody publishes.
+-- Regenerates the capture functions of tables that were restored or renamed. Does nothing while another session publishes.
 create or replace function rowbell.published_follow() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare

@@ -1,13 +1,12 @@
--- Receipts: a token by which a transaction's own changes can be waited for.
+-- A receipt is a token with which a client can wait for the effects of its own transaction.
 --
--- A receipt carries the transaction's id, its start and the highest number given out so far. Writers pay nothing for it, and
--- nobody reads rowbell.events in the writing transaction, which would couple serializable writers: who looks at a receipt finds
--- the lowest number that the transaction's events can have.
+-- It holds the transaction's id and start time and the highest seq so far. The writing transaction never reads rowbell.events, which
+-- would cause conflicts between serializable writers. Instead, receipt_status finds the lowest seq that the transaction's events can
+-- have.
 
--- A number below those of all events whose transaction began at the moment or later. An event's number is taken before its time
--- (occurred_at): one with an earlier time had its number before the moment, as long as the clock is not set back meanwhile. Found by
--- bisection over events_pkey: a time that is late for its number costs a longer look, never an event; where times rise with
--- numbers, at most 200 numbers more than need be are left.
+-- Returns a seq below all events of transactions that began at the given time or later, by bisection over events_pkey. An event takes
+-- its seq before its occurred_at, so an event with an earlier time took its seq earlier, unless the clock was set back. A late
+-- occurred_at only makes the result lower. If times rise with seq, the result is at most 200 too low.
 create or replace function rowbell.seq_before(moment timestamptz) returns bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -26,7 +25,7 @@ begin
   return low;
 end $$;
 
--- A keyed hash of nested SHA-256, so that no token can be made or changed outside.
+-- A keyed hash (nested SHA-256), so that clients cannot forge or change a token.
 create or replace function rowbell.receipt_hash(body text) returns text
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -34,7 +33,7 @@ begin atomic
     from rowbell.installation i;
 end;
 
--- A receipt for this transaction, as it is when it commits: changes made after this call are not in it. Call it last.
+-- Returns a receipt for this transaction. Call it last: it does not cover later changes.
 create or replace function rowbell.receipt() returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -46,9 +45,9 @@ begin
   return body || '.' || rowbell.receipt_hash(body);
 end $$;
 
--- What became of a transaction. state: in_progress, committed, aborted, or unknown (no receipt of this installation).
--- fanned_out: every event went its way; indexed: and no index job is open. Jobs are counted up to 1,000, of the first 10,000
--- events. A job that is held or was given up is not waited for. first_seq: of its first event, NULL if it has none.
+-- The status of a receipt's transaction. state: in_progress, committed, aborted, or unknown (not a receipt of this installation).
+-- fanned_out: no event is pending. indexed: also, no index job is open. Counts up to 1,000 jobs of the first 10,000 events. Held,
+-- poisoned and cancelled jobs do not count. first_seq: the seq of its first event, or NULL.
 drop function if exists rowbell.receipt_status(text);   -- its columns may have changed
 create function rowbell.receipt_status(token text)
 returns table (state text, events bigint, pending bigint, poisoned bigint, webhook bigint, index bigint, sse bigint,
@@ -71,10 +70,10 @@ begin
   end if;
   writer := part[3]::xid8;
   begin
-    -- NULL: so long ago that nobody knows any more, and certainly not running.
+    -- NULL means that the transaction is too old to have a status, so it has ended.
     state := replace(coalesce(pg_xact_status(writer), 'committed'), ' ', '_');
   exception when invalid_parameter_value then
-    state := 'aborted';   -- in the future: a failover took it back
+    state := 'aborted';   -- the id is in the future: a failover lost the transaction
   end;
   if state <> 'committed' then
     return next;
@@ -91,7 +90,7 @@ begin
   with mine as materialized (
     select e.seq, e.fanout, e.fanout_via from rowbell.events e
      where e.seq > low and e.seq <= newest and e.xact = writer order by e.seq limit 10000),
-  jobs as (   -- a covered event is in the hands of the later event's job
+  jobs as (   -- a coalesced event is covered by the later event's job
     select m.seq, f.subscription_id from mine m cross join unnest(m.fanout) as f(subscription_id)
     union
     select v.seq, s.id from mine m cross join unnest(m.fanout_via) as v(seq) cross join rowbell.subscriptions s where s."coalesce"),
@@ -107,8 +106,8 @@ begin
   return next;
 end $$;
 
--- Whether this server, perhaps a copy that lags, has what the stream told up to this position, so that a read finds it. An entry
--- is committed after the change that it tells, and a copy replays commits in their order.
+-- True if this server, which may be a lagging replica, has all changes up to a stream position. An entry commits after its change, and
+-- a replica replays commits in order.
 create or replace function rowbell.stream_reached("position" bigint) returns boolean
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic

@@ -1,7 +1,6 @@
 -- Domain events: facts that no single row shows, such as supplier.connected.
 
--- Declares a type, which belongs to the caller; its owner and operators may change it. Said again with nothing new, by whomever, it
--- changes nothing.
+-- Declares a type, owned by the caller. Its owner and operators may change it. Any role may repeat an identical declaration.
 create or replace function rowbell.declare_type(type text, description text default '', webhook boolean default false)
 returns int language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -60,9 +59,10 @@ begin
   return to_jsonb(declared.id);
 end $$;
 
--- Records a domain event in the caller's transaction; returns its id (the webhook-id that receivers will see).
--- subject: what it is about, at most 1,024 bytes; a subscription that is ordered keeps the order per subject. data: at most
--- installation.event_bytes (256 KiB) as text. kept: what the caller's lastval() is afterwards; to be left out.
+-- Records a domain event in the caller's transaction. Returns its id, which receivers see as webhook-id.
+-- subject: what the event is about, at most 1,024 bytes. Ordered subscriptions keep the order per subject.
+-- data: at most installation.event_bytes (256 KiB) as text.
+-- kept: internal; its default saves the caller's lastval().
 create or replace function rowbell.record(type text, subject text, data jsonb default '{}', scope text default null, kept bigint default rowbell.lastval_kept())
 returns uuid language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -77,7 +77,7 @@ begin
     raise exception 'rowbell.record: the subject has % bytes, more than 1024', octet_length(subject)
       using errcode = 'string_data_right_truncation';
   end if;
-  -- Few limits are below this, so few events look the limit up.
+  -- Small events skip the lookup of the limit.
   if octet_length(data::text) > 1024 then
     select i.event_bytes into most from rowbell.installation i;
     if octet_length(data::text) > most then

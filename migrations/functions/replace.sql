@@ -1,5 +1,5 @@
--- A function whose parameters change is another one for PostgreSQL. Who might call the old one may call the new one, and the old one goes.
--- An error where the application made something of its own that depends on the old one: it is to be made again.
+-- Replaces a function whose parameters have changed: copies its grants to the new function and drops it. Fails if an object of the
+-- application depends on the old function; that object must be recreated.
 create or replace function rowbell.replace_function(old text, new regprocedure) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare

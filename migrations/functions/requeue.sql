@@ -1,11 +1,11 @@
--- Work that a person or an application puts back in line, sends again, or gives up.
+-- Requeue, retry, cancel and replay, for operators and applications.
 
--- Had fewer parameters.
+-- Signatures of earlier versions.
 drop function if exists rowbell.requeue_events(bigint[], timestamptz, timestamptz, boolean);
 drop function if exists rowbell.requeue_jobs(text, bigint[], timestamptz, timestamptz, boolean);
 
--- Puts poisoned events back in line: by seq, or by the time of their poisoning; at most so many, lowest first (NULL: all).
--- Returns how many (dry_run: would be).
+-- Requeues poisoned events, selected by seq or by the time of poisoning. Takes at most `most` (NULL: all), lowest seq first. Returns
+-- their number. dry_run only counts.
 create or replace function rowbell.requeue_events(ids bigint[] default null, since timestamptz default null,
                                                  until timestamptz default null, dry_run boolean default false,
                                                  most int default null)
@@ -35,12 +35,12 @@ begin
   return found_count;
 end $$;
 
--- Puts jobs of the caller's subscriptions back in line: by subscription, by the seq of their event, by the event's time, by state (poisoned, cancelled; waiting: not
--- at their time but now; held: of active subscriptions only, and not those behind an earlier one of their subject); at most so
--- many (NULL: all). Their next attempt is a manual one, after which the schedule begins anew; numbers go on.
--- A job that its condition poisoned is asked of the condition again: where it is false or null now, the job ends, as if there had been
--- none. While the condition is put aside there is nothing to ask, and the job stays where it is.
--- Returns how many (dry_run: would be), those that ended among them.
+-- Requeues at most `most` (NULL: all) jobs of the caller's subscriptions, selected by subscription, event seq, event time and state.
+-- States are poisoned, cancelled, waiting (retried now) and held (only of active subscriptions, and not blocked by an earlier job). The
+-- next attempt counts as manual. The retry schedule then restarts, and attempt numbers continue.
+-- If a job was poisoned by its condition, the condition is evaluated again, and the job is removed if the result is false or null.
+-- While the condition is set aside, the job stays unchanged.
+-- Returns the number of requeued and removed jobs. dry_run only counts.
 create or replace function rowbell.requeue_jobs(subscription text default null, ids bigint[] default null,
                                                since timestamptz default null, until timestamptz default null,
                                                dry_run boolean default false,
@@ -128,8 +128,8 @@ return w.state = any (states)
                     when 'poisoned' then not (s.condition_aside and w.last_class is not distinct from 'condition')
                     else true end;
 
--- One event to one subscription, now: whatever became of its job, and again if it was delivered. Returns what the job was: waiting,
--- held, poisoned, cancelled, delivered; open: it is in line already. NULL: the event never went to this subscription.
+-- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting, held, poisoned,
+-- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.
 create or replace function rowbell.retry_job(subscription text, seq bigint) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -165,7 +165,7 @@ begin
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
     return to_jsonb('open'::text);
   end if;
-  -- The event's row is the lock under which two of these make one job.
+  -- The lock on the event's row makes concurrent retries create one job.
   perform from rowbell.events e where e.seq = seq and target.id = any (e.fanout) for no key update;
   if not found then
     return null;
@@ -181,8 +181,8 @@ begin
   return to_jsonb(case when made > 0 then 'delivered' else 'open' end);
 end $$;
 
--- Gives a job up: it stays visible, as cancelled, until it is requeued or its event is pruned. What waited behind it in an ordered
--- subscription goes on. False: there is no such job (delivered, or never made). A job that is being sent cannot be cancelled.
+-- Cancels a job. It stays visible until it is requeued or its event is pruned. Jobs that it blocked in an ordered subscription
+-- continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
 create or replace function rowbell.cancel_job(subscription text, seq bigint) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -205,7 +205,7 @@ begin
   if target.kind = 'sse' then
     raise exception 'rowbell.cancel_job: the stream leaves nothing out' using errcode = 'invalid_parameter_value';
   end if;
-  -- What is being sent is never locked: the dispatcher, which ends it with those of others, would wait.
+  -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
   select * into open_job from rowbell.jobs j
    where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now()) for update;
   if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
@@ -223,7 +223,7 @@ begin
       return to_jsonb(false);
     end if;
   end if;
-  -- As dispatcher/store/sql/job_unblock.sql: the claim looks again whether something earlier is open.
+  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
   select w.subject into of_subject from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq;
   with next as (
     delete from rowbell.jobs_waiting w
@@ -240,9 +240,9 @@ begin
   return to_jsonb(true);
 end $$;
 
--- Gives a poisoned event up: no webhook and no index gets it, and what waited behind it in ordered subscriptions goes on. The stream
--- still does, since there it may not be missing (G5). It stays visible, as cancelled, until it is pruned; rowbell.replay gives it to
--- a subscription after all. False: there is no such event, or it is not poisoned.
+-- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still gets it, because
+-- the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can still deliver it. Returns false
+-- if the event does not exist or is not poisoned.
 create or replace function rowbell.cancel_event(seq bigint) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -262,7 +262,7 @@ begin
   end if;
   delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
   insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
-  -- As dispatcher/store/sql/job_unblock.sql: the claim looks again whether something earlier is open.
+  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
   with next as (
     delete from rowbell.jobs_waiting w
      where w.ctid = any (array(
@@ -282,10 +282,9 @@ begin
   return true;
 end $$;
 
--- Events that a subscription of the caller's wants and never got: from before it was added, or before it wanted their type. Looks at most
--- at so many events (1 to 10,000) after a seq (0 to begin) and gives those a job. Returns how many were given one (dry_run: would be), the
--- last seq that was looked at (pass it to the next call; NULL: there are no more), and how many that is. Each call may be a transaction
--- of its own: what got its job is not found again.
+-- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to 10,000) after
+-- after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass it to the next call; NULL at
+-- the end), and the number examined. Each call may be its own transaction: no event gets a second job.
 create or replace function rowbell.replay(subscription text, since timestamptz, until timestamptz default null, after_seq bigint default 0,
                                          most int default 1000, dry_run boolean default false)
 returns table (queued bigint, last_seq bigint, looked_at bigint)
@@ -349,7 +348,7 @@ begin
     return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
   end if;
 
-  -- Marked first, and jobs only from what was marked (G3).
+  -- Mark the events first, and create jobs only for the marked ones (G3).
   with marked as (
     update rowbell.events e set fanout = e.fanout || target.id
      where e.seq = any (wanted) and e.fanned_out_at is not null and not target.id = any (e.fanout)

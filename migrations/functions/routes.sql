@@ -1,8 +1,8 @@
 -- Which subscriptions want a type. Kept by triggers, so that the relay matches a batch by an index however many
 -- subscriptions there are.
 
--- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches rowbell's own types
--- (alerts): who wants those names them.
+-- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
+-- subscription must name them.
 create or replace function rowbell.type_matches(pattern text, type text) returns boolean
 language sql immutable strict parallel safe
 return case
@@ -18,8 +18,8 @@ language sql stable
 return case s.kind when 'webhook' then t.webhook else t.published_id is not null end
        and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
 
--- A new subscription and a new type may be made at the same moment, neither seeing the other. So a type's maker holds
--- this lock exclusively and a subscription's maker holds it shared: subscriptions never wait for each other.
+-- A subscription and a type that are created concurrently would not see each other. So creating a type takes this lock exclusively, and
+-- creating a subscription takes it shared. Subscriptions never wait for each other.
 create or replace function rowbell.routes_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin

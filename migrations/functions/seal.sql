@@ -1,8 +1,8 @@
--- Sealed secrets. A form is sealed for one subscription and one use (common/webhook/seal.h): whoever copies it elsewhere has a secret that does
--- not open there. So a caller may give one, once the subscription is there to be sealed for. Forms of earlier versions (sealed:1)
--- open anywhere: they stay where they are until `rowbell secrets rekey` seals them again, and are taken from no caller.
+-- Sealed secrets. A secret is sealed for one subscription and one purpose (common/webhook/seal.h), so a copy cannot be opened
+-- elsewhere. Callers may therefore pass sealed secrets for an existing subscription. The older form sealed:1 opens anywhere, and is not
+-- accepted from callers. Stored secrets of that form stay until `rowbell secrets rekey` seals them again.
 
--- What to seal a subscription's secrets for. No row: there is none of this name.
+-- The id and kind that a subscription's secrets are sealed for. Returns no row for an unknown name.
 create or replace function rowbell.seal_place(subscription text) returns table (seal_id uuid, kind text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -23,18 +23,19 @@ begin atomic
                      from rowbell.subscription_find(caller, arguments ->> 'name') as s where s.id is not null), 'null');
 end;
 
--- What is wrong with a form that a caller gives; NULL: nothing. The secret is never quoted.
+-- Returns what is wrong with a secret from a caller, or NULL. Never quotes the secret.
 create or replace function rowbell.given_form_problem(form text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case when form like 'sealed:%' and form not like 'sealed:2:%' then
   'the secret is sealed for no place, by an earlier version of rowbell: use this one, or give it unsealed' end;
 
--- Scheme, host and port, as two URLs are compared. What is written in another way counts as another origin.
+-- The scheme, host and port of a URL. A different spelling counts as a different origin.
 create or replace function rowbell.url_origin(url text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return regexp_replace(lower(substring(url from '^[A-Za-z]+://[^/?#]*')), '^(https://.*):443$|^(http://.*):80$', '\1\2');
 
--- What keeps the credentials in a webhook's settings from another host: whoever may change the URL need not know them. NULL: nothing does.
+-- Returns a problem if a change would send a webhook's stored credentials to another host, otherwise NULL. A role that may change the
+-- URL is not always allowed to know the credentials.
 create or replace function rowbell.redirect_problem(settings jsonb, new_settings jsonb, changes jsonb) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case

@@ -1,4 +1,4 @@
--- The rows that the table migrations made, where a dump without data (structure.sql) was loaded: what an installation has from its start.
+-- Recreates the initial rows of an installation after a schema-only dump (structure.sql) was loaded.
 do $$
 declare
   stream int;
@@ -22,7 +22,7 @@ begin
     select 1, 'default', stream, i.timeline, i.system_identifier from rowbell.installation i;
   insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op)
     values (1, (extract(epoch from now()) * 1000000)::bigint, 0, 0, '', '', null, 'delete');
-  -- The triggers of tables that were published call functions with these numbers.
+  -- Existing triggers still call capture functions with these ids.
   perform setval(pg_get_serial_sequence('rowbell.published', 'id'), max(substring(f.proname, '^capture_([0-9]{1,9})_')::int))
      from pg_proc f where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_[0-9]{1,9}_' having count(*) > 0;
 end $$;

@@ -1,8 +1,8 @@
--- Numbers that are behind. Logical replication does not copy sequences, and a dump of data alone may leave them out: the next number is then one
--- that a row has already, and what takes it fails, the application's writes too.
+-- Repairs sequences that are behind their tables. Logical replication does not copy sequences, and a data-only dump may omit them.
+-- Inserts then fail with duplicate keys, and so do the application's writes.
 
--- The sequences whose next number is in use. An event's number is also in what outlives the event: in the log of attempts, and in the
--- stream's log, whose newest entry is never pruned.
+-- The sequences whose next value is already in use. An event's seq can outlive the event in attempts and in the stream log, whose
+-- newest entry is never pruned.
 create or replace function rowbell.sequences_behind() returns table (sequence regclass, next bigint, highest bigint)
 language sql volatile
 begin atomic
@@ -24,8 +24,8 @@ begin atomic
    where v.next <= v.highest;
 end;
 
--- Puts them above what is in use, with room for numbers that others take meanwhile; never lower. Anybody may call it at any time:
--- what is not behind is not touched. Returns what it raised.
+-- Raises those sequences above the values in use, with a margin for concurrent inserts, and returns them. It is safe at any time: it
+-- never lowers a sequence and leaves correct ones unchanged.
 create or replace function rowbell.raise_sequences() returns table (sequence regclass, next bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin

@@ -1,7 +1,7 @@
 -- The keys of messages on Redis. Every key in the table is accepted; one of them signs.
 
--- The key that signs now: the newest that gateways have surely read (they read the keys every 5 s); the newest of all when
--- there is none so old.
+-- The current signing key: the newest key that is old enough for all gateways to know it (they read the keys every 5 s). If no key is
+-- that old, the newest one.
 create or replace function rowbell.stream_signing_key() returns int
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
@@ -10,9 +10,9 @@ begin atomic
    limit 1;
 end;
 
--- A new key. It signs after 30 s; the one that signs now is accepted until the next rotation, every older one no more.
--- forget: every key that there was is void at once (somebody else knows one). Until gateways and dispatchers have read the
--- new one, within 5 s, the gateways read the log instead. Returns the new key's id.
+-- Adds a key and returns its id. It starts signing after 30 s. The current key is accepted until the next rotation; older keys are
+-- removed. forget: removes all earlier keys at once, for example after a leak. Gateways then read the log until all processes know the
+-- new key (5 s).
 create or replace function rowbell.rotate_stream_key(forget boolean default false) returns int
 language sql volatile security definer set search_path = pg_catalog, pg_temp
 begin atomic

@@ -13,8 +13,15 @@ create or replace function rowbell.percent_encode(value text) returns text
 language sql immutable parallel safe
 return case when value ~ '^[A-Za-z0-9._~-]*$' then value else rowbell.percent_encode_slow(value) end;
 
--- A scope as it is stored and compared: '' and the reserved '*' are none; long ones are named by their digest. Functions that
--- PostgreSQL does not call immutable are kept apart: then this one is an expression of the statement that calls it.
+create or replace function rowbell.percent_decode(value text) returns text
+language sql immutable strict parallel safe
+return case when position('%' in value) = 0 then value
+            else convert_from((select string_agg(case when left(m[1], 1) = '%' then decode(substr(m[1], 2), 'hex')
+                                                      else convert_to(m[1], 'UTF8') end, ''::bytea order by i)
+                                 from regexp_matches(value, '%[0-9A-Fa-f]{2}|[^%]+', 'g') with ordinality as t(m, i)), 'UTF8') end;
+
+-- The stored form of a scope. '' and the reserved '*' become NULL, and long scopes become their digest. The digest is a separate
+-- function because it calls functions that are not immutable, which would keep PostgreSQL from inlining scope_of.
 create or replace function rowbell.scope_digest(value text) returns text
 language sql immutable strict parallel safe
 return 'sha256:' || encode(sha256(convert_to(value, 'UTF8')), 'hex');

@@ -1,6 +1,6 @@
--- What is wrong with a URL of a webhook or a search engine; NULL: nothing. Only what every reader reads alike passes: printable
--- ASCII, no backslash, no user, no fragment; a host that is an address in its usual form (192.0.2.1, [2001:db8::1]) or a name that
--- cannot be taken for one. The same rule in C: common/http/http_target.c; both are tested with tests/support/urls.h.
+-- Returns what is wrong with the URL of a webhook or search engine, or NULL. Accepts only URLs that all parsers read the same way:
+-- printable ASCII without backslash, user or fragment. The host is an address in standard form (192.0.2.1, [2001:db8::1]) or a name
+-- that cannot be mistaken for one. common/http/http_target.c has the same rule in C; both are tested with tests/support/urls.h.
 create or replace function rowbell.url_problem(url text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare

@@ -1,4 +1,4 @@
--- What people and metrics look at. Counts stop at 100,000, so that looking never costs more than that.
+-- Views for operators and metrics. Counts stop at 100,000 to bound their cost.
 
 create or replace view rowbell.job_states as
   select j.subscription_id, j.event_seq, case when j.lease_until > now() then 'running' else 'ready' end as state,
@@ -39,8 +39,8 @@ create or replace view rowbell.subscription_health as
            || case when s.settings ? 'client_key' then '{"client_key": "..."}'::jsonb else '{}' end as settings
     from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id;
 
--- The settings of a subscription: all for who may read the column, else as the view shows them. It runs with the rights of who calls it,
--- as rowbell.subscription_secrets does.
+-- The settings of a subscription: complete if the caller may read the column, otherwise redacted as in the view. Runs with the caller's
+-- rights, like rowbell.subscription_secrets.
 create or replace function rowbell.subscription_settings(name text) returns jsonb
 language plpgsql stable security invoker set search_path = pg_catalog, pg_temp as $$
 begin
