@@ -107,7 +107,7 @@ problems as (
          format('look at what it is; if it is not yours, drop %s %s', o.kind, o.name)
     from objects o cross join home h where o.owner <> h.owner
   union all
-  select 7, format('rowbell.%I', c.relname), 'row security is on for it: programs of ours are told less than there is',
+  select 7, format('rowbell.%I', c.relname), 'row security is on for it: Rowbell would miss rows',
          format('alter table rowbell.%I disable row level security', c.relname)
     from home h join pg_class c on c.relnamespace = h.oid where c.relrowsecurity
   union all

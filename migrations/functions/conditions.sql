@@ -30,7 +30,7 @@ begin
     return format('it is longer than %s characters, as PostgreSQL writes it', most_characters);
   end if;
   if path_text::jsonpath::text <> path_text then
-    return 'PostgreSQL reads what it writes of it in another way';
+    return 'its canonical text parses as a different condition';
   end if;
 
   while rest <> '' loop
@@ -101,7 +101,7 @@ begin
     when letters = 'B' or letters ~ '^\$[mwf]*$' then null
     when letters ~ '[$@][mwft]*=[$@]' then
       'it compares two paths, each item of one with each of the other: compare with a value, or write strict and leave out * and filters'
-    when letters ~ '[sn]=[sn]' then 'it compares two values, neither of which is of the event'
+    when letters ~ '[sn]=[sn]' then 'it compares two values, and neither comes from the event'
     else 'it is not made of comparisons, exists and starts with' end;
 end $$;
 

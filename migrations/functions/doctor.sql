@@ -12,7 +12,7 @@ begin
     seen := array(
       select distinct concat_ws(' ', l.pid, k.stops)
         from pg_locks l
-        join (values (1919907683, 0, 255, 2, 'rowbell.jobs', 'delete', 'dispatchers: which of them has which subscriptions'),
+        join (values (1919907683, 0, 255, 2, 'rowbell.jobs', 'delete', 'the assignment of subscriptions to dispatchers'),
                      (1919907684, 0, 2147483647, 2, 'rowbell.stream_log', 'insert', 'the stream: nothing is appended'),
                      (1919907685, 0, 0, 2, 'rowbell.subscriptions', 'insert', 'publish, and changes of subscriptions'),
                      (1919907686, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: sleeping relays only poll'),
@@ -44,7 +44,7 @@ end $$;
 create or replace function rowbell.doctor() returns table (problem text, subject text, detail text, remedy text)
 language sql stable security definer set search_path = pg_catalog, pg_temp set jit = off
 begin atomic
-  select 'table is gone', p.name, 'no table is known to be this one', format('delete from rowbell.published where id = %s, if it was dropped', p.id)
+  select 'table is gone', p.name, 'no table matches this publication', format('delete from rowbell.published where id = %s, if it was dropped', p.id)
     from rowbell.published_tables() p
    where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
   union all
@@ -58,7 +58,7 @@ begin atomic
     from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
   union all
   select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
-         || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, addresses go to whoever gets those without a scope' else '' end,
+         || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.published_columns(p) c
    where p.relation is not null and c.was is distinct from c.now
@@ -148,7 +148,7 @@ begin atomic
          || ' and writers may NOTIFY', 'select rowbell.set_wake(''poll''), unless nobody uses two-phase commit'
     from rowbell.installation i where i.wake = 'notify' and current_setting('max_prepared_transactions')::int > 0
   union all
-  select 'sequence is behind', b.sequence::text, format('its next number is %s, and numbers up to %s are in use: what takes one fails', b.next, b.highest),
+  select 'sequence is behind', b.sequence::text, format('its next number is %s, and numbers up to %s are in use: inserts fail', b.next, b.highest),
          'rowbell migrate, or select rowbell.raise_sequences(), or restart a relay'
     from rowbell.sequences_behind() b
   union all
@@ -202,7 +202,7 @@ begin atomic
   union all
   select 'housekeeping fails', h.chore,
          format('since %s, %s times, last at %s: %s', date_trunc('second', h.failing_since), h.failures, date_trunc('second', h.failed_at), h.error),
-         'mend what the error names; a dispatcher tries again within a minute, and until then what it should remove stays'
+         'fix the cause of the error; a dispatcher retries within a minute'
     from rowbell.housekeeping h
   union all
   select 'clock is wrong', 'pid ' || a.pid || coalesce(' on ' || host(a.client_addr), ''),

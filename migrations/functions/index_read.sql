@@ -145,7 +145,7 @@ begin
   end if;
   select c.what, c.owner into code from rowbell.index_code(p.relation) as c where not rowbell.index_trusts(c.owner) limit 1;
   if found then
-    raise exception 'rowbell: the owner of % is not trusted: grant rowbell_trusted to %, if code of theirs may run with the rights of a dispatcher',
+    raise exception 'rowbell: the owner of % is not trusted: grant rowbell_trusted to %, if its code may run with the rights of a dispatcher',
       code.what, quote_ident(pg_get_userbyid(code.owner)) using errcode = 'object_not_in_prerequisite_state';
   end if;
   fault := rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings));

@@ -32,7 +32,7 @@ declare
 begin
   s := rowbell.subscription_require(caller, wanted);
   if s.kind <> 'index' then
-    raise exception 'rowbell.rebuild_index: % is no index', quote_literal(wanted) using errcode = 'undefined_object';
+    raise exception 'rowbell.rebuild_index: % is not an index', quote_literal(wanted) using errcode = 'undefined_object';
   end if;
   -- The caller may have restored a dump, which follow_failover cannot always detect.
   if s.settings ->> 'target' in ('opensearch', 'elasticsearch') then
@@ -113,7 +113,7 @@ begin
   end if;
   if options ? 'index' and coalesce(options ->> 'index', '') !~ '^[a-z0-9._-]*\{table\}[a-z0-9._-]*$' then
     raise exception 'rowbell.add_index: % is not the name of an index', coalesce(quote_literal(options ->> 'index'), 'NULL')
-      using errcode = 'invalid_parameter_value', hint = 'Give small letters, digits, . _ - and {table}, which stands for the table: each has an index of its own.';
+      using errcode = 'invalid_parameter_value', hint = 'Give lowercase letters, digits, . _ - and {table}, which stands for the table: each has an index of its own.';
   end if;
   if options ? 'max_in_flight' and not coalesce(jsonb_typeof(options -> 'max_in_flight') = 'number' and (options ->> 'max_in_flight')::numeric between 1 and 1000, false) then
     raise exception 'rowbell.add_index: max_in_flight must be 1 to 1000' using errcode = 'invalid_parameter_value';

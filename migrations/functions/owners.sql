@@ -61,7 +61,7 @@ declare
 begin
   if not rowbell.is_operator(owner)
      and (select count(*) from (select from rowbell.subscriptions s where s.owner = owner_limit_check.owner limit most) as few) >= most then
-    raise exception 'rowbell: role % has % subscriptions, as many as it may', quote_ident(owner), most
+    raise exception 'rowbell: role % has % subscriptions, which is the limit', quote_ident(owner), most
       using errcode = 'configuration_limit_exceeded', hint = 'The limit is rowbell.installation.most_per_owner.';
   end if;
 end $$;
@@ -72,7 +72,7 @@ language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   if scope in ('', '*') then
     raise exception 'rowbell: the scope may not be %', quote_literal(scope) using errcode = 'invalid_parameter_value',
-      hint = 'Rowbell keeps * and the empty text for itself, so that no tenant''s name can mean every scope.';
+      hint = 'Rowbell reserves * and the empty text, so that no tenant''s name can mean every scope.';
   end if;
   return rowbell.scope_of(scope);
 end $$;
@@ -91,7 +91,7 @@ begin
   end if;
   if scope is null and not has_function_privilege(caller, 'rowbell.all_scopes()', 'execute') then
     raise exception 'rowbell: role % may not subscribe to all scopes', quote_ident(caller) using errcode = 'insufficient_privilege',
-      hint = format('Give a scope, or let an owner of the schema: grant execute on function rowbell.all_scopes() to %I.', caller);
+      hint = format('Give a scope, or ask the owner of the schema to run: grant execute on function rowbell.all_scopes() to %I.', caller);
   end if;
   return rowbell.scope_named(scope);
 end $$;

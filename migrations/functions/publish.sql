@@ -98,7 +98,7 @@ begin
       return;
     exception when lock_not_available or deadlock_detected then   -- two transactions have written, and both publish
       if clock_timestamp() >= give_up then
-        raise exception 'rowbell: other transactions were in the way for too long: %', sqlerrm using errcode = 'lock_not_available';
+        raise exception 'rowbell: lock timeout while waiting for other transactions: %', sqlerrm using errcode = 'lock_not_available';
       end if;
     end;
     perform pg_sleep(turn);
@@ -310,8 +310,8 @@ begin
     select string_agg(t.name, ', ') into ddl from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name) join pg_class c on c.oid = t.oid::oid
      where c.relkind = 'f';
     if ddl is not null then
-      raise warning 'rowbell.publish: below % are foreign tables (%): a statement on it is told as a change of the whole collection', relation, ddl
-        using hint = 'Detach them, or publish the tables that hold rows here, to be told of rows.';
+      raise warning 'rowbell.publish: below % are foreign tables (%): a statement on it is reported as a change of the whole collection', relation, ddl
+        using hint = 'Detach them, or publish the tables that hold rows here, to get an event for each row.';
     end if;
   end if;
   perform set_config('lock_timeout', lock_timeout, true);   -- the setting would outlive the function

@@ -38,7 +38,7 @@ begin
     select i.most_per_owner into most from rowbell.installation i;
     if not rowbell.is_operator(caller)
        and (select count(*) from (select from rowbell.event_types t where t.published_id is null and t.owner = caller limit most) as few) >= most then
-      raise exception 'rowbell.declare_type: role % has declared % types, as many as it may', quote_ident(caller), most
+      raise exception 'rowbell.declare_type: role % has declared % types, which is the limit', quote_ident(caller), most
         using errcode = 'configuration_limit_exceeded', hint = 'The limit is rowbell.installation.most_per_owner.';
     end if;
     insert into rowbell.event_types (type, description, webhook, owner) values (new_type, new_description, new_webhook, caller)
@@ -52,7 +52,7 @@ begin
   if (declared.description, declared.webhook) is distinct from (new_description, new_webhook) then
     if not rowbell.may_manage(caller, declared.owner) then
       raise exception 'rowbell.declare_type: % was declared by another role', quote_literal(new_type)
-        using errcode = 'insufficient_privilege', hint = 'Whether its events may leave by webhook is for its owner to say, or for an operator.';
+        using errcode = 'insufficient_privilege', hint = 'Only its owner or an operator may change it.';
     end if;
     update rowbell.event_types t set description = new_description, webhook = new_webhook where t.id = declared.id;
   end if;

@@ -150,7 +150,7 @@ declare
   made   int := 0;
 begin
   if target.kind = 'sse' then
-    raise exception 'rowbell.retry_job: what the stream was given cannot be sent again' using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.retry_job: stream entries cannot be sent again' using errcode = 'invalid_parameter_value';
   end if;
   select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
   if found and was.blocked then
@@ -203,7 +203,7 @@ declare
   of_subject text;
 begin
   if target.kind = 'sse' then
-    raise exception 'rowbell.cancel_job: the stream leaves nothing out' using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled' using errcode = 'invalid_parameter_value';
   end if;
   -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
   select * into open_job from rowbell.jobs j

@@ -27,7 +27,7 @@ end;
 create or replace function rowbell.given_form_problem(form text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case when form like 'sealed:%' and form not like 'sealed:2:%' then
-  'the secret is sealed for no place, by an earlier version of rowbell: use this one, or give it unsealed' end;
+  'the secret is sealed without a subscription, by an earlier version of rowbell: use this one, or give it unsealed' end;
 
 -- The scheme, host and port of a URL. A different spelling counts as a different origin.
 create or replace function rowbell.url_origin(url text) returns text

@@ -18,7 +18,7 @@ begin
     if family(trim(both '[]' from host)::inet) = 6 and (right(authority, 1) = ']' or port::int <= 65535) then
       return null;
     end if;
-    return 'between [ and ] stands an IPv6 address, and a port is 1 to 65535';
+    return '[ and ] must enclose an IPv6 address, and the port must be 1 to 65535';
   elsif port::int > 65535 then
     return 'a port is 1 to 65535';
   elsif host ~ '^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])(\.(?!$)|$)){4}$' then

@@ -165,9 +165,9 @@ END_TEST
 static const struct {
     const char *lock, *says;
 } locks[] = {
-    {"(1919907683, 5)", "which of them has which subscriptions"},
-    {"(1919907683, 133)", "which of them has which subscriptions"},
-    {"_shared(1919907683, 64)", "which of them has which subscriptions"},
+    {"(1919907683, 5)", "assignment of subscriptions"},
+    {"(1919907683, 133)", "assignment of subscriptions"},
+    {"_shared(1919907683, 64)", "assignment of subscriptions"},
     {"(1919907684, 1)", "the stream: nothing is appended"},
     {"(1919907685, 0)", "publish, and changes of subscriptions"},
     {"_shared(1919907686, 0)", "sleeping relays only poll"},

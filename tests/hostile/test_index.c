@@ -201,11 +201,10 @@ START_TEST(a_table_of_a_stranger_is_not_read_for_an_index) {
     sql_run(admin, "insert into rowbell.events (type_id, subject, key, op) select id, 'posts/1', '1', 'create' from "
                    "rowbell.event_types where type = 'posts.create'");
     char problem[300];
-    snprintf(
-        problem, sizeof problem,
-        "rowbell: the owner of table own.posts is not trusted: grant rowbell_trusted to %s, if code of theirs may run "
-        "with the rights of a dispatcher",
-        PQuser(hostile));
+    snprintf(problem, sizeof problem,
+             "rowbell: the owner of table own.posts is not trusted: grant rowbell_trusted to %s, if its code may run "
+             "with the rights of a dispatcher",
+             PQuser(hostile));
     ck_assert_str_eq(index_all(dispatcher), problem);
     ck_assert_str_eq(sql_error(dispatcher, keys_next), "55000");
     ck_assert_str_eq(sql_error(dispatcher, "select rowbell.index_walk_rows(id, 'posts', null, 10) from "

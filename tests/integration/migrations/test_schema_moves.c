@@ -216,8 +216,9 @@ START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
     sql_run(conn, "create table t (id int primary key, tenant text, org text); select rowbell.publish('t', scope => "
                   "'tenant'); alter table t drop tenant");
     ck_assert_str_eq(sql_error(conn, "insert into t values (1)"), "42703");
-    ck_assert_str_eq(sql_text(conn, "select detail from rowbell.doctor() where problem = 'column is gone'"),
-                     "tenant: choose another scope; without one, addresses go to whoever gets those without a scope");
+    ck_assert_str_eq(
+        sql_text(conn, "select detail from rowbell.doctor() where problem = 'column is gone'"),
+        "tenant: choose another scope; without one, its addresses go to all subscribers of unscoped events");
     ck_assert_str_eq(remedies(conn),
                      "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
     ck_assert_str_eq(sql_error(conn, remedies(conn)), "42703");
