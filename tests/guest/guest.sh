@@ -80,7 +80,7 @@ tried() {
     local try
     for try in $(seq 60); do
         if "$@" >"$run/out" 2>&1; then return; fi
-        grep -Eq 'lock timeout|in the way' "$run/out" || break
+        grep -Eq 'lock timeout' "$run/out" || break
         again=$((again + 1))
         sleep 0.5
     done

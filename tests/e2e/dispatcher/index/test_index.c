@@ -507,6 +507,22 @@ START_TEST(a_missing_grant_is_named_and_healed) { // least privilege is enough, 
 }
 END_TEST
 
+START_TEST(a_lock_timeout_poisons_no_job) { // the trigger saves waiting 10 s for a real one
+    PGconn *conn = fresh();
+    add_index(conn, POSTGRES, "null", "");
+    start_relay();
+    start_dispatcher();
+    sql_wait(conn, WAIT_MS, QUIET);
+    sql_run(conn, "create function busy() returns trigger language plpgsql as 'begin raise lock_not_available; end';"
+                  "create trigger busy before insert on rowbell.search execute function busy();"
+                  "insert into posts values ('a', 'b')");
+    sql_wait(conn, WAIT_MS, "select bool_or(last_error like '%lock_not_available%') from rowbell.subscription_state");
+    ck_assert_int_eq(sql_int(conn, POISONED), 0);
+    sql_run(conn, "drop trigger busy on rowbell.search");
+    wait_documents(conn, POSTGRES, NULL, 1);
+}
+END_TEST
+
 START_TEST(keys_of_every_type_find_their_row) {
     PGconn *conn = fresh();
     sql_run(conn,
@@ -751,6 +767,7 @@ static void add_tests(Suite *suite) {
     TCase *postgres = suite_case(suite, "postgres", 60);
     tcase_add_test(postgres, search_finds_ranks_and_escapes);
     tcase_add_test(postgres, a_missing_grant_is_named_and_healed);
+    tcase_add_test(postgres, a_lock_timeout_poisons_no_job);
     tcase_add_test(postgres, keys_of_every_type_find_their_row);
     tcase_add_test(postgres, who_read_first_never_writes_last);
     tcase_add_test(postgres, bad_options_are_refused);
