@@ -1,14 +1,16 @@
 #!/usr/bin/env bash
 # Fan-out by the real relay: events/s against the bound (the same job rows by one INSERT ... SELECT), and what slows others.
-# [--rounds N] (3); [--events N] a run (100000); [--backlog N] waiting rows for the backlog test (1000000).
+# [--rounds N] (3); [--events N] a run (100000); [--backlog N] events for the parts long_writer and backlog (1000000);
+# [--only PART] bound, subscriptions, held, long_writer, requeued or backlog.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-rounds=3 events=100000 backlog=1000000
+rounds=3 events=100000 backlog=1000000 parts=(bound subscriptions held long_writer requeued backlog)
 while [ $# -gt 0 ]; do
     case $1 in
     --rounds) rounds=$2 ;;
     --events) events=$2 ;;
     --backlog) backlog=$2 ;;
+    --only) [[ " ${parts[*]} " = *" $2 "* ]] && parts=("$2") || die "there is no part $2" 2 ;;
     *) die "there is no option $1" 2 ;;
     esac
     shift 2
@@ -42,7 +44,7 @@ insert into rowbell.events (type_id, key, op, subject)
 commit;
 END
 }
-# rate COMMAND...: events/s while COMMAND (a relay) drains what waits, by the marks in the table.
+# rate_of_all TIME: events/s of the events that were fanned out since TIME.
 rate_of_all() {
     sql "select count(*) / extract(epoch from max(fanned_out_at) - min(fanned_out_at)) from rowbell.events where fanned_out_at >= '$1'"
 }
@@ -54,76 +56,135 @@ drain() {
 }
 empty() { sql 'truncate rowbell.events, rowbell.jobs, rowbell.jobs_waiting' && sql checkpoint; }
 
-printf '%-34s %12s %14s %8s\n' what events/s 'bound rows/s' share
-for k in 1 3 10; do
-    : >"$run/ratios"
-    subscriptions $k
-    for ((round = 0; round < rounds; round++)); do
-        empty
-        waiting "$events"
-        speed=$(drain)
-        [ "$(sql 'select count(*) from rowbell.jobs')" = $((events * k)) ] || die 'jobs are missing'
-        sql 'truncate bound'
-        started=$(date +%s.%N)
-        sql "insert into bound (subscription_id, event_seq) select s, e from generate_series(1, $events) e, generate_series(1, $k) s"
-        bound=$(awk -v a="$started" -v b="$(date +%s.%N)" -v n=$((events * k)) 'BEGIN {print n / (b - a)}')
-        awk -v s="$speed" -v k=$k -v b="$bound" 'BEGIN {print s * k / b}' >>"$run/ratios"
-        printf '%-34s %12.0f %14.0f %8.2f\n' "K=$k" "$speed" "$bound" "$(tail -n 1 "$run/ratios")"
+part_bound() {
+    for k in 1 3 10; do
+        : >"$run/ratios"
+        subscriptions $k
+        for ((round = 0; round < rounds; round++)); do
+            empty
+            waiting "$events"
+            speed=$(drain)
+            [ "$(sql 'select count(*) from rowbell.jobs')" = $((events * k)) ] || die 'jobs are missing'
+            sql 'truncate bound'
+            started=$(date +%s.%N)
+            sql "insert into bound (subscription_id, event_seq) select s, e from generate_series(1, $events) e, generate_series(1, $k) s"
+            bound=$(awk -v a="$started" -v b="$(date +%s.%N)" -v n=$((events * k)) 'BEGIN {print n / (b - a)}')
+            awk -v s="$speed" -v k=$k -v b="$bound" 'BEGIN {print s * k / b}' >>"$run/ratios"
+            printf '%-34s %12.0f %14.0f %8.2f\n' "K=$k" "$speed" "$bound" "$(tail -n 1 "$run/ratios")"
+        done
+        results+=("$(ratio fanout_vs_bound_$k "$(median <"$run/ratios")")")
     done
-    results+=("$(ratio fanout_vs_bound_$k "$(median <"$run/ratios")")")
-done
+}
 
 # Ten subscriptions that match, alone and among 10,000; rounds alternate.
-: >"$run/ratios"
-for ((round = 0; round < rounds; round++)); do
-    subscriptions 10 && waiting "$events" && few=$(drain)
-    subscriptions 10 9990 && waiting "$events" && many=$(drain)
-    divide "$many" "$few" >>"$run/ratios"
-    printf '%-34s %12.0f  (10: %.0f)\n' '10,000 subscriptions' "$many" "$few"
-done
-results+=("$(ratio fanout_10000_subscriptions "$(median <"$run/ratios")")")
+part_subscriptions() {
+    : >"$run/ratios"
+    for ((round = 0; round < rounds; round++)); do
+        subscriptions 10 && waiting "$events" && few=$(drain)
+        subscriptions 10 9990 && waiting "$events" && many=$(drain)
+        divide "$many" "$few" >>"$run/ratios"
+        printf '%-34s %12.0f  (10: %.0f)\n' '10,000 subscriptions' "$many" "$few"
+    done
+    results+=("$(ratio fanout_10000_subscriptions "$(median <"$run/ratios")")")
+}
 
 # A held snapshot: nothing that is fanned out can be vacuumed, and rates of the later part count.
-: >"$run/ratios"
-: >"$run/long"
-subscriptions 3
-for ((round = 0; round < rounds; round++)); do
-    empty && waiting "$events" && drain >/dev/null && waiting "$events" && free=$(drain)
-    empty && session "begin isolation level repeatable read; select 1 from rowbell.installation" && waiting "$events" && drain >/dev/null && waiting "$events"
-    held=$(drain)
-    session_end
-    divide "$held" "$free" >>"$run/ratios"
-    # A writer that took a low seq and stays open: the mark may not pass it.
-    empty && session "begin; insert into posts values (-$round - 1, 'open')" && waiting "$events" && drain >/dev/null && waiting "$events"
-    long=$(drain)
-    session_end
-    divide "$long" "$free" >>"$run/long"
-    printf '%-34s %12.0f  (free: %.0f, a writer open: %.0f)\n' 'held snapshot' "$held" "$free" "$long"
-done
-results+=("$(ratio fanout_held "$(median <"$run/ratios")")" "$(ratio fanout_long_writer "$(median <"$run/long")")")
+part_held() {
+    : >"$run/ratios"
+    subscriptions 3
+    for ((round = 0; round < rounds; round++)); do
+        empty && waiting "$events" && drain >/dev/null && waiting "$events" && free=$(drain)
+        empty && session "begin isolation level repeatable read; select 1 from rowbell.installation" && waiting "$events" && drain >/dev/null && waiting "$events"
+        held=$(drain)
+        session_end
+        divide "$held" "$free" >>"$run/ratios"
+        printf '%-34s %12.0f  (free: %.0f)\n' 'held snapshot' "$held" "$free"
+    done
+    results+=("$(ratio fanout_held "$(median <"$run/ratios")")")
+}
 
 # The first 10,000 of a large backlog against 10,000 that wait alone.
-: >"$run/ratios"
-first() {
-    local pid
-    sql checkpoint
-    "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn >/dev/null 2>&1 &
-    pid=$!
-    sql "do \$\$ declare last bigint := (select min(seq) + 9999 from rowbell.events); begin
-           while not exists (select from rowbell.events where seq = last and fanned_out_at is not null) loop
-             perform pg_sleep(0.01);
-           end loop; end \$\$"
-    kill $pid
-    wait $pid || true
-    sql "select count(*) / extract(epoch from max(f) - min(f)) from (select fanned_out_at as f from rowbell.events
-         where fanned_out_at is not null order by fanned_out_at limit 10000) t"
+part_backlog() {
+    subscriptions 3
+    : >"$run/ratios"
+    first() {
+        local pid
+        sql checkpoint
+        "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn >/dev/null 2>&1 &
+        pid=$!
+        sql "do \$\$ declare last bigint := (select min(seq) + 9999 from rowbell.events); begin
+               while not exists (select from rowbell.events where seq = last and fanned_out_at is not null) loop
+                 perform pg_sleep(0.01);
+               end loop; end \$\$"
+        kill $pid
+        wait $pid || true
+        sql "select count(*) / extract(epoch from max(f) - min(f)) from (select fanned_out_at as f from rowbell.events
+             where fanned_out_at is not null order by fanned_out_at limit 10000) t"
+    }
+    for ((round = 0; round < rounds; round++)); do
+        empty && waiting 10000 && few=$(first)
+        empty && imported "$backlog" && many=$(first)
+        divide "$many" "$few" >>"$run/ratios"
+        printf '%-34s %12.0f  (10,000: %.0f)\n' "$backlog waiting" "$many" "$few"
+    done
+    results+=("$(ratio fanout_backlog "$(median <"$run/ratios")")")
 }
-for ((round = 0; round < rounds; round++)); do
-    empty && waiting 10000 && few=$(first)
-    empty && imported "$backlog" && many=$(first)
-    divide "$many" "$few" >>"$run/ratios"
-    printf '%-34s %12.0f  (10,000: %.0f)\n' "$backlog waiting" "$many" "$few"
-done
-results+=("$(ratio fanout_backlog "$(median <"$run/ratios")")")
+
+# One writer takes the first seq and stays open. Then the same with 50 more writers, each open for about a second at a time.
+# The rate of the second half of the events counts.
+part_long_writer() {
+    second_half() {
+        relay --once
+        rate_of_all "$(sql "select fanned_out_at from rowbell.events order by seq offset $((backlog / 2)) limit 1")"
+    }
+    open_writer() {
+        session "begin; insert into posts values (-1, 'open')"
+        until [ "$(sql "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")" = 1 ]; do sleep 0.1; done
+    }
+    printf '%s\n' '\set open_ms random(500, 1500)' 'begin;' "insert into posts values (txid_current(), 'short');" \
+        '\sleep :open_ms ms' 'commit;' >"$run/writer.sql"
+    : >"$run/ratios"
+    : >"$run/ratios_50"
+    subscriptions 3
+    for ((round = 0; round < rounds; round++)); do
+        empty && waiting "$backlog" && free=$(second_half)
+        empty && open_writer && waiting "$backlog" && long=$(second_half)
+        session_end
+        empty && open_writer
+        pgbench -n -f "$run/writer.sql" -c 50 -T 3600 "$database_url" >"$run/pgbench.log" 2>&1 &
+        background+=("$!")
+        waiting "$backlog" && many=$(second_half)
+        kill "${background[-1]}" || die "pgbench ended early: $(tail -n 1 "$run/pgbench.log")"
+        session_end
+        divide "$long" "$free" >>"$run/ratios"
+        divide "$many" "$free" >>"$run/ratios_50"
+        printf '%-34s %12.0f  (free: %.0f, with 50 short writers: %.0f)\n' 'long writer' "$long" "$free" "$many"
+    done
+    results+=("$(ratio fanout_long_writer "$(median <"$run/ratios")")" "$(ratio fanout_long_writer_50 "$(median <"$run/ratios_50")")")
+}
+
+# Events that were poisoned and then requeued, against new ones.
+part_requeued() {
+    : >"$run/ratios"
+    subscriptions 3
+    for ((round = 0; round < rounds; round++)); do
+        empty && waiting "$events" && free=$(drain)
+        empty && waiting "$events"
+        sql "update rowbell.events set poisoned_at = now(), retry_at = now(), fanout_attempts = 5;
+             insert into rowbell.events_set_aside select seq, subject from rowbell.events"
+        sql 'select rowbell.requeue_events()' >/dev/null
+        "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn &
+        background+=("$!")
+        while [ "$(sql 'select exists (select from rowbell.events_set_aside)')" = t ]; do sleep 1; done
+        kill "${background[-1]}" && wait "${background[-1]}"
+        speed=$(rate_of_all -infinity)
+        divide "$speed" "$free" >>"$run/ratios"
+        printf '%-34s %12.0f  (new: %.0f)\n' requeued "$speed" "$free"
+    done
+    results+=("$(ratio fanout_requeued "$(median <"$run/ratios")")")
+}
+
+printf '%-34s %12s %14s %8s\n' what events/s 'bound rows/s' share
+for part in "${parts[@]}"; do "part_$part"; done
 echo
 printf '%s\n' "${results[@]}"
