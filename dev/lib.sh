@@ -257,10 +257,17 @@ pg_start() {
     die "PostgreSQL did not start (try $try)"
 }
 
+# The password is 128 random bits, so key stretching adds nothing. One SCRAM iteration instead of 4096 saves some milliseconds on each
+# of the tests' thousands of connections.
 pg_set_password() {
-    local password
-    password=$(python3 -ISc 'import secrets; print(secrets.token_hex(16))')
-    pg_psql -c "alter role postgres password '$password'"
+    local password verifier
+    read -r password verifier < <(python3 -ISc '
+import base64, hashlib, hmac, secrets
+password, salt = secrets.token_hex(16), secrets.token_bytes(16)
+key = hashlib.pbkdf2_hmac("sha256", password.encode(), salt, 1)
+stored, server = hashlib.sha256(hmac.digest(key, b"Client Key", "sha256")).digest(), hmac.digest(key, b"Server Key", "sha256")
+print(password, "SCRAM-SHA-256$1:%s$%s:%s" % tuple(base64.b64encode(part).decode() for part in (salt, stored, server)))')
+    pg_psql -c "alter role postgres password '$verifier'"
     (umask 077 && echo "$password" >"$1/pg-password")
 }
 pg_psql() { as_postgres psql -qXAt -v ON_ERROR_STOP=1 -h "$pg_socket" -p "$pg_port" -U postgres "$@"; }

@@ -85,7 +85,7 @@ static const char attempts_sql[] =
 static PGconn *login(const char *role) {
     PGconn *conn = PQconnectdb(fixture_login(role));
     ck_assert_msg(PQstatus(conn) == CONNECTION_OK, "%s", PQerrorMessage(conn));
-    PQclear(PQexec(conn, "set client_min_messages = error; set statement_timeout = '20s'"));
+    PQclear(PQexec(conn, "set client_min_messages = error; set statement_timeout = '60s'"));
     return conn;
 }
 

@@ -296,7 +296,7 @@ const char *sql_error(PGconn *conn, const char *sql) {
 
 void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql) {
     uint64_t end = support_end_ms(deadline_ms);
-    for (;;) {
+    for (int checks = 0;; checks++) {
         PGresult *result = sql_exec(conn, sql);
         const char *text = has_value(result) ? PQgetvalue(result, 0, 0) : "NULL";
         bool holds = strcmp(text, "t") == 0 || strtod(text, NULL) > 0;
@@ -307,6 +307,6 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql) {
         if (holds) {
             return;
         }
-        support_pause();
+        support_pause_after(checks);
     }
 }

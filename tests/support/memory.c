@@ -40,8 +40,13 @@ uint64_t support_now_ms(void) {
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
+void support_pause_after(int checks) {
+    long ms = 2 + checks / 2;
+    nanosleep(&(struct timespec){.tv_nsec = (ms < 25 ? ms : 25) * 1000000}, NULL);
+}
+
 void support_pause(void) {
-    nanosleep(&(struct timespec){.tv_nsec = 2000000}, NULL);
+    support_pause_after(0);
 }
 
 const char *support_env(const char *name) {
@@ -58,11 +63,11 @@ uint64_t support_end_ms(unsigned deadline_ms) {
 
 void wait_for(bool (*condition)(void *arg), void *arg, unsigned deadline_ms, const char *what) {
     uint64_t end = support_end_ms(deadline_ms);
-    while (!condition(arg)) {
+    for (int checks = 0; !condition(arg); checks++) {
         if (support_now_ms() >= end) {
             ck_abort_msg("after %u ms still not: %s", deadline_ms, what);
         }
-        support_pause();
+        support_pause_after(checks);
     }
 }
 

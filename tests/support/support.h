@@ -13,7 +13,9 @@ void support_forget_memory(void);
 uint64_t support_now_ms(void);
 // The end of a wait that may take so long: never sooner than HANG_MS, since a slow machine is no fault.
 uint64_t support_end_ms(unsigned deadline_ms);
-void support_pause(void);                  // between two looks at a condition: 2 ms
+void support_pause(void); // 2 ms, between two checks of a cheap condition
+// For conditions that cost a query or a request: grows from 2 to 25 ms with the number of checks so far.
+void support_pause_after(int checks);
 const char *support_env(const char *name); // fails the test when it is not set
 // A port that nobody listens on, below those that the kernel gives to outgoing connections: it stays free until used.
 int support_port(void);

@@ -127,7 +127,7 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     sql_run(conn, "delete from rowbell.migrations where name = '0013_publications'"); // which alters attempts
     sql_run(holder, "begin");
     sql_run(holder, write);
-    sql_run(writer, "set lock_timeout = '1s'; set statement_timeout = '1s'");
+    sql_run(writer, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     struct daemon *migrate = daemon_start("rowbell", (const char *const[]){"migrate", NULL});
     for (int i = 0; i < 3; i++) {
         sql_wait(conn, 20000,

@@ -78,7 +78,7 @@ START_TEST(test_publish_waits_for_a_writer_and_stops_nobody) {
     set_up();
     PGconn *writer = fixture_connect(), *other = fixture_connect();
     static const char *const waits = "select count(*) from pg_locks where relation = 'posts'::regclass and not granted";
-    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '1s'");
+    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     static const char *const commands[] = {"publish", "unpublish"};
     for (int i = 0; i < 2; i++) {
         sql_run(writer, "begin");

@@ -8,6 +8,8 @@ extern const char *const plain[];        // arguments: both lanes
 extern const char *const webhook_only[]; // and one of them
 extern const char *const sse_only[];
 #define NO_JOBS "select count(*) = 0 from rowbell.jobs"
+#define NO_SESSIONS                                                                                                    \
+    "select count(*) = 0 from pg_stat_activity where datname = current_database() and application_name like 'rowbell-dispatcher%'"
 #define attempts(conn, class_name) sql_int(conn, "select count(*) from rowbell.attempts where class = '" class_name "'")
 
 // A database with a published table posts and a type thing.happened; seqs are above 2^32.

@@ -163,17 +163,20 @@ START_TEST(poisoned_after_5_failures_not_4_and_requeued) {
     PGconn *conn = fresh();
     refuse_jobs_of(conn, "true");
     sql_run(conn, "insert into posts values (1, 'x', null)");
+    sql_run(conn,
+            "create table waits (failures int, wait interval);"
+            "create function note() returns trigger language plpgsql as $$ begin "
+            "insert into public.waits values (new.fanout_attempts, new.retry_at - now()); return null; end $$;"
+            "create trigger note after update on rowbell.events for each row "
+            "when (new.fanout_attempts > old.fanout_attempts and new.poisoned_at is null) execute function note()");
     struct daemon *daemon = relay();
     for (int failures = 1; failures <= 4; failures++) {
         char sql[200];
-        snprintf(sql, sizeof sql,
-                 "select count(*) from rowbell.events where fanout_attempts = %d and poisoned_at is null", failures);
-        sql_wait(conn, 10000, sql);
-        ck_assert_int_eq(
-            sql_int(conn, "select count(*) from rowbell.events where retry_at - now() between "
-                          "(2 ^ fanout_attempts) * interval '0.7 s' and (2 ^ fanout_attempts) * interval '1.2 s'"),
-            1);
-        sql_run(conn, "update rowbell.events_set_aside set retry_at = now()"); // the wait itself is not what is tested
+        snprintf(sql, sizeof sql, "select count(*) from waits where failures = %d", failures);
+        sql_wait(conn, HANG_MS, sql);
+        ck_assert_str_eq(sql_text(conn, "select bool_and(wait / 2 ^ failures between '0.8 s' and '1.2 s') from waits"),
+                         "t");
+        sql_run(conn, "update rowbell.events_set_aside set retry_at = now() where retry_at > now()"); // skip the wait
     }
     sql_wait(conn, 10000, "select count(*) from rowbell.events where fanout_attempts = 5 and poisoned_at is not null");
     daemon_wait_log(daemon, "event_poisoned", 5000);

@@ -184,9 +184,9 @@ START_TEST(a_detachment_that_is_broken_off) {
     sql_run(owner, tree);
     told(owner);
     sql_run(reader, "begin; select from p");
-    sql_run(owner, "set statement_timeout = '1s'");
-    ck_assert_str_eq(sql_error(owner, "alter table p detach partition p_2 concurrently"), "57014");
-    sql_run(owner, "reset statement_timeout");
+    sql_run(owner, "set lock_timeout = '100ms'");
+    ck_assert_str_eq(sql_error(owner, "alter table p detach partition p_2 concurrently"), "55P03");
+    sql_run(owner, "reset lock_timeout");
     sql_run(reader, "commit");
     sql_run(owner, "insert into p_2 values (14, 'a', 1); truncate p_2");
     ck_assert_str_eq(told(owner), "");

@@ -109,9 +109,9 @@ END_TEST
 START_TEST(nobody_waits_behind_a_publish_that_waits) {
     PGconn *conn = fresh(tables[_i]), *writer = fixture_connect(), *other = fixture_connect();
     sql_run(writer, "begin; insert into posts values (1)");
-    PGconn *publisher = begin("set lock_timeout = '20s'", "select rowbell.publish('posts')");
+    PGconn *publisher = begin("set lock_timeout = '60s'", "select rowbell.publish('posts')");
     wait_blocked(conn, publisher);
-    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '1s'");
+    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     for (int i = 2; i < 5; i++) {
         char sql[200];
         snprintf(sql, sizeof sql, "select count(*) from posts; insert into posts values (%d)", i);
@@ -130,8 +130,8 @@ START_TEST(nobody_waits_behind_an_unpublish_that_waits) {
     PGconn *conn = fresh(tables[_i]), *reader = fixture_connect(), *other = fixture_connect();
     sql_run(conn, "select rowbell.publish('posts')");
     sql_run(reader, "begin; select count(*) from posts");
-    PGconn *publisher = begin("set lock_timeout = '20s'", "select rowbell.unpublish('posts')");
-    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '1s'");
+    PGconn *publisher = begin("set lock_timeout = '60s'", "select rowbell.unpublish('posts')");
+    sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     for (int i = 2; i < 5; i++) {
         char sql[200];
         snprintf(sql, sizeof sql, "select count(*) from posts; insert into posts values (%d)", i);

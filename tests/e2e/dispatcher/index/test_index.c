@@ -312,6 +312,7 @@ START_TEST(a_target_that_is_away_is_waited_for) {
     start_relay();
     start_dispatcher();
     sql_wait(conn, WAIT_MS, QUIET);
+    time_t began = time(NULL);
     search_fake_down(fake, true);
     sql_run(conn, "insert into posts select 'r' || i, 'row ' || i from generate_series(1, 400) i");
     sql_wait(conn, WAIT_MS,
@@ -323,7 +324,7 @@ START_TEST(a_target_that_is_away_is_waited_for) {
         "update posts set title = title || '!' where n is null and id like '%7'; delete from posts where id like '%3'");
     int64_t tried = attempts_of_index(conn);
     // It is left alone in between: a batch at the start, then after 0.5, 1, 2, 4, 8, 15, 15, ... s.
-    int64_t most = 50 * (6 + down.tv_sec / 10);
+    int64_t most = 50 * (6 + (time(NULL) - began) / 10);
     ck_assert_msg(tried <= most, "%lld attempts while it was away, more than %lld", (long long)tried, (long long)most);
     search_fake_down(fake, false);
     sql_wait(conn, WAIT_MS + 15000, QUIET);

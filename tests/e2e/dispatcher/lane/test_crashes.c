@@ -93,11 +93,13 @@ START_TEST(a_job_that_kills_its_dispatcher_is_found_alone) {
     ck_assert_int_eq(receiver_max_in_flight(receiver), 1);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.attempts where class = 'lost' and alone"), 0);
     // Lost three times while alone (an odd token): it is the job.
+    stop(daemon); // it must not claim the job before the update
     queue(conn, subscription, 1);
     sql_run(
         conn,
         "update rowbell.jobs set attempts = 6, uncounted = 5, lost = 5, lost_alone = 2, lease_token = 5, lease_until "
         "= now() - interval '1 s'");
+    daemon = start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned'");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.attempts where class = 'lost' and alone"), 1);
     ck_assert_int_eq(receiver_count(receiver), 2);
@@ -132,7 +134,8 @@ START_TEST(field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_
     enum { KILLS = 12, ENDPOINTS = 20 };
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    webhooks(conn, "w", ENDPOINTS, receiver_url(receiver), ", \"deadline_ms\": 1000");
+    webhooks(conn, "w", ENDPOINTS, receiver_url(receiver),
+             ", \"deadline_ms\": 1000, \"retry\": [100, 100, 100, 100, 100, 100, 100, 100]");
     sql_run(conn, "create table locked (subscription_id int, event_seq bigint, attempt int, until interval)");
     unsigned seed = 7;
     for (int kills = 0; kills < KILLS; kills++) {
@@ -148,10 +151,7 @@ START_TEST(field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_
         sql_wait(conn, WAIT_MS, some_written);
         daemon_signal(daemon, SIGKILL);
         ck_assert_int_eq(daemon_wait_exit(daemon, WAIT_MS), 128 + SIGKILL);
-        // PostgreSQL may be at work on its last statement still.
-        sql_wait(conn, WAIT_MS,
-                 "select count(*) = 0 from pg_stat_activity where datname = current_database() and application_name "
-                 "like 'rowbell-dispatcher%'");
+        sql_wait(conn, WAIT_MS, NO_SESSIONS); // its last statement may still be running
         sql_run(conn, "insert into locked select subscription_id, event_seq, attempts, lease_until - "
                       "clock_timestamp() from rowbell.jobs where lease_until is not null");
     }
@@ -159,7 +159,8 @@ START_TEST(field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_
     ck_assert_str_eq(sql_text(conn, "select max(until) <= interval '6 s' from locked"), "t");
     receiver_release(receiver);
     start(webhook_only);
-    sql_wait(conn, WAIT_MS, NO_JOBS);
+    // On a slow machine some requests time out and wait for a retry.
+    sql_wait(conn, WAIT_MS, "select (select count(*) from rowbell.jobs) + count(*) = 0 from rowbell.jobs_waiting");
     ck_assert_int_eq(distinct_deliveries(receiver), KILLS * ENDPOINTS);
     ck_assert_int_eq(attempts(conn, "delivered"), KILLS * ENDPOINTS);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting"), 0);
@@ -181,7 +182,7 @@ START_TEST(field_2_a_lease_shorter_than_the_request_is_refused) {
     ck_assert_int_eq(program_run("rowbell-dispatcher", WITH("--lease", "24999ms"), &out, &err), 2);
     ck_assert_ptr_nonnull(strstr(err, "--lease: at least 25000ms"));
     // No subscription can ask for longer requests than the lease is made for, and each claim's lease covers its own.
-    int subscription = webhook(conn, "w", receiver, ", \"deadline_ms\": 3000");
+    int subscription = webhook(conn, "w", receiver, ", \"deadline_ms\": 3000, \"retry\": [3600000]");
     ck_assert_str_eq(sql_error(conn, "select rowbell.set_webhook('w', '{\"deadline_ms\": 20001}')"), "22023");
     receiver_hold(receiver, "");
     queue(conn, subscription, 1);

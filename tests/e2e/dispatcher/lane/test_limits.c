@@ -140,11 +140,14 @@ START_TEST(field_3_max_in_flight_holds_while_three_dispatchers_come_and_go) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     receiver_answer(receiver, 200, NULL, 40);
-    int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 4, \"deadline_ms\": 1000");
+    int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 4");
     queue(conn, subscription, JOBS);
+    receiver_hold(receiver, ""); // until the limit is reached once
     struct daemon *daemons[3];
     for (int i = 0; i < 3; i++) {
         daemons[i] = start(webhook_only);
+        receiver_wait(receiver, LIMIT, WAIT_MS);
+        receiver_release(receiver);
         receiver_wait(receiver, 20 * (i + 1), WAIT_MS);
     }
     for (int i = 0; i < 3; i++) { // whoever owns its shard is among them

@@ -99,6 +99,7 @@ START_TEST(field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_wha
     daemon_signal(third, SIGKILL);
     daemon_wait_exit(second, WAIT_MS);
     daemon_wait_exit(third, WAIT_MS);
+    sql_wait(conn, WAIT_MS, NO_SESSIONS); // their last statements may still be running
     int64_t in_flight = sql_int(conn, "select count(*) from rowbell.jobs where lease_until > now()");
     start(webhook_only);
     sql_wait(conn, HANG_MS, NO_JOBS);

@@ -73,12 +73,12 @@ START_TEST(field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_se
         daemon_signal(daemon, SIGKILL);
         daemon_wait_exit(daemon, WAIT_MS);
     }
+    receiver_answer(receiver, 200, NULL, 0);
     sql_run(conn, "drop function fault() cascade");
     if (faults[_i].killed) {
         start(webhook_only);
     }
     receiver_wait(receiver, 2, WAIT_MS);
-    receiver_answer(receiver, 200, NULL, 0);
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.attempts where class = 'delivered'");
     ck_assert_int_eq(distinct_ids(receiver), 1);
     // Each request is an attempt with a number of its own, and the other way round.

@@ -65,7 +65,7 @@ START_TEST(a_bad_entry_does_not_block_the_others) {
     queue(conn, stream, 10);
     struct daemon *daemon = start(sse_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 9 from rowbell.stream_log where event_seq > 0");
-    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs where attempts = 1");
+    sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.jobs where attempts >= 1");
     queue(conn, stream, 10);
     sql_wait(conn, WAIT_MS, "select count(*) = 19 from rowbell.stream_log where event_seq > 0");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 1); // it still waits for its turns

@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define KEY_A "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
@@ -104,54 +103,56 @@ START_TEST(without_its_key_nothing_is_sent_and_nothing_lost) {
 }
 END_TEST
 
-// The dispatcher runs through all of it.
+static struct received deliver_one(PGconn *conn, int subscription, struct receiver *receiver) {
+    int count = receiver_count(receiver);
+    queue(conn, subscription, 1);
+    receiver_wait(receiver, count + 1, WAIT_MS);
+    return receiver_get(receiver, count);
+}
+
+// One dispatcher runs throughout. It notices a rotation a little later; until then it signs as before.
 START_TEST(a_rotation_misses_no_delivery) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
-    char old[100], new[100];
+    char old[100], new[100], newest[100];
     int subscription = add(conn, receiver, old);
+    RUN("subscription", "set", "w", "--retry", "1h");
     start(webhook_only);
-    queue(conn, subscription, 1);
-    receiver_wait(receiver, 1, WAIT_MS);
-    struct received received = receiver_get(receiver, 0);
+    struct received received = deliver_one(conn, subscription, receiver);
     ck_assert(verifies(&received, old) && signatures(&received) == 1);
 
-    // An attempt that fails under the old secret, so that the same event is signed again after the rotation.
+    // An attempt fails under the old secret, so that the same event is signed again after the rotation.
     receiver_answer(receiver, 500, NULL, 0);
-    queue(conn, subscription, 1);
-    receiver_wait(receiver, 2, WAIT_MS);
-    RUN("subscription", "rotate-secret", "w", "--grace", "3s");
-    long long end = sql_int(
-        conn, "select extract(epoch from ends_at)::bigint from rowbell.subscription_secrets('w') where ends_at is "
-              "not null");
-    printed_secret(new);
+    struct received failed = deliver_one(conn, subscription, receiver);
+    sql_wait(conn, WAIT_MS, "select count(*) from rowbell.jobs_waiting");
     receiver_answer(receiver, 200, NULL, 0);
-    sql_wait(conn, WAIT_MS, "select count(*) = 2 from rowbell.attempts where class = 'delivered'");
-    struct received failed = receiver_get(receiver, 1), again = receiver_get(receiver, receiver_count(receiver) - 1);
+    RUN("subscription", "rotate-secret", "w", "--grace", "1h");
+    printed_secret(new);
+    do {
+        received = deliver_one(conn, subscription, receiver);
+        ck_assert(verifies(&received, old));
+    } while (!verifies(&received, new));
+    int count = receiver_count(receiver);
+    sql_run(conn, "select rowbell.retry_job('w', event_seq) from rowbell.jobs_waiting");
+    receiver_wait(receiver, count + 1, WAIT_MS);
+    struct received again = receiver_get(receiver, count);
     ck_assert_str_eq(received_header(&again, "webhook-id"), received_header(&failed, "webhook-id"));
-    ck_assert_str_ne(received_header(&again, "webhook-signature"), received_header(&failed, "webhook-signature"));
     ck_assert(!verifies(&failed, new));
+    ck_assert(verifies(&again, old) && verifies(&again, new) && signatures(&again) == 2);
 
-    // Through the end of the grace, a delivery every few milliseconds.
-    int before = receiver_count(receiver);
-    while (time(NULL) <= end) {
-        int count = receiver_count(receiver);
-        queue(conn, subscription, 1);
-        receiver_wait(receiver, count + 1, WAIT_MS);
+    // A short grace ends both secrets. Each delivery is judged by its own timestamp.
+    RUN("subscription", "rotate-secret", "w", "--grace", "2s");
+    printed_secret(newest);
+    int64_t end = sql_int(
+        conn, "select substring(secrets[2] from '^until=([0-9]+)') from rowbell.subscriptions where name = 'w'");
+    for (bool noticed = false, in_grace = true; in_grace;) {
+        received = deliver_one(conn, subscription, receiver);
+        noticed = noticed || verifies(&received, newest);
+        in_grace = !noticed || atoll(received_header(&received, "webhook-timestamp")) < end;
+        ck_assert(verifies(&received, newest) == noticed);
+        ck_assert(verifies(&received, old) == in_grace && verifies(&received, new) == in_grace);
+        ck_assert_int_eq(signatures(&received), noticed + 2 * in_grace);
     }
-    int both = 0, new_alone = 0;
-    for (int i = before; i < receiver_count(receiver); i++) {
-        received = receiver_get(receiver, i);
-        bool in_grace = atoll(received_header(&received, "webhook-timestamp")) < end;
-        ck_assert(verifies(&received, new));
-        ck_assert_msg(verifies(&received, old) == in_grace, "at %s, the end is %lld",
-                      received_header(&received, "webhook-timestamp"), end);
-        ck_assert_int_eq(signatures(&received), in_grace ? 2 : 1);
-        both += in_grace;
-        new_alone += !in_grace;
-    }
-    ck_assert_int_gt(new_alone, 0);
-    ck_assert_int_gt(both + (int)verifies(&again, old), 0);
 }
 END_TEST
 
@@ -164,14 +165,12 @@ START_TEST(a_change_of_settings_is_followed_while_it_runs) {
     queue(conn, subscription, 1);
     receiver_wait(receiver, 1, WAIT_MS);
     RUN("subscription", "set", "w", "--signature", "body", "--header", "x-tenant: 7", "--status", "404=delivered");
-    receiver_answer(receiver, 404, NULL, 0);
     struct received received;
-    do { // a dispatcher looks every second
-        int count = receiver_count(receiver);
-        queue(conn, subscription, 1);
-        receiver_wait(receiver, count + 1, WAIT_MS);
-        received = receiver_get(receiver, count);
+    do { // a dispatcher reloads settings every second
+        received = deliver_one(conn, subscription, receiver);
     } while (!received_header(&received, "x-tenant"));
+    receiver_answer(receiver, 404, NULL, 0);
+    deliver_one(conn, subscription, receiver);
     ck_assert_str_eq(received_header(&received, "x-tenant"), "7");
     ck_assert_int_eq(strncmp(received_header(&received, "x-hub-signature-256"), "sha256=", 7), 0);
     sql_wait(conn, WAIT_MS, NO_JOBS);

@@ -71,7 +71,8 @@ START_TEST(black_holed_connection_is_dropped_at_the_deadline) {
     struct probe probe = {0};
     probe_up(&probe, url);
     tcp_proxy_silence(proxy);
-    uint64_t start = clock_ms();
+    uv_update_time(&loop);
+    uint64_t start = uv_now(&loop);
     db_query(probe.conn, &add_one, 1, (const char *const[]){"1"}, 5000, on_answer, &probe);
     db_query(probe.conn, &add_one, 1, (const char *const[]){"2"}, 200, on_answer, &probe);
     turn_until(&probe.downs, 1, HANG_MS, "on_down");

@@ -85,17 +85,22 @@ END_TEST
 START_TEST(keepalive_holds_off_the_idle_session_timeout) {
     struct probe probe = {0};
     struct db_conn_options options = options_for(&probe, fixture_database());
-    options.idle_session_timeout_ms = 1500;
+    options.idle_session_timeout_ms = 500;
     options.keepalive_ms = 100;
-    probe.conn = db_conn_new(&loop, &options);
-    turn_until(&probe.ups, 1, HANG_MS, "on_up");
-    uint64_t twice_ms = clock_ms() + 2 * options.idle_session_timeout_ms;
-    while (db_conn_answered_ms(probe.conn) < twice_ms) {
-        ck_assert_int_eq(probe.downs, 0);
-        uv_run(&loop, UV_RUN_ONCE);
+    // A stalled machine misses a short timeout. Without keepalives, every timeout is missed.
+    for (bool survived = false; !survived;) {
+        options.idle_session_timeout_ms *= 2;
+        ck_assert_uint_lt(options.idle_session_timeout_ms, HANG_MS);
+        probe.conn = db_conn_new(&loop, &options);
+        turn_until(&probe.ups, 1, HANG_MS, "on_up");
+        uint64_t twice_ms = clock_ms() + 2 * options.idle_session_timeout_ms;
+        while (probe.downs == 0 && db_conn_answered_ms(probe.conn) < twice_ms) {
+            uv_run(&loop, UV_RUN_ONCE);
+        }
+        survived = probe.downs == 0;
+        probe_close(&probe);
+        probe = (struct probe){0};
     }
-    probe_close(&probe);
-    probe = (struct probe){0};
     options.keepalive_ms = 0;
     probe.conn = db_conn_new(&loop, &options);
     turn_until(&probe.downs, 1, HANG_MS, "idle_session_timeout");

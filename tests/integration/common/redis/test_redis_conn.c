@@ -178,10 +178,10 @@ START_TEST(silent_link_is_dead_after_three_seconds) {
     char url[100];
     struct tcp_proxy *proxy = proxy_start(url, sizeof url);
     struct probe subscriber = {0}, publisher = {0};
+    uint64_t start = clock_ms(); // before the last answer, from which the silence is counted
     probe_up(&subscriber, url, channel());
     probe_up(&publisher, url, NULL);
     tcp_proxy_silence(proxy);
-    uint64_t start = clock_ms();
     for (int i = 0; i < 1000; i++) {
         ck_assert(redis_conn_publish(publisher.conn, channel(), "x", 1));
     }

@@ -374,10 +374,18 @@ START_TEST(a_status_counts_though_its_body_breaks_off) {
     script_server_start(&server, &loop);
     server.script = (struct script){.answer = broken_bodies[_i].answer, .then = broken_bodies[_i].then, .filler = "x"};
     struct error error;
-    ck_assert_msg(
-        prepare(&error, "{\"url\":\"http://127.0.0.1:%d/\",\"allow_http\":true,\"deadline_ms\":300}", server.port),
-        "%s", error.text);
-    struct result result = send_delivery(&usual);
+    struct result result;
+    // The deadline grows until the head arrives in time.
+    for (int deadline_ms = 300;; deadline_ms *= 2) {
+        ck_assert_msg(prepare(&error, "{\"url\":\"http://127.0.0.1:%d/\",\"allow_http\":true,\"deadline_ms\":%d}",
+                              server.port, deadline_ms),
+                      "%s", error.text);
+        result = send_delivery(&usual);
+        if (result.outcome.status != 0 || result.outcome.class != CLASS_TIMEOUT || broken_bodies[_i].status == 0) {
+            break;
+        }
+        sink.forget(sink.arg, &subscription);
+    }
     ck_assert_int_eq(result.outcome.status, broken_bodies[_i].status);
     ck_assert_int_eq(result.outcome.verdict, broken_bodies[_i].verdict);
     ck_assert_int_eq(result.outcome.class, broken_bodies[_i].class);

@@ -70,8 +70,7 @@ static int port_of(const struct receiver *of) {
 }
 
 static bool prepare(const char *authority, int port, struct error *ret_error) {
-    snprintf(settings, sizeof settings, "{\"url\":\"http://%s:%d/hook\",\"allow_http\":true,\"deadline_ms\":3000}",
-             authority, port);
+    snprintf(settings, sizeof settings, "{\"url\":\"http://%s:%d/hook\",\"allow_http\":true}", authority, port);
     return sink.prepare(sink.arg, &subscription, ret_error);
 }
 
