@@ -149,7 +149,7 @@ build() {
         meson configure "$directory" "$@" >"$log" 2>&1 9>&- || die "meson configure failed: $log"
     fi
     if ! ninja -C "$directory" "${build_targets[@]}" >"$log" 2>&1 9>&-; then
-        grep -E -A12 'error|ERROR|FAILED|warning' "$log" | head -120 >&2 || true
+        grep -vE '^\[[0-9]+\/[0-9]+\] ' "$log" | head -120 >&2 || true
         die "the build failed: $log"
     fi
     exec 9>&-

@@ -12,14 +12,14 @@ static const struct {
     [LANE_SSE] = {"sse", 1, 1, "appenders of a stream take turns"},
 };
 
-const char *lane_name(enum lane lane) {
+const char *lane_name(enum lane_kind lane) {
     return lane_table[lane].name;
 }
 
-static bool lane_find(const char *text, size_t length, enum lane *ret_lane) {
+static bool lane_find(const char *text, size_t length, enum lane_kind *ret_lane) {
     for (int lane = 0; lane < LANE_COUNT; lane++) {
         if (strlen(lane_table[lane].name) == length && strncmp(lane_table[lane].name, text, length) == 0) {
-            *ret_lane = (enum lane)lane;
+            *ret_lane = (enum lane_kind)lane;
             return true;
         }
     }
@@ -27,7 +27,7 @@ static bool lane_find(const char *text, size_t length, enum lane *ret_lane) {
 }
 
 static bool read_lane(struct lanes *lanes, const char *word, int length, struct error *error) {
-    enum lane lane;
+    enum lane_kind lane;
     if (!lane_find(word, (size_t)length, &lane)) {
         return error_set(error, ERROR_USAGE, "--lanes: %.*s is no lane; lanes are webhook, index and sse", length,
                          word);
@@ -37,7 +37,7 @@ static bool read_lane(struct lanes *lanes, const char *word, int length, struct 
 }
 
 static bool read_concurrency(struct lanes *lanes, const char *word, int length, struct error *error) {
-    enum lane lane;
+    enum lane_kind lane;
     const char *equals = memchr(word, '=', (size_t)length);
     if (!equals || !lane_find(word, (size_t)(equals - word), &lane)) {
         return error_set(error, ERROR_USAGE, "--concurrency: %.*s is not LANE=N; lanes are webhook, index and sse",

@@ -4,14 +4,14 @@
 #include "common/base/error.h"
 #include <stdbool.h>
 
-enum lane { LANE_WEBHOOK, LANE_INDEX, LANE_SSE, LANE_COUNT };
+enum lane_kind { LANE_WEBHOOK, LANE_INDEX, LANE_SSE, LANE_COUNT };
 
 struct lanes {
     bool wanted[LANE_COUNT];
     int concurrency[LANE_COUNT];
 };
 
-const char *lane_name(enum lane lane); // static
+const char *lane_name(enum lane_kind lane); // static
 // Values may hold several words between commas. ERROR_USAGE names the bad one and what is allowed.
 bool lanes_read(const struct config_list *names, const struct config_list *concurrency, struct lanes *ret_lanes,
                 struct error *ret_error);

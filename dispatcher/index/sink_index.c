@@ -155,8 +155,7 @@ bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_i
                                                                 .application_name = "rowbell-dispatcher index",
                                                                 .writes = true,
                                                                 .keepalive_ms = KEEPALIVE_MS});
-    *ret_sink = (struct sink){.kind = "index",
-                              .deadline_ms = INDEX_DEADLINE_MS,
+    *ret_sink = (struct sink){.deadline_ms = INDEX_DEADLINE_MS,
                               .paces_itself = true,
                               .arg = sink,
                               .prepare = index_prepare,

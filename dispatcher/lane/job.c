@@ -1,126 +1,128 @@
 #include "dispatcher/lane/job.h"
 #include "common/base/memory.h"
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
+#include <utlist.h>
 
-// One block for several texts: each *slot is made a view into it.
-static char *pack(const char **slots[], size_t count, size_t *ret_bytes) {
+enum { MOST_THROTTLED_ATTEMPTS = 10000 }; // attempt numbers are smallint
+
+static const unsigned allowed_moves[JOB_FREED] = {
+    [JOB_NEW] = 1 << JOB_CLAIMED | 1 << JOB_UNSENT,
+    [JOB_CLAIMED] = 1 << JOB_SENDING,
+    [JOB_SENDING] = 1 << JOB_ENDED | 1 << JOB_UNSENT,
+    [JOB_ENDED] = 1 << JOB_CONFIRMING,
+    [JOB_CONFIRMING] = 1 << JOB_ENDED,
+    [JOB_UNSENT] = 1 << JOB_RETURNING,
+    [JOB_RETURNING] = 1 << JOB_UNSENT,
+};
+
+// Copies the strings (a NULL-terminated list) into one block and points them at their copies. Returns the block's size.
+static size_t pack(char **ret_block, const char **strings[]) {
     size_t bytes = 1;
-    for (size_t i = 0; i < count; i++) {
-        bytes += *slots[i] ? strlen(*slots[i]) + 1 : 0;
+    for (size_t i = 0; strings[i]; i++) {
+        bytes += *strings[i] ? strlen(*strings[i]) + 1 : 0;
     }
-    char *block = memory_alloc(bytes), *at = block;
-    for (size_t i = 0; i < count; i++) {
-        if (!*slots[i]) {
-            continue;
+    char *at = *ret_block = memory_alloc(bytes);
+    for (size_t i = 0; strings[i]; i++) {
+        const char *text = *strings[i];
+        if (text) {
+            *strings[i] = at;
+            at = stpcpy(at, text) + 1;
         }
-        size_t length = strlen(*slots[i]) + 1;
-        memcpy(at, *slots[i], length);
-        *slots[i] = at;
-        at += length;
     }
-    if (ret_bytes) {
-        *ret_bytes = bytes;
-    }
-    return block;
+    return bytes;
 }
 
-struct job *job_new(struct dispatcher *dispatcher, struct endpoint *endpoint, const struct claimed_job *claimed,
-                    int64_t token, uint64_t now_ms) {
+struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, int64_t token) {
     struct job *job = memory_alloc(sizeof *job);
-    job->dispatcher = dispatcher;
-    job->endpoint = endpoint;
-    job->version = endpoint->version;
-    job->uncounted = claimed->uncounted;
-    job->too_large = claimed->too_large;
-    job->throttled_long = claimed->throttled_long;
-    job->end.ref =
-        (struct job_ref){.subscription_id = claimed->subscription_id, .event_seq = claimed->event_seq, .token = token};
-    job->end.attempt = claimed->attempt;
-    job->end.started_ms = now_ms;
-    job->delivery = (struct delivery){.subscription = &job->version->subscription,
-                                      .event_seq = claimed->event_seq,
-                                      .attempt = claimed->attempt,
-                                      .event_id = claimed->event_id,
-                                      .type = claimed->type,
-                                      .occurred_at = claimed->occurred_at,
-                                      .subject = claimed->subject,
-                                      .data = claimed->data};
-    const char **slots[] = {&job->delivery.event_id, &job->delivery.type, &job->delivery.occurred_at,
-                            &job->delivery.subject, &job->delivery.data};
-    job->texts = pack(slots, sizeof slots / sizeof slots[0], &job->bytes);
-    endpoint_begin(endpoint, job->bytes, now_ms);
-    if (job->version->subscription.ordered) {
-        job->end.subject = job->delivery.subject;
-    }
+    struct claimed_job *claim = &job->claim;
+    *claim = *claimed;
+    job->bytes = pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at,
+                                                           &claim->subject, &claim->data, NULL});
+    job->delivery = (struct delivery){.event_seq = claim->event_seq,
+                                      .attempt = claim->attempt,
+                                      .event_id = claim->event_id,
+                                      .type = claim->type,
+                                      .occurred_at = claim->occurred_at,
+                                      .subject = claim->subject,
+                                      .data = claim->data};
+    job->end = (struct job_end){.ref = {claim->subscription_id, claim->event_seq, token}, .attempt = claim->attempt};
+    DL_APPEND(lists->first[JOB_NEW], job);
+    lists->count[JOB_NEW]++;
     return job;
 }
 
-void job_free(struct job *job) {
-    if (!job) {
+void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint64_t now_ms) {
+    assert(to == JOB_FREED || (allowed_moves[job->stage] & 1u << to));
+    if (to == JOB_CLAIMED) {
+        job->version = queue_take_slot(job->queue, job->bytes, now_ms);
+        job->delivery.subscription = &job->version->subscription;
+        job->end.started_ms = now_ms;
+    } else if (job->version && to != JOB_SENDING) {
+        queue_return_slot(job->queue, job->version, job->bytes, job->end.started_ms, now_ms);
+        job->queue = NULL;
+        job->version = NULL;
+        job->delivery.subscription = NULL;
+    }
+    DL_DELETE(lists->first[job->stage], job);
+    lists->count[job->stage]--;
+    if (to == JOB_FREED) {
+        free(job->claim_texts);
+        free(job->end_texts);
+        free(job);
         return;
     }
-    free(job->texts);
-    free(job->end_texts);
-    free(job);
+    job->stage = to;
+    DL_APPEND(lists->first[to], job);
+    lists->count[to]++;
 }
 
-// An endpoint that answers, and says when it wants more, has not failed: only its word counts, for as long as it is
-// throttled_long not. So often that the numbers of attempts cannot run out.
+void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage to, uint64_t now_ms) {
+    while (lists->first[from]) {
+        job_move(lists, lists->first[from], to, now_ms);
+    }
+}
+
+void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms) {
+    job->lease = LEASE_HELD;
+    job->renew_ms = since_ms + lease_ms - lease_ms / 3;
+}
+
+// A receiver that answers 429 and says when to come back has not failed, unless it has done so for too long.
 static bool is_throttled(const struct job *job, const struct attempt_outcome *outcome) {
-    enum { UNCOUNTED_MOST = 10000 };
-    return outcome->verdict == VERDICT_RETRY && outcome->status == 429 && outcome->after_ms > 0 &&
-           !job->throttled_long && job->end.attempt < UNCOUNTED_MOST;
+    return outcome->status == 429 && outcome->after_ms > 0 && !job->claim.throttled_long &&
+           job->end.attempt < MOST_THROTTLED_ATTEMPTS;
 }
 
-static const char *fate_of(const struct job *job, const struct attempt_outcome *outcome, double unit,
-                           uint64_t *ret_delay_ms) {
-    if (outcome->verdict == VERDICT_DELIVERED) {
-        return "delivered";
-    }
-    if (outcome->verdict == VERDICT_REJECTED) {
-        return "poisoned";
-    }
-    if (outcome->verdict == VERDICT_ABORTED) {
-        return "cancelled";
-    }
+static enum job_fate fate_of_failure(struct job *job, const struct attempt_outcome *outcome, double unit) {
     if (outcome->disable_subscription) {
-        return "held";
+        return JOB_HELD;
     }
     if (is_throttled(job, outcome)) {
-        *ret_delay_ms = outcome->after_ms;
-        return "waiting";
+        job->end.delay_ms = outcome->after_ms;
+        job->end.uncounted = true;
+        return JOB_WAITING;
     }
-    // A lost attempt says nothing about the receiver, a manual one is beside the schedule: neither uses up a step of
-    // it.
-    int failures = job->end.attempt - job->uncounted;
-    return retry_schedule_next(&job->version->schedule, failures > 1 ? failures : 1, outcome->after_ms, unit,
-                               ret_delay_ms)
-               ? "waiting"
-               : "poisoned";
+    // Lost and manual attempts use no step of the schedule.
+    int failures = MAX(job->end.attempt - job->claim.uncounted, 1);
+    bool again = retry_schedule_next(&job->version->schedule, failures, outcome->after_ms, unit, &job->end.delay_ms);
+    return again ? JOB_WAITING : JOB_POISONED;
 }
 
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit) {
+    static const enum job_fate final_fates[] = {
+        [VERDICT_DELIVERED] = JOB_DELIVERED, [VERDICT_REJECTED] = JOB_POISONED, [VERDICT_ABORTED] = JOB_CANCELLED};
     struct job_end *end = &job->end;
-    end->fate = fate_of(job, outcome, unit, &end->delay_ms);
-    end->uncounts = strcmp(end->fate, "waiting") == 0 && is_throttled(job, outcome);
-    end->class = attempt_class_name(outcome->class);
+    end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
-    end->dns_ms = outcome->dns_ms;
-    end->connect_ms = outcome->connect_ms;
-    end->tls_ms = outcome->tls_ms;
-    end->first_byte_ms = outcome->first_byte_ms;
-    end->total_ms = outcome->total_ms;
-    end->status = outcome->status;
-    end->peer = outcome->peer;
-    end->response_head = outcome->response_head;
-    end->error = outcome->error;
-    const char **slots[] = {&end->peer, &end->response_head, &end->error};
-    job->end_texts = pack(slots, sizeof slots / sizeof slots[0], NULL);
+    end->subject = job->version->subscription.ordered ? job->claim.subject : NULL;
+    end->outcome = *outcome;
+    pack(&job->end_texts,
+         (const char **[]){&end->outcome.peer, &end->outcome.response_head, &end->outcome.error, NULL});
 }
 
 void job_strip(struct job *job) {
-    job->end.peer = NULL;
-    job->end.response_head = NULL;
-    job->end.error = NULL;
+    job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = NULL;
 }

@@ -1,42 +1,51 @@
-// job: one claimed job from its claim to the confirmation of its end.
+// job: one claimed job, from its claim until its end is written. A job's stage is the list that it is in, and only
+// job_move changes it.
 //
-//   claimed --> SENDING --sink is done--> ENDED --round--> CONFIRMING --answer--> freed
-//                                           ^------ round failed -----/
-// A job owns copies of all its texts; delivery and end hold views of them.
+//                   | holds a slot of its queue |
+//   NEW --accepted--> CLAIMED ----> SENDING --outcome--> ENDED <--round--> CONFIRMING --committed--> FREED
+//    |                                 | nothing was sent
+//    |                                 v
+//    '------cannot be sent now-----> UNSENT <--round--> RETURNING --committed--> FREED
+//
+// A failed round moves its jobs back. A job may be freed in any stage; its lease then runs out and it is claimed again.
 #pragma once
-#include "dispatcher/lane/endpoint.h"
 #include "dispatcher/lane/job_store.h"
+#include "dispatcher/lane/queue.h"
 #include "dispatcher/lane/sink.h"
 #include <stdbool.h>
 #include <stdint.h>
 
-struct dispatcher;
+struct lane;
+
+enum job_stage { JOB_NEW, JOB_CLAIMED, JOB_SENDING, JOB_ENDED, JOB_CONFIRMING, JOB_UNSENT, JOB_RETURNING, JOB_FREED };
 
 struct job {
-    struct job *prev, *next; // utlist: sending, ended or confirming
-    struct dispatcher *dispatcher;
-    struct endpoint *endpoint;
-    struct endpoint_version *version;
-    int uncounted;         // attempts that use up no retry
-    int lost_alone;        // attempts that were lost with nothing else in flight
-    uint64_t lease_end_ms; // by our clock, from before the claim was sent: never later than the database's
-    uint64_t renew_at_ms;
-    bool lease_lost;
-    size_t bytes;        // of its texts
-    int64_t too_large;   // bytes of its data, when they are too many
-    bool throttled_long; // 429 with Retry-After counts
+    struct job *prev, *next; // utlist
+    enum job_stage stage;
+    struct lane *lane;
+    struct queue *queue;                  // set it before the move to CLAIMED; NULL after the slot is given back
+    struct subscription_version *version; // while it holds a slot
+    enum { LEASE_HELD, LEASE_RENEWING, LEASE_LOST } lease;
+    uint64_t renew_ms; // when the lease should be renewed
+    struct claimed_job claim;
     struct delivery delivery;
     struct job_end end;
-    char *texts;     // owned: what delivery views
-    char *end_texts; // owned: what end views
+    char *claim_texts, *end_texts; // owned; the strings of the three members above point into them
+    size_t bytes;                  // of claim_texts
 };
 
-// Copies the claim; takes a slot of the endpoint from now on.
-struct job *job_new(struct dispatcher *dispatcher, struct endpoint *endpoint, const struct claimed_job *claimed,
-                    int64_t token, uint64_t now_ms);
-void job_free(struct job *job); // the slot was given back before; NULL is allowed
+struct job_lists {
+    struct job *first[JOB_FREED];
+    int count[JOB_FREED];
+};
 
-// Fills job->end from what the sink says. Pure but for its arguments: unit is uniform in [0, 1).
+struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, int64_t token); // copies claimed
+void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint64_t now_ms); // to the end of that list
+void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage to, uint64_t now_ms);
+
+// The job has a lease of lease_ms, which was asked for at since_ms. It is renewed in its last third.
+void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms);
+// Fills job->end from the sink's outcome. unit is a random number, uniform in [0, 1).
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit);
-// Drops the texts of the end that came from the wire: the database refused them.
+// Removes the texts that came from the receiver, because the database refused them.
 void job_strip(struct job *job);

@@ -1,15 +1,46 @@
-// job_store: the port between the dispatcher and PostgreSQL. job_store_pg.c is the real side; tests use it alone.
+// job_store: the port between a lane and the database. Requests and answers are plain data. The real store is
+// dispatcher/store/job_store_pg.c; tests/sim/lane has a model.
 //
-// A round is everything that commits together: ends of attempts, claims given back, leases renewed and, last, new
-// claims (acks and the next claim are one commit). One round is in flight at a time; the dispatcher keeps what
-// it sent until the answer, and sends it again when there is none (every part is idempotent by its lease token). All
-// callbacks are called exactly once for each call, never from inside it. Pointers given are copied; results are views,
-// valid during the callback.
+// Each request is one transaction on one session. It gets exactly one answer, later and in order. An error does not
+// say whether the request was committed, so every request can be repeated: the lease token makes ends, returns and
+// renewals idempotent. All pointers are views, valid only during the call that passes them.
 #pragma once
 #include "common/base/error.h"
+#include "dispatcher/lane/sink.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+
+enum {
+    JOB_LEASE_MARGIN_MS = 5000,     // a lease is this much longer than the request's deadline
+    JOB_TOKEN_BITS = 24,            // the low bits of a token count rounds; the high bits are job_store.owner
+    JOB_ROUND_BYTES = 1 << 20,      // of stored events in the claims of one round; a larger event is claimed alone
+    JOB_DATA_MOST_BYTES = 32 << 20, // of one event; the literal in job_claim_found.sql
+};
+
+// Each line names the members of the request, then those of the answer. "ids" are items with a subscription_id.
+enum store_operation {
+    STORE_LOAD,           // ids with version -> changes: subscriptions that are new, changed or removed
+    STORE_SURVEY,         // -> dispatchers, and the shards that any session holds
+    STORE_TAKE_SHARDS,    // shards -> shards that were taken
+    STORE_RELEASE_SHARDS, // shards -> shards that were released
+    STORE_COUNT_LEASES,   // ids -> ids with count, owner, present: running leases of other processes
+    STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
+    STORE_PROMOTE,        // -> ids whose due retries are ready now, more, next_due_ms
+    STORE_HOLD,           // ids of inactive subscriptions -> more
+    STORE_FIND_HELD,      // -> ids of active subscriptions that have held jobs
+    STORE_RELEASE_HELD,   // ids with count -> ids with count, where it is above 0
+    STORE_ROUND,          // round -> round
+    STORE_OPERATIONS,
+};
+
+struct store_item {
+    int subscription_id;
+    int count;
+    int64_t owner;
+    bool present; // the owner has a session
+    const char *version;
+};
 
 // A job under a lease.
 struct job_ref {
@@ -18,21 +49,26 @@ struct job_ref {
     int64_t token;
 };
 
-// How an attempt ended, in full.
+// A job's state after an attempt. A delivered job is deleted, so it has no state.
+enum job_fate {
+    JOB_DELIVERED = -1,
+    JOB_WAITING = JOB_STATE_WAITING,
+    JOB_HELD = JOB_STATE_HELD,
+    JOB_POISONED = JOB_STATE_POISONED,
+    JOB_CANCELLED = JOB_STATE_CANCELLED,
+};
+
+// How an attempt ended, and what follows from it.
 struct job_end {
     struct job_ref ref;
     int attempt;
-    const char
-        *fate; // "delivered", "waiting", "held", "poisoned", "cancelled": the state in jobs_waiting, or delivered
-    uint64_t delay_ms;                                          // with "waiting"
-    const char *class;                                          // attempt_class_name
-    uint64_t started_ms;                                        // clock_ms
-    double dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms; // -1: not reached
-    int status;                                                 // 0: no answer
-    const char *peer, *response_head, *error;                   // NULL: none
-    uint64_t pause_ms;   // the endpoint asked to be left alone for so long; 0: it did not
-    const char *subject; // of an ordered subscription, else NULL: with its end the next job of the subject may go
-    bool uncounts;       // it uses up no retry
+    uint64_t started_ms;
+    struct attempt_outcome outcome;
+    enum job_fate fate;
+    uint64_t delay_ms;   // until the retry, with JOB_WAITING
+    uint64_t pause_ms;   // the receiver asked for this pause; 0 if it did not
+    const char *subject; // of an ordered subscription, else NULL; the end unblocks the subject's next job
+    bool uncounted;      // it uses no step of the retry schedule
 };
 
 struct job_claim {
@@ -44,108 +80,72 @@ struct job_claim {
 };
 
 struct job_round {
-    const struct job_end *const *ends; // at most JOB_ROUND_ENDS
-    size_t end_count;
-    const struct job_ref *returns;
-    size_t return_count;
-    const struct job_ref *renewals;
-    size_t renewal_count;
-    const int *disables; // subscriptions whose receiver wants no more
-    size_t disable_count;
+    const struct job_end *const *ends;
+    const struct job_ref *returns, *renewals;
     const struct job_claim *claims;
-    size_t claim_count;
-    int64_t token;     // of the claims; odd when nothing else is in flight in this process
+    size_t end_count, return_count, renewal_count, claim_count;
+    int64_t token;     // of the claims; odd if the job is sent with nothing else in flight
     unsigned lease_ms; // of the renewals
     uint64_t throttle_grace_ms;
-};
-enum {
-    JOB_ROUND_ENDS = 512,
-    JOB_ROUND_BYTES = 1 << 20,      // of events, as stored, in the claims of a round: one larger event goes alone
-    JOB_DATA_MOST_BYTES = 32 << 20, // of an event; the literal in job_claim_found.sql
 };
 
 struct claimed_job {
     int subscription_id;
     int64_t event_seq;
-    int attempt;    // 0: no job; those from event_seq on were left for their bytes
-    int uncounted;  // of the attempts, those that use up no retry: lost and manual ones
-    int lost;       // just before this one, in a row: attempts whose process died
-    int lost_alone; // of these, with nothing else in flight
-    const char *event_id, *type, *occurred_at, *subject, *data; // event_id NULL: the event is gone
-    int64_t too_large;                                          // bytes of data that cannot be delivered; 0: it can
-    bool throttled_long;                                        // 429 with Retry-After counts like any failure
+    int attempt;    // 0: not a job; the jobs from event_seq on did not fit into JOB_ROUND_BYTES
+    int uncounted;  // earlier attempts that use no step of the retry schedule
+    int lost;       // attempts in a row, just before this one, whose process died
+    int lost_alone; // of those, with nothing else in flight
+    const char *event_id, *type, *occurred_at, *subject, *data; // event_id is NULL if the event is gone
+    int64_t too_large;                                          // the size of data above JOB_DATA_MOST_BYTES, else 0
+    bool throttled_long;                                        // its first 429 is older than throttle_grace_ms
 };
 
 struct job_round_result {
-    const struct job_ref *ended; // those of the ends that still had their lease; token is 0
-    size_t ended_count;
+    const struct job_ref *ended; // the ends that still had their lease; token is 0
     const struct job_ref *renewed;
-    size_t renewed_count;
     const struct claimed_job *claimed;
-    size_t claimed_count;
+    size_t ended_count, renewed_count, claimed_count;
 };
-typedef void job_round_done(void *arg, const struct job_round_result *result, const struct error *error);
 
-// One subscription that is new or changed; name NULL: it is gone.
 struct subscription_change {
     int id;
-    const char *name, *kind, *state;
+    const char *name; // NULL: it was removed
+    const char *kind, *state;
     bool ordered;
-    const char *settings; // JSON
-    const char *secrets;  // JSON array
+    const char *settings; // a JSON object
+    const char *secrets;  // a JSON array
     const char *seal_id;
     const char *version;
-    uint64_t pause_ms;
-    int64_t failing_ms; // since when without a success; -1: it does not fail
-    int64_t idle_ms;    // since its last attempt ended; -1: there was none
+    uint64_t pause_ms;  // what is left of the pause that its receiver asked for
+    int64_t failing_ms; // how long it has failed; -1 if it does not fail
+    int64_t idle_ms;    // since its last attempt ended; -1 if there was none
 };
 
-struct subscription_known {
-    int id;
-    const char *version;
+struct store_request {
+    enum store_operation operation;
+    uint64_t shards;
+    const struct store_item *items;
+    size_t item_count;
+    struct job_round round;
 };
 
-typedef void changes_done(void *arg, const struct subscription_change *changes, size_t count,
-                          const struct error *error);
-typedef void promoted_done(void *arg, const int *subscription_ids, size_t count, bool more, int64_t next_due_ms,
-                           const struct error *error); // next_due_ms -1: nothing waits
-typedef void survey_done(void *arg, int dispatchers, uint64_t held, const struct error *error);
-typedef void shards_done(void *arg, uint64_t shards, const struct error *error); // those taken, those released
-struct lease_count {
-    int subscription_id;
-    int leases;
-    int64_t owner; // the process part of their tokens
-    bool present;  // that process has a session here
+struct store_answer {
+    enum store_operation operation;
+    const struct error *error; // NULL on success; else the members below are empty
+    uint64_t received_ms;
+    int dispatchers;
+    uint64_t shards;
+    const struct store_item *items;
+    const struct subscription_change *changes;
+    size_t item_count, change_count;
+    bool more;           // the statement reached its limit of rows
+    int64_t next_due_ms; // until the next retry is due; -1 if none waits
+    struct job_round_result round;
 };
-typedef void leases_done(void *arg, const struct lease_count *counts, size_t count, const struct error *error);
-typedef void held_done(void *arg, bool more, const struct error *error);
-typedef void held_found_done(void *arg, const int *subscription_ids, size_t count, const struct error *error);
-struct job_release {
-    int subscription_id;
-    int count;
-};
-typedef void released_done(void *arg, const struct job_release *released, size_t count, const struct error *error);
 
 struct job_store {
+    int64_t owner; // 39 random bits that identify this process
     void *arg;
-    int64_t owner; // 39 random bits that name this process: the upper part of its tokens
-    bool (*is_up)(void *arg);
-    uint64_t (*answered_ms)(void *arg); // clock_ms of the last answer
-    void (*round)(void *arg, const struct job_round *round, job_round_done *done, void *done_arg);
-    void (*changes)(void *arg, const struct subscription_known *known, size_t count, changes_done *done,
-                    void *done_arg);
-    void (*promote)(void *arg, promoted_done *done, void *done_arg);
-    void (*hold)(void *arg, const int *subscription_ids, size_t count, held_done *done, void *done_arg);
-    void (*survey)(void *arg, survey_done *done, void *done_arg);
-    void (*take)(void *arg, uint64_t shards, shards_done *done, void *done_arg);
-    void (*release)(void *arg, uint64_t shards, shards_done *done, void *done_arg);
-    // Leases of other processes on these subscriptions' jobs.
-    void (*leases)(void *arg, const int *subscription_ids, size_t count, leases_done *done, void *done_arg);
-    // Ends the leases of processes that are gone. Nobody is told.
-    void (*cut)(void *arg, const struct lease_count *leases, size_t count);
-    // Active subscriptions that have held jobs.
-    void (*held)(void *arg, held_found_done *done, void *done_arg);
-    // Lets up to so many held jobs of each go; answered with how many went, where any did.
-    void (*release_held)(void *arg, const struct job_release *releases, size_t count, released_done *done,
-                         void *done_arg);
+    void (*request)(void *arg, const struct store_request *request);
 };

@@ -1,45 +1,55 @@
 #include "dispatcher/lane/shard.h"
 #include <assert.h>
 
-int shard_count(uint64_t mask) {
-    return __builtin_popcountll(mask);
+static const unsigned allowed_moves[SHARD_STATES] = {
+    [SHARD_UNOWNED] = 1 << SHARD_TAKEN,
+    [SHARD_TAKEN] = 1 << SHARD_LOADING,
+    [SHARD_LOADING] = 1 << SHARD_LOADED,
+    [SHARD_LOADED] = 1 << SHARD_COUNTING,
+    [SHARD_COUNTING] = 1 << SHARD_ACTIVE,
+    [SHARD_ACTIVE] = 1 << SHARD_LEAVING,
+    [SHARD_LEAVING] = 1 << SHARD_ACTIVE | 1 << SHARD_UNOWNED,
+};
+
+void shard_set_init(struct shard_set *set) {
+    *set = (struct shard_set){.in[SHARD_UNOWNED] = ALL_SHARDS};
 }
 
-bool shard_may_claim(const struct shard_set *shards, int shard) {
-    return (shards->owned & ~shards->leaving & shard_bit(shard)) != 0;
+uint64_t shard_move(struct shard_set *set, uint64_t shards, enum shard_state from, enum shard_state to) {
+    assert(allowed_moves[from] & 1u << to);
+    shards &= set->in[from];
+    set->in[from] &= ~shards;
+    set->in[to] |= shards;
+    return shards;
 }
 
-// Up to `count` members of mask, starting at `offset` and wrapping.
-static uint64_t pick(uint64_t mask, int count, int offset) {
+uint64_t shard_set_owned(const struct shard_set *set) {
+    return ~set->in[SHARD_UNOWNED];
+}
+
+uint64_t shard_set_settling(const struct shard_set *set) {
+    return shard_set_owned(set) & ~set->in[SHARD_ACTIVE] & ~set->in[SHARD_LEAVING];
+}
+
+// Up to `count` of the shards, starting at `offset` and wrapping around.
+static uint64_t pick(uint64_t shards, int count, int offset) {
     uint64_t picked = 0;
-    for (int i = 0; i < SHARD_COUNT && count > 0; i++) {
-        uint64_t bit = shard_bit((offset + i) % SHARD_COUNT);
-        if (mask & bit) {
-            picked |= bit;
-            count--;
-        }
+    for (int i = 0; i < SHARD_COUNT && shard_count(picked) < count; i++) {
+        picked |= shards & shard_bit((offset + i) % SHARD_COUNT);
     }
     return picked;
 }
 
-struct shard_plan shard_plan(struct shard_set *shards, int dispatchers, uint64_t held, uint64_t busy, int offset) {
+struct shard_plan shard_plan(struct shard_set *set, int dispatchers, uint64_t held, uint64_t busy, int offset) {
     assert(offset >= 0);
-    if (dispatchers < 1) {
-        dispatchers = 1; // our own lock is not in the table yet
+    int target = dispatchers > 1 ? (SHARD_COUNT + dispatchers - 1) / dispatchers : SHARD_COUNT;
+    int excess = shard_count(shard_set_owned(set)) - target;
+    // First the shards that were leaving already, because their jobs are running out.
+    const uint64_t candidates[] = {shard_move(set, ALL_SHARDS, SHARD_LEAVING, SHARD_ACTIVE), ~busy, ALL_SHARDS};
+    for (int i = 0; i < 3; i++) {
+        int missing = excess - shard_count(set->in[SHARD_LEAVING]);
+        shard_move(set, pick(candidates[i] & set->in[SHARD_ACTIVE], missing, offset), SHARD_ACTIVE, SHARD_LEAVING);
     }
-    int target = (SHARD_COUNT + dispatchers - 1) / dispatchers;
-    int excess = shard_count(shards->owned) - target;
-    struct shard_plan plan = {0};
-    if (excess > 0) {
-        // What is on its way out already stays so: its jobs are running dry.
-        uint64_t leaving = pick(shards->leaving, excess, offset);
-        leaving |= pick(shards->owned & ~leaving & ~busy, excess - shard_count(leaving), offset);
-        leaving |= pick(shards->owned & ~leaving, excess - shard_count(leaving), offset);
-        shards->leaving = leaving;
-        plan.release = leaving & ~busy;
-    } else {
-        shards->leaving = 0;
-        plan.take = pick(~held & ~shards->owned, -excess, offset);
-    }
-    return plan;
+    return (struct shard_plan){.release = set->in[SHARD_LEAVING] & ~busy,
+                               .take = pick(set->in[SHARD_UNOWNED] & ~held, -excess, offset)};
 }

@@ -1,13 +1,19 @@
-// shard: which of the 64 shards this process owns and which it should. Pure: the locks themselves are taken and given
-// back by the store, on the session whose life is the ownership.
+// shard: which of the 64 shards this process owns, and which it should own. Pure: the store takes the locks.
 //
-// A shard belongs to whoever holds the session advisory lock (0x726f7763, shard). Dispatchers count each other by a
-// shared lock (0x726f7763, 64) and each aims at ceil(64 / dispatchers) shards.
+// The session that holds a shard's advisory lock owns the shard. Each dispatcher aims at ceil(64 / dispatchers) shards.
+// A shard that was just taken must settle before it is claimed for, because its former owner may still be sending:
+//
+//   UNOWNED --> TAKEN --> LOADING --> LOADED --> COUNTING --> ACTIVE <--> LEAVING --> UNOWNED
+//                         its subscriptions      leases of                no claims; released when
+//                         are read again         former owners            nothing is in flight
+//
+// A lost session makes every shard UNOWNED (shard_set_init). A set of shards is a mask with one bit for each.
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
 
 enum { SHARD_COUNT = 64 };
+#define ALL_SHARDS UINT64_MAX
 
 static inline int shard_of(int subscription_id) {
     return (int)((unsigned)subscription_id % SHARD_COUNT);
@@ -15,21 +21,37 @@ static inline int shard_of(int subscription_id) {
 static inline uint64_t shard_bit(int shard) {
     return (uint64_t)1 << shard;
 }
+static inline int shard_count(uint64_t shards) {
+    return __builtin_popcountll(shards);
+}
+
+enum shard_state {
+    SHARD_UNOWNED,
+    SHARD_TAKEN,
+    SHARD_LOADING,
+    SHARD_LOADED,
+    SHARD_COUNTING,
+    SHARD_ACTIVE,
+    SHARD_LEAVING,
+    SHARD_STATES
+};
 
 struct shard_set {
-    uint64_t owned;   // this session holds their locks
-    uint64_t leaving; // of the owned: nothing new is claimed, given back when nothing is in flight
+    uint64_t in[SHARD_STATES]; // each shard is in exactly one
 };
+
+void shard_set_init(struct shard_set *set);
+// Moves those of `shards` that are in the state `from`, and returns them.
+uint64_t shard_move(struct shard_set *set, uint64_t shards, enum shard_state from, enum shard_state to);
+uint64_t shard_set_owned(const struct shard_set *set);
+uint64_t shard_set_settling(const struct shard_set *set);
 
 struct shard_plan {
-    uint64_t release;
-    uint64_t take;
+    uint64_t release; // LEAVING, with nothing in flight
+    uint64_t take;    // free now
 };
 
-// What to do after a look at the lock table: `dispatchers` are present (this one included), `held` are the shards that
-// anybody holds, `busy` those with jobs of ours in flight. Sets `leaving`. Above the target, shards without anything in
-// flight leave first; `release` are those that can go now. Below it, `take` are free ones, chosen from a place that
-// differs between processes (`offset`), so that two newcomers do not race for the same ones.
-struct shard_plan shard_plan(struct shard_set *shards, int dispatchers, uint64_t held, uint64_t busy, int offset);
-bool shard_may_claim(const struct shard_set *shards, int shard);
-int shard_count(uint64_t mask);
+// Decides what to do after a survey, and moves shards between ACTIVE and LEAVING. `dispatchers` includes this process.
+// `held` are the shards that any session holds; `busy` are those with our jobs in flight, and leave last. `offset`
+// differs between processes, so two new processes do not race for the same shards.
+struct shard_plan shard_plan(struct shard_set *set, int dispatchers, uint64_t held, uint64_t busy, int offset);

@@ -1,4 +1,4 @@
-// sink: the port behind which a delivery happens (webhook, index). The dispatcher owns jobs, leases and
+// sink: the port behind which a delivery happens (webhook, index). The lane owns jobs, leases and
 // retries; a sink makes one attempt and classifies it. A sink never retries by itself.
 #pragma once
 #include "common/base/error.h"
@@ -6,7 +6,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-// A subscription as the dispatcher knows it; reloaded when it changes.
+// A subscription as the lane knows it; reloaded when it changes.
 struct subscription {
     int id;
     char *name;
@@ -36,7 +36,7 @@ enum verdict {
     VERDICT_DELIVERED,
     VERDICT_RETRY,    // not now; after_ms is a floor
     VERDICT_REJECTED, // never: poison at once
-    VERDICT_ABORTED,  // never, because the receiver asked for that: cancelled, which is nobody's fault
+    VERDICT_ABORTED,  // never, at the receiver's request: the job is cancelled
 };
 
 struct attempt_outcome {
@@ -57,20 +57,19 @@ struct attempt_outcome {
 typedef void sink_done(void *arg, const struct attempt_outcome *outcome);
 
 struct sink {
-    const char *kind;
     unsigned deadline_ms; // the longest that one attempt may take; leases must be longer
-    // Many jobs share a request, so their outcomes say nothing one by one: it asks for pauses (pause_endpoint) itself.
+    // Many jobs share one request, so the lane does not judge the receiver by them. The sink asks for pauses itself.
     bool paces_itself;
     void *arg;
     // Parses settings and secrets once. On failure the text goes to subscription_state.last_error, and each job of the
     // subscription is answered CLASS_REJECTED with it.
     bool (*prepare)(void *arg, struct subscription *subscription, struct error *ret_error);
     void (*forget)(void *arg, struct subscription *subscription);
-    // 0: send would not wait for a host's address. Else it is being looked up, without holding a slot, and it is worth
-    // asking again in so many milliseconds. May be NULL.
+    // Returns 0 if the host's address is known. Else starts the look-up, and returns the milliseconds after which the
+    // lane should ask again. May be NULL.
     unsigned (*wait_ms)(void *arg, const struct subscription *subscription);
     void (*send)(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg);
-    // The process is stopping: what takes long may be ended as unsent. May be NULL.
+    // The process is stopping: long work may be ended as unsent. May be NULL.
     void (*drain)(void *arg);
     void (*close)(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg); // sends in flight: CLASS_LOST
 };

@@ -1,29 +1,28 @@
-// job_store_pg: job_store on PostgreSQL, on one direct connection (no transaction pooler) whose session holds the shard
-// locks and makes the claims, so that who lost the session cannot claim.
+// job_store_pg: the job store on PostgreSQL. One direct session holds the shard locks and makes the claims, so a
+// process that has lost its shards cannot claim.
 #pragma once
 #include "dispatcher/lane/job_store.h"
+#include "dispatcher/store/clock_watch.h"
+#include "dispatcher/store/job_hints.h"
 #include <uv.h>
 
 struct job_store_pg;
 
 struct job_store_pg_options {
     const char *url, *direct_url; // copied; the second may be NULL
-    bool once;                    // what is refused for good is told by on_down, instead of tried again
-    const char *kind;             // of the subscriptions, which is also the name of the lane; static
-    int lock_offset;              // keeps the locks of lanes apart: added to the shard
+    bool once;                    // a lasting error goes to on_down and is not retried
+    bool only_listens;            // no lane uses it, so other dispatchers must not leave shards for it
+    const char *kind;             // of the subscriptions, and the name of the lane; static
+    int lock_offset;              // added to the shard, to keep the locks of lanes apart
+    struct clock_watch *clock;    // borrows; learns the database's time from the answers. May be NULL
     void *arg;
-    void (*on_up)(void *arg); // the session says that it is a dispatcher; it owns no shard yet
+    void (*on_up)(void *arg); // the session counts as a dispatcher now; it owns no shard yet
     void (*on_down)(void *arg, const struct error *error, bool first);
-    // NOTIFY rowbell_jobs: work for these shards of a lane from this seq on, as far as the payload can be read (else
-    // every shard, 0).
-    void (*on_jobs)(void *arg, const char *lane, uint64_t shards, int64_t lowest);
-    // The database's time, in microseconds since 1970, told by the answer to what was sent at sent_us (clock_ns /
-    // 1000), with each round and at least once a second. NULL: nobody asks.
-    void (*on_time)(void *arg, int64_t sent_us, int64_t database_us);
+    void (*on_answer)(void *arg, const struct store_answer *answer);
+    job_hints_follow *on_jobs; // NOTIFY rowbell_jobs
 };
 
 struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg_options *options);
-// What others see in pg_stat_activity.application_name behind "rowbell-dispatcher"; lost with the session.
-void job_store_pg_name_session(struct job_store_pg *store, const char *addition);
-const struct job_store *job_store_pg_port(struct job_store_pg *store);                        // view
-void job_store_pg_close(struct job_store_pg *store, void (*on_closed)(void *arg), void *arg); // NULL is allowed
+struct job_store job_store_pg_port(struct job_store_pg *store);
+// Requests in flight are answered with ERROR_CANCELLED before on_closed, which may be NULL.
+void job_store_pg_close(struct job_store_pg *store, void (*on_closed)(void *arg), void *arg);

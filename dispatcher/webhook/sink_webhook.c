@@ -155,7 +155,6 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
                                                 .ca_file = options->ca_file,
                                             });
     *ret_sink = (struct sink){
-        .kind = "webhook",
         .deadline_ms = WEBHOOK_DEADLINE_MS,
         .arg = webhook,
         .prepare = webhook_prepare,

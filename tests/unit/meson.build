@@ -38,17 +38,17 @@ test_programs += {'common-unit': {
 test_programs += {'dispatcher-unit': {
   'sources': files(
     'dispatcher/dispatcher_main.c',
-    'dispatcher/lane/test_dispatcher.c',
-    'dispatcher/lane/test_endpoint.c',
+    'dispatcher/lane/test_lane.c',
+    'dispatcher/lane/test_queue.c',
     'dispatcher/lane/test_fair_share.c',
     'dispatcher/lane/test_job.c',
-    'dispatcher/lane/test_job_hints.c',
+    'dispatcher/store/test_job_hints.c',
     'dispatcher/test_lanes.c',
     'dispatcher/lane/test_pace.c',
     'dispatcher/lane/test_retry_schedule.c',
     'dispatcher/lane/test_shard.c',
   ),
-  'links': [dispatcher_dependency, declare_dependency(link_args: ['-Wl,--wrap=clock_ms', '-Wl,--wrap=random_unit'])],
+  'links': [dispatcher_dependency, declare_dependency(link_args: ['-Wl,--wrap=clock_ms', '-Wl,--wrap=random_next'])],
 }}
 
 test_programs += {'webhook-unit': {

@@ -12,11 +12,12 @@
 enum { MOST = 64 };
 
 struct bench {
+    const char *url;
     PGconn *conn;
     uv_loop_t loop;
     struct job_store_pg *pg;
-    const struct job_store *store;
-    bool up, answered;
+    struct job_store store;
+    bool up, was_down, answered, may_fail;
     bool no_events; // jobs without an event, for size
     struct error error;
     // Copies of the last answer.
@@ -35,12 +36,15 @@ struct bench {
     int change_count;
 };
 
+static void on_answer(void *arg, const struct store_answer *answer);
+
 static void on_up(void *arg) {
     ((struct bench *)arg)->up = true;
 }
 static void on_down(void *arg, const struct error *error, bool first) {
     ck_assert_msg(!first, "%s", error->text);
     ((struct bench *)arg)->up = false;
+    ((struct bench *)arg)->was_down = true;
 }
 static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest) {
     struct bench *bench = arg;
@@ -73,7 +77,7 @@ static void turn_until(struct bench *bench, const bool *flag) {
 
 static struct bench *open_bench(void) {
     struct bench *bench = calloc(1, sizeof *bench);
-    const char *url = fixture_database();
+    bench->url = fixture_database();
     bench->conn = fixture_connect();
     sql_run(bench->conn, "create table posts (id int primary key); select rowbell.publish('posts');"
                          "select rowbell.add_webhook('a', 'https://a.example/', '{*}'), rowbell.add_webhook('b', "
@@ -81,10 +85,13 @@ static struct bench *open_bench(void) {
                          "insert into posts select generate_series(1, 20);"
                          "create table began as select clock_timestamp() as at");
     uv_loop_init(&bench->loop);
-    bench->pg = job_store_pg_new(
-        &bench->loop,
-        &(struct job_store_pg_options){
-            .url = url, .kind = "webhook", .arg = bench, .on_up = on_up, .on_down = on_down, .on_jobs = on_jobs});
+    bench->pg = job_store_pg_new(&bench->loop, &(struct job_store_pg_options){.url = bench->url,
+                                                                              .kind = "webhook",
+                                                                              .arg = bench,
+                                                                              .on_up = on_up,
+                                                                              .on_down = on_down,
+                                                                              .on_jobs = on_jobs,
+                                                                              .on_answer = on_answer});
     bench->store = job_store_pg_port(bench->pg);
     turn_until(bench, &bench->up);
     return bench;
@@ -112,13 +119,7 @@ static void queue(struct bench *bench, const char *name, int count) {
     sql_run(bench->conn, sql);
 }
 
-static void round_answered(void *arg, const struct job_round_result *result, const struct error *error) {
-    struct bench *bench = arg;
-    bench->answered = true;
-    bench->error = error ? *error : (struct error){0};
-    if (!result) {
-        return;
-    }
+static void keep_round(struct bench *bench, const struct job_round_result *result) {
     ck_assert_uint_le(result->claimed_count, MOST);
     bench->claimed_count = result->claimed_count;
     bench->ended_count = result->ended_count;
@@ -150,6 +151,37 @@ static void round_answered(void *arg, const struct job_round_result *result, con
     }
 }
 
+static void on_answer(void *arg, const struct store_answer *answer) {
+    struct bench *bench = arg;
+    bench->answered = true;
+    bench->error = answer->error ? *answer->error : (struct error){0};
+    ck_assert_msg(answer->operation == STORE_ROUND || bench->may_fail || !answer->error, "%s", bench->error.text);
+    keep_round(bench, &answer->round);
+    bench->dispatchers = answer->dispatchers;
+    bench->shards = answer->shards;
+    bench->promoted = (int)answer->item_count;
+    bench->next_due_ms = answer->next_due_ms;
+    bench->leases = 0;
+    for (size_t i = 0; i < answer->item_count; i++) {
+        bench->leases += answer->items[i].count;
+        ck_assert(!answer->items[i].present);
+    }
+    bench->change_count = (int)answer->change_count;
+    for (size_t i = 0; i < answer->change_count; i++) {
+        const struct subscription_change *change = &answer->changes[i];
+        snprintf(bench->names[i], sizeof bench->names[i], "%s %s", change->name ? change->name : "gone",
+                 change->version ? change->version : "");
+    }
+}
+
+// Sends a request and waits for its answer.
+#define ASK(bench, ...) ask(bench, (struct store_request){.operation = __VA_ARGS__})
+static void ask(struct bench *bench, struct store_request request) {
+    bench->answered = false;
+    bench->store.request(bench->store.arg, &request);
+    turn_until(bench, &bench->answered);
+}
+
 static struct job_claim claim_of(struct bench *bench, const char *name, int slots) {
     return (struct job_claim){
         .subscription_id = id_of(bench, name), .slots = slots, .lease_ms = 30000, .highest = INT64_MAX};
@@ -157,9 +189,7 @@ static struct job_claim claim_of(struct bench *bench, const char *name, int slot
 
 static void run(struct bench *bench, struct job_round round) {
     round.lease_ms = 30000;
-    bench->answered = false;
-    bench->store->round(bench->store->arg, &round, round_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_ROUND, .round = round);
 }
 
 static void claim(struct bench *bench, const char *name, int slots, int64_t token) {
@@ -172,17 +202,13 @@ static struct job_ref ref(struct bench *bench, size_t i, int64_t token) {
     return (struct job_ref){bench->claimed[i].subscription_id, bench->claimed[i].event_seq, token};
 }
 
-static struct job_end end_of(struct job_ref job, const char *fate, const char *class) {
-    return (struct job_end){.ref = job,
-                            .attempt = 1,
-                            .fate = fate,
-                            .class = class,
-                            .started_ms = clock_ms(),
-                            .dns_ms = -1,
-                            .connect_ms = -1,
-                            .tls_ms = -1,
-                            .first_byte_ms = -1,
-                            .total_ms = 5};
+static struct job_end end_of(struct job_ref job, enum job_fate fate, enum attempt_class class) {
+    return (struct job_end){
+        .ref = job,
+        .attempt = 1,
+        .fate = fate,
+        .started_ms = clock_ms(),
+        .outcome = {.class = class, .dns_ms = -1, .connect_ms = -1, .tls_ms = -1, .first_byte_ms = -1, .total_ms = 5}};
 }
 
 START_TEST(a_claim_takes_what_is_free_in_order) {
@@ -222,8 +248,9 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
             "where event_seq = (select min(event_seq) from rowbell.jobs)");
     struct job_claim one = claim_of(bench, "a", 3);
     bench->answered = false;
-    bench->store->round(bench->store->arg, &(struct job_round){.claims = &one, .claim_count = 1, .token = 62},
-                        round_answered, bench);
+    bench->store.request(
+        bench->store.arg,
+        &(struct store_request){.operation = STORE_ROUND, .round = {.claims = &one, .claim_count = 1, .token = 62}});
     uint64_t deadline = clock_ms() + 60000;
     while (sql_int(bench->conn, "select count(*) from pg_stat_activity where datname = current_database() and "
                                 "wait_event_type = 'Lock'") == 0) {
@@ -303,13 +330,13 @@ START_TEST(an_end_counts_only_with_its_lease) {
     struct bench *bench = open_bench();
     queue(bench, "a", 4);
     claim(bench, "a", 4, 21);
-    struct job_end ends[] = {end_of(ref(bench, 0, 21), "delivered", "delivered"),
-                             end_of(ref(bench, 1, 99), "delivered", "delivered"), // another's token
-                             end_of(ref(bench, 2, 21), "waiting", "http_5xx"),
-                             end_of(ref(bench, 3, 21), "poisoned", "rejected")};
-    ends[0].status = 204;
+    struct job_end ends[] = {end_of(ref(bench, 0, 21), JOB_DELIVERED, CLASS_DELIVERED),
+                             end_of(ref(bench, 1, 99), JOB_DELIVERED, CLASS_DELIVERED), // another's token
+                             end_of(ref(bench, 2, 21), JOB_WAITING, CLASS_HTTP_5XX),
+                             end_of(ref(bench, 3, 21), JOB_POISONED, CLASS_REJECTED)};
+    ends[0].outcome.status = 204;
     ends[2].delay_ms = 60000;
-    ends[2].response_head = "a \"quoted\" {answer}, \\ and ü";
+    ends[2].outcome.response_head = "a \"quoted\" {answer}, \\ and ü";
     const struct job_end *pointers[] = {&ends[0], &ends[1], &ends[2], &ends[3]};
     run(bench, (struct job_round){.ends = pointers, .end_count = 4});
     ck_assert_uint_eq(bench->ended_count, 3);
@@ -321,7 +348,7 @@ START_TEST(an_end_counts_only_with_its_lease) {
     ck_assert_str_eq(sql_text(bench->conn,
                               "select response_head from rowbell.attempts where class = 'http_5xx' and status "
                               "is null and dns_ms is null and total_ms = 5"),
-                     ends[2].response_head);
+                     ends[2].outcome.response_head);
     ck_assert_str_eq(
         sql_text(bench->conn, "select string_agg(state || coalesce(' ' || (" AFTER(
                                   "run_at", "60 s") "), ''), ',' order by state) from rowbell.jobs_waiting"),
@@ -342,8 +369,9 @@ START_TEST(a_round_is_all_or_nothing) {
     struct bench *bench = open_bench();
     queue(bench, "a", 4);
     claim(bench, "a", 2, 31);
-    struct job_end bad = end_of(ref(bench, 1, 31), "delivered", "no such class");
-    struct job_end good = end_of(ref(bench, 0, 31), "delivered", "delivered");
+    struct job_end bad = end_of(ref(bench, 1, 31), JOB_DELIVERED, CLASS_DELIVERED);
+    bad.fate = (enum job_fate)JOB_STATE_READY; // jobs_waiting refuses this state
+    struct job_end good = end_of(ref(bench, 0, 31), JOB_DELIVERED, CLASS_DELIVERED);
     const struct job_end *pointers[] = {&good, &bad};
     struct job_claim more = {.subscription_id = id_of(bench, "a"), .slots = 2};
     run(bench, (struct job_round){.ends = pointers, .end_count = 2, .claims = &more, .claim_count = 1, .token = 32});
@@ -385,20 +413,6 @@ START_TEST(renewal_return_and_loss) {
 }
 END_TEST
 
-static void promote_answered(void *arg, const int *ids, size_t count, bool more, int64_t next_due_ms,
-                             const struct error *error) {
-    struct bench *bench = arg;
-    ck_assert_ptr_null(error);
-    bench->answered = true;
-    bench->promoted = (int)count;
-    bench->next_due_ms = next_due_ms;
-}
-
-static void hold_answered(void *arg, bool more, const struct error *error) {
-    ck_assert_ptr_null(error);
-    ((struct bench *)arg)->answered = true;
-}
-
 START_TEST(due_jobs_return_and_inactive_ones_are_held) {
     struct bench *bench = open_bench();
     char sql[500];
@@ -410,9 +424,7 @@ START_TEST(due_jobs_return_and_inactive_ones_are_held) {
         "'paused' where name = 'b'");
     uint64_t before = clock_ms();
     sql_run(bench->conn, sql);
-    bench->answered = false;
-    bench->store->promote(bench->store->arg, promote_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_PROMOTE);
     ck_assert_int_eq(bench->promoted, 1);
     ck_assert_int_le(bench->next_due_ms, 1000000);
     ck_assert_int_ge(bench->next_due_ms, 999998 - (int64_t)(clock_ms() - before));
@@ -420,41 +432,22 @@ START_TEST(due_jobs_return_and_inactive_ones_are_held) {
         sql_int(bench->conn, "select count(*) from rowbell.jobs where attempts = 3 and lease_until is null"), 3);
     queue(bench, "b", 1); // it is in both tables now: a relay's job beside a waiting one
     int inactive = id_of(bench, "b");
-    bench->answered = false;
-    bench->store->hold(bench->store->arg, &inactive, 1, hold_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_HOLD, .items = &(struct store_item){.subscription_id = inactive}, .item_count = 1);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs_waiting where state = 'held'"), 20);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs"), 3);
     // What is in flight stays: if it were held, it would be sent again when the subscription is active.
     claim(bench, "a", 2, 51);
     sql_run(bench->conn, "update rowbell.subscriptions set state = 'paused' where name = 'a'");
     inactive = id_of(bench, "a");
-    bench->answered = false;
-    bench->store->hold(bench->store->arg, &inactive, 1, hold_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_HOLD, .items = &(struct store_item){.subscription_id = inactive}, .item_count = 1);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs where lease_token = 51"), 2);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs"), 2);
     close_bench(bench);
 }
 END_TEST
 
-static void survey_answered(void *arg, int dispatchers, uint64_t held, const struct error *error) {
-    struct bench *bench = arg;
-    ck_assert_ptr_null(error);
-    bench->answered = true;
-    bench->dispatchers = dispatchers;
-    bench->shards = held;
-}
-static void shards_answered(void *arg, uint64_t shards, const struct error *error) {
-    struct bench *bench = arg;
-    ck_assert_ptr_null(error);
-    bench->answered = true;
-    bench->shards = shards;
-}
 static void survey(struct bench *bench) {
-    bench->answered = false;
-    bench->store->survey(bench->store->arg, survey_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_SURVEY);
 }
 
 START_TEST(shards_are_locks_of_the_session) {
@@ -463,15 +456,11 @@ START_TEST(shards_are_locks_of_the_session) {
     ck_assert_int_eq(bench->dispatchers, 1);
     ck_assert_uint_eq(bench->shards, 0);
     sql_run(bench->conn, "select pg_advisory_lock(1919907683, 63), pg_advisory_lock(1919907683, 5)"); // another's
-    bench->answered = false;
-    bench->store->take(bench->store->arg, UINT64_MAX, shards_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_TAKE_SHARDS, .shards = UINT64_MAX);
     ck_assert_uint_eq(bench->shards, UINT64_MAX & ~shard_bit(63) & ~shard_bit(5));
     survey(bench);
     ck_assert_uint_eq(bench->shards, UINT64_MAX);
-    bench->answered = false;
-    bench->store->release(bench->store->arg, 0xff, shards_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_RELEASE_SHARDS, .shards = 0xff);
     ck_assert_uint_eq(bench->shards, 0xff & ~shard_bit(5));
     survey(bench);
     ck_assert_uint_eq(bench->shards, (UINT64_MAX & ~(uint64_t)0xff) | shard_bit(5));
@@ -479,16 +468,37 @@ START_TEST(shards_are_locks_of_the_session) {
 }
 END_TEST
 
-static void leases_answered(void *arg, const struct lease_count *counts, size_t count, const struct error *error) {
-    struct bench *bench = arg;
-    ck_assert_ptr_null(error);
-    bench->answered = true;
-    bench->leases = 0;
-    for (size_t i = 0; i < count; i++) {
-        bench->leases += counts[i].leases;
-        ck_assert(!counts[i].present);
-    }
+// A process with only the sse lane has such a session. If it counted, half of the shards would have no owner.
+START_TEST(a_session_that_only_listens_is_no_dispatcher) {
+    struct bench *bench = open_bench();
+    struct bench other = {0};
+    struct job_store_pg_options options = {.url = bench->url,
+                                           .kind = "webhook",
+                                           .only_listens = true,
+                                           .arg = &other,
+                                           .on_up = on_up,
+                                           .on_down = on_down,
+                                           .on_jobs = on_jobs};
+    struct job_store_pg *listener = job_store_pg_new(&bench->loop, &options);
+    turn_until(bench, &other.up);
+    survey(bench);
+    ck_assert_int_eq(bench->dispatchers, 1);
+    job_store_pg_close(listener, NULL, NULL);
+    close_bench(bench);
 }
+END_TEST
+
+// Session locks do not roll back, so after an error it is unknown which shards the session holds.
+START_TEST(an_error_about_shards_ends_the_session) {
+    struct bench *bench = open_bench();
+    sql_run(fixture_admin(), "alter function pg_catalog.pg_advisory_unlock(int, int) rename to missing");
+    bench->may_fail = true;
+    ASK(bench, STORE_RELEASE_SHARDS, .shards = 1);
+    ck_assert_str_eq(bench->error.sqlstate, "42883");
+    turn_until(bench, &bench->was_down);
+    close_bench(bench);
+}
+END_TEST
 
 START_TEST(running_leases_of_others_are_counted) {
     struct bench *bench = open_bench();
@@ -496,13 +506,11 @@ START_TEST(running_leases_of_others_are_counted) {
     claim(bench, "a", 3, ((int64_t)7 << 24) + 1);
     claim(bench, "a", 2, ((int64_t)8 << 24) + 1);
     int id = id_of(bench, "a");
-    claim(bench, "a", 4, (bench->store->owner << 24) + 2);
-    bench->answered = false;
-    bench->store->leases(bench->store->arg, &id, 1, leases_answered, bench);
-    turn_until(bench, &bench->answered);
+    claim(bench, "a", 4, (bench->store.owner << 24) + 2);
+    ASK(bench, STORE_COUNT_LEASES, .items = &(struct store_item){.subscription_id = id}, .item_count = 1);
     ck_assert_int_eq(bench->leases, 5); // not our own
     // The leases of a process that is gone are cut; an odd token was alone.
-    bench->store->cut(bench->store->arg, &(struct lease_count){.subscription_id = id, .owner = 7}, 1);
+    ASK(bench, STORE_CUT_LEASES, .items = &(struct store_item){.subscription_id = id, .owner = 7}, .item_count = 1);
     claim(bench, "a", 9, 10);
     ck_assert_uint_eq(bench->claimed_count, 4); // three of those, and the one that was free
     int alone = 0;
@@ -515,38 +523,21 @@ START_TEST(running_leases_of_others_are_counted) {
 }
 END_TEST
 
-static void changes_answered(void *arg, const struct subscription_change *changes, size_t count,
-                             const struct error *error) {
-    struct bench *bench = arg;
-    ck_assert_ptr_null(error);
-    bench->answered = true;
-    bench->change_count = (int)count;
-    for (size_t i = 0; i < count; i++) {
-        snprintf(bench->names[i], sizeof bench->names[i], "%s %s", changes[i].name ? changes[i].name : "gone",
-                 changes[i].version ? changes[i].version : "");
-    }
-}
-
 START_TEST(only_changed_subscriptions_are_read) {
     struct bench *bench = open_bench();
-    bench->answered = false;
-    bench->store->changes(bench->store->arg, NULL, 0, changes_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_LOAD);
     ck_assert_int_eq(bench->change_count, 2); // the stream's subscription is not of this lane
     char versions[2][40];
     strcpy(versions[0], strchr(bench->names[0], ' ') + 1);
     strcpy(versions[1], strchr(bench->names[1], ' ') + 1);
-    struct subscription_known known[] = {
-        {id_of(bench, "a"), versions[0]}, {id_of(bench, "b"), versions[1]}, {4711, "1"}};
-    bench->answered = false;
-    bench->store->changes(bench->store->arg, known, 3, changes_answered, bench);
-    turn_until(bench, &bench->answered);
+    struct store_item known[] = {{.subscription_id = id_of(bench, "a"), .version = versions[0]},
+                                 {.subscription_id = id_of(bench, "b"), .version = versions[1]},
+                                 {.subscription_id = 4711, .version = "1"}};
+    ASK(bench, STORE_LOAD, .items = known, .item_count = 3);
     ck_assert_int_eq(bench->change_count, 1);
     ck_assert_str_eq(bench->names[0], "gone ");
     sql_run(bench->conn, "update rowbell.subscriptions set state = 'paused' where name = 'b'");
-    bench->answered = false;
-    bench->store->changes(bench->store->arg, known, 2, changes_answered, bench);
-    turn_until(bench, &bench->answered);
+    ASK(bench, STORE_LOAD, .items = known, .item_count = 2);
     ck_assert_int_eq(bench->change_count, 1);
     ck_assert_int_eq(strncmp(bench->names[0], "b ", 2), 0);
     close_bench(bench);
@@ -590,6 +581,8 @@ static void add_tests(Suite *suite) {
     tcase_add_test(rounds, a_storm_of_hints_hides_none);
     TCase *owner = suite_case(suite, "ownership", 60);
     tcase_add_test(owner, shards_are_locks_of_the_session);
+    tcase_add_test(owner, a_session_that_only_listens_is_no_dispatcher);
+    tcase_add_test(owner, an_error_about_shards_ends_the_session);
     tcase_add_test(owner, running_leases_of_others_are_counted);
     tcase_add_test(owner, only_changed_subscriptions_are_read);
 }

@@ -39,7 +39,6 @@ static void start(bool allow_http) {
     struct sink_webhook_options options = {
         .egress = &egress, .clock = &clock_unknown, .allow_http = allow_http, .secret_key = secret_key};
     ck_assert(sink_webhook_init(&sink, &loop, &options, NULL));
-    ck_assert_str_eq(sink.kind, "webhook");
     ck_assert_uint_eq(sink.deadline_ms, 20000);
     receiver = receiver_start();
     subscription = (struct subscription){.id = 7,

@@ -8,29 +8,38 @@ static bool prepare(void *arg, struct subscription *subscription, struct error *
 }
 static void forget(void *arg, struct subscription *subscription) {
 }
-static const struct sink sink = {.kind = "webhook", .prepare = prepare, .forget = forget};
+static const struct sink sink = {.prepare = prepare, .forget = forget};
 
 START_TEST(fates) {
 #define throttled .verdict = VERDICT_RETRY, .class = CLASS_HTTP_4XX, .status = 429
     static const struct {
         int attempt, uncounted;
         struct attempt_outcome outcome;
-        const char *fate, *class;
+        enum job_fate fate;
+        const char *class;
         uint64_t delay_ms, pause_ms;
         bool throttled_long, uncounts;
     } cases[] = {
-        {1, 0, {.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED}, "delivered", "delivered", 0, 0, false, false},
-        {1, 0, {.verdict = VERDICT_REJECTED, .class = CLASS_HTTP_4XX}, "poisoned", "http_4xx", 0, 0, false, false},
-        {1, 0, {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_5XX}, "waiting", "http_5xx", 100, 0, false, false},
-        {2, 0, {.verdict = VERDICT_RETRY, .class = CLASS_TIMEOUT}, "waiting", "timeout", 200, 0, false, false},
-        {3, 0, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, "poisoned", "dns", 0, 0, false, false},
+        {1,
+         0,
+         {.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED},
+         JOB_DELIVERED,
+         "delivered",
+         0,
+         0,
+         false,
+         false},
+        {1, 0, {.verdict = VERDICT_REJECTED, .class = CLASS_HTTP_4XX}, JOB_POISONED, "http_4xx", 0, 0, false, false},
+        {1, 0, {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_5XX}, JOB_WAITING, "http_5xx", 100, 0, false, false},
+        {2, 0, {.verdict = VERDICT_RETRY, .class = CLASS_TIMEOUT}, JOB_WAITING, "timeout", 200, 0, false, false},
+        {3, 0, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, JOB_POISONED, "dns", 0, 0, false, false},
         // Lost and manual attempts use up no step; a manual one is as the first.
-        {3, 1, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, "waiting", "dns", 200, 0, false, false},
-        {5, 5, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, "waiting", "dns", 100, 0, false, false},
+        {3, 1, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, JOB_WAITING, "dns", 200, 0, false, false},
+        {5, 5, {.verdict = VERDICT_RETRY, .class = CLASS_DNS}, JOB_WAITING, "dns", 100, 0, false, false},
         {1,
          0,
          {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_4XX, .after_ms = 5000},
-         "waiting",
+         JOB_WAITING,
          "http_4xx",
          5000,
          0,
@@ -39,7 +48,7 @@ START_TEST(fates) {
         {1,
          0,
          {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_4XX, .after_ms = 5000, .pause_endpoint = true},
-         "waiting",
+         JOB_WAITING,
          "http_4xx",
          5000,
          5000,
@@ -48,22 +57,22 @@ START_TEST(fates) {
         {1,
          0,
          {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_4XX, .disable_subscription = true},
-         "held",
+         JOB_HELD,
          "http_4xx",
          0,
          0,
          false,
          false},
         // 429 with Retry-After uses up none, for so long and so often.
-        {3, 0, {throttled, .after_ms = 700}, "waiting", "http_4xx", 700, 0, false, true},
-        {3, 0, {throttled}, "poisoned", "http_4xx", 0, 0, false, false},
-        {3, 0, {throttled, .after_ms = 700}, "poisoned", "http_4xx", 0, 0, true, false},
-        {2, 0, {throttled, .after_ms = 700}, "waiting", "http_4xx", 700, 0, true, false},
-        {10000, 0, {throttled, .after_ms = 700}, "poisoned", "http_4xx", 0, 0, false, false},
+        {3, 0, {throttled, .after_ms = 700}, JOB_WAITING, "http_4xx", 700, 0, false, true},
+        {3, 0, {throttled}, JOB_POISONED, "http_4xx", 0, 0, false, false},
+        {3, 0, {throttled, .after_ms = 700}, JOB_POISONED, "http_4xx", 0, 0, true, false},
+        {2, 0, {throttled, .after_ms = 700}, JOB_WAITING, "http_4xx", 700, 0, true, false},
+        {10000, 0, {throttled, .after_ms = 700}, JOB_POISONED, "http_4xx", 0, 0, false, false},
     };
 #undef throttled
-    struct endpoint_table table;
-    endpoint_table_init(&table, &sink);
+    struct queue_table table;
+    queue_table_init(&table, &sink);
     struct subscription_change change = {.id = 1,
                                          .name = "w",
                                          .kind = "webhook",
@@ -73,8 +82,8 @@ START_TEST(fates) {
                                          .version = "1",
                                          .failing_ms = -1,
                                          .idle_ms = -1};
-    endpoint_table_apply(&table, &change, 0);
-    struct endpoint *endpoint = endpoint_find(&table, 1);
+    queue_table_apply(&table, &change, 0);
+    struct queue *queue = queue_find(&table, 1);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct claimed_job claimed = {.subscription_id = 1,
                                       .event_seq = 9,
@@ -85,26 +94,29 @@ START_TEST(fates) {
                                       .type = "posts.update",
                                       .occurred_at = "t",
                                       .data = "{}"};
-        struct job *job = job_new(NULL, endpoint, &claimed, 77, 1000);
+        struct job_lists lists = {0};
+        struct job *job = job_new(&lists, &claimed, 77);
+        job->queue = queue;
+        job_move(&lists, job, JOB_CLAIMED, 1000);
         ck_assert_str_eq(job->delivery.type, "posts.update");
         ck_assert_ptr_null(job->delivery.subject);
-        ck_assert_int_eq(endpoint->in_flight, 1);
+        ck_assert_int_eq(queue->in_flight, 1);
         struct attempt_outcome outcome = cases[i].outcome;
         outcome.error = "an error";
         job_decide(job, &outcome, 0.5);
-        ck_assert_msg(strcmp(job->end.fate, cases[i].fate) == 0, "case %zu: %s", i, job->end.fate);
-        ck_assert_str_eq(job->end.class, cases[i].class);
+        ck_assert_msg(job->end.fate == cases[i].fate, "case %zu: %d", i, job->end.fate);
+        ck_assert_str_eq(attempt_class_name(job->end.outcome.class), cases[i].class);
         ck_assert_uint_eq(job->end.delay_ms, cases[i].delay_ms);
         ck_assert_uint_eq(job->end.pause_ms, cases[i].pause_ms);
-        ck_assert_int_eq(job->end.uncounts, cases[i].uncounts);
-        ck_assert_str_eq(job->end.error, "an error");
+        ck_assert_int_eq(job->end.uncounted, cases[i].uncounts);
+        ck_assert_str_eq(job->end.outcome.error, "an error");
         ck_assert_int_eq(job->end.ref.token, 77);
         job_strip(job);
-        ck_assert_ptr_null(job->end.error);
-        endpoint_end(&table, endpoint, job->version, job->bytes, 1000, 1000);
-        job_free(job);
+        ck_assert_ptr_null(job->end.outcome.error);
+        job_move(&lists, job, JOB_FREED, 1000);
+        ck_assert_int_eq(queue->in_flight, 0);
     }
-    endpoint_table_close(&table);
+    queue_table_close(&table);
 }
 END_TEST
 

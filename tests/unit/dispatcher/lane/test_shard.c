@@ -14,7 +14,7 @@ struct fleet {
 static uint64_t held(const struct fleet *fleet) {
     uint64_t mask = 0;
     for (int i = 0; i < FLEET; i++) {
-        mask |= fleet->sets[i].owned;
+        mask |= shard_set_owned(&fleet->sets[i]);
     }
     return mask;
 }
@@ -27,13 +27,15 @@ static void look(struct fleet *fleet, int i) {
     }
     struct shard_plan plan = shard_plan(&fleet->sets[i], present, held(fleet), fleet->busy[i], i * 11);
     ck_assert_uint_eq(plan.release & fleet->busy[i], 0); // never with jobs in flight
-    ck_assert_uint_eq(plan.release & ~fleet->sets[i].owned, 0);
+    ck_assert_uint_eq(plan.release & ~shard_set_owned(&fleet->sets[i]), 0);
     ck_assert(!plan.release || !plan.take);
-    fleet->sets[i].owned &= ~plan.release;
-    fleet->sets[i].leaving &= ~plan.release;
-    fleet->sets[i].owned |= plan.take & ~held(fleet);
+    shard_move(&fleet->sets[i], plan.release, SHARD_LEAVING, SHARD_UNOWNED);
+    uint64_t taken = plan.take & ~held(fleet);
+    for (enum shard_state state = SHARD_UNOWNED; state < SHARD_ACTIVE; state++) {
+        shard_move(&fleet->sets[i], taken, state, state + 1);
+    }
     for (int k = 0; k < FLEET; k++) {
-        ck_assert(k == i || (fleet->sets[k].owned & fleet->sets[i].owned) == 0);
+        ck_assert(k == i || (shard_set_owned(&fleet->sets[k]) & shard_set_owned(&fleet->sets[i])) == 0);
     }
 }
 
@@ -50,12 +52,15 @@ static void settle(struct fleet *fleet) {
 START_TEST(a_fleet_that_changes_covers_all_shards_evenly) {
     srand(4711); // one fixed sequence
     struct fleet fleet = {0};
+    for (int i = 0; i < FLEET; i++) {
+        shard_set_init(&fleet.sets[i]);
+    }
     fleet.present[0] = true;
     for (int change = 0; change < 300; change++) {
         int i = rand() % FLEET;
         fleet.present[i] = !fleet.present[i];
         if (!fleet.present[i]) {
-            fleet.sets[i] = (struct shard_set){0}; // its session is gone
+            shard_set_init(&fleet.sets[i]); // its session is gone
         }
         int present = 0;
         for (int k = 0; k < FLEET; k++) {
@@ -68,28 +73,26 @@ START_TEST(a_fleet_that_changes_covers_all_shards_evenly) {
         ck_assert_uint_eq(held(&fleet), UINT64_MAX);
         int target = (SHARD_COUNT + present - 1) / present;
         for (int k = 0; k < FLEET; k++) {
-            ck_assert_int_le(shard_count(fleet.sets[k].owned), target);
+            ck_assert_int_le(shard_count(shard_set_owned(&fleet.sets[k])), target);
         }
     }
 }
 END_TEST
 
 START_TEST(a_busy_shard_leaves_when_it_is_done) {
-    struct shard_set set = {.owned = UINT64_MAX};
+    struct shard_set set = {.in[SHARD_ACTIVE] = UINT64_MAX};
     struct shard_plan plan = shard_plan(&set, 2, UINT64_MAX, UINT64_MAX, 0);
     ck_assert_uint_eq(plan.release, 0);
-    ck_assert_int_eq(shard_count(set.leaving), 32);
-    for (int shard = 0; shard < SHARD_COUNT; shard++) {
-        ck_assert(shard_may_claim(&set, shard) == !(set.leaving & shard_bit(shard)));
-    }
-    uint64_t leaving = set.leaving;
+    ck_assert_int_eq(shard_count(set.in[SHARD_LEAVING]), 32);
+    ck_assert_uint_eq(set.in[SHARD_ACTIVE], ~set.in[SHARD_LEAVING]);
+    uint64_t leaving = set.in[SHARD_LEAVING];
     plan = shard_plan(&set, 2, UINT64_MAX, UINT64_MAX & ~leaving, 0);
     ck_assert_uint_eq(plan.release, leaving); // the same ones: they ran dry
 }
 END_TEST
 
 START_TEST(idle_shards_leave_first) {
-    struct shard_set set = {.owned = UINT64_MAX};
+    struct shard_set set = {.in[SHARD_ACTIVE] = UINT64_MAX};
     uint64_t busy = 0xffffffff;
     struct shard_plan plan = shard_plan(&set, 2, UINT64_MAX, busy, 0);
     ck_assert_uint_eq(plan.release, ~busy);
@@ -97,10 +100,10 @@ START_TEST(idle_shards_leave_first) {
 END_TEST
 
 START_TEST(what_was_leaving_stays_when_the_other_is_gone) {
-    struct shard_set set = {.owned = UINT64_MAX};
+    struct shard_set set = {.in[SHARD_ACTIVE] = UINT64_MAX};
     shard_plan(&set, 2, UINT64_MAX, UINT64_MAX, 0);
     struct shard_plan plan = shard_plan(&set, 1, UINT64_MAX, UINT64_MAX, 0);
-    ck_assert_uint_eq(plan.release | plan.take | set.leaving, 0);
+    ck_assert_uint_eq(plan.release | plan.take | set.in[SHARD_LEAVING], 0);
 }
 END_TEST
 

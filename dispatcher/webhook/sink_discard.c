@@ -1,4 +1,5 @@
-#include "dispatcher/lane/sink_discard.h"
+#include "dispatcher/webhook/sink_discard.h"
+#include "common/base/closing.h"
 #include "common/base/memory.h"
 #include <stdlib.h>
 
@@ -13,8 +14,6 @@ struct sink_discard {
     uv_idle_t idle; // runs while something waits: the next loop turn
     struct waiting *waiting;
     size_t count, capacity;
-    void (*on_closed)(void *arg);
-    void *closed_arg;
 };
 
 static const struct attempt_outcome delivered = {.verdict = VERDICT_DELIVERED,
@@ -51,31 +50,20 @@ static void discard_send(void *arg, const struct delivery *delivery, sink_done *
     uv_idle_start(&discard->idle, on_idle);
 }
 
-static void idle_closed(uv_handle_t *handle) {
-    struct sink_discard *discard = handle->data;
-    void (*on_closed)(void *) = discard->on_closed;
-    void *arg = discard->closed_arg;
-    free(discard->waiting);
-    free(discard);
-    if (on_closed) {
-        on_closed(arg);
-    }
-}
-
 static void discard_close(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg) {
     struct sink_discard *discard = arg;
     on_idle(&discard->idle);
-    discard->on_closed = on_closed;
-    discard->closed_arg = closed_arg;
-    uv_close((uv_handle_t *)&discard->idle, idle_closed);
+    free(discard->waiting);
+    struct closing *closing = closing_begin(free, discard, on_closed, closed_arg);
+    closing_handle(closing, &discard->idle);
+    closing_done(closing);
 }
 
 void sink_discard_init(struct sink *ret_sink, uv_loop_t *loop) {
     struct sink_discard *discard = memory_alloc(sizeof *discard);
     uv_idle_init(loop, &discard->idle);
     discard->idle.data = discard;
-    *ret_sink = (struct sink){.kind = "webhook",
-                              .deadline_ms = DEADLINE_MS,
+    *ret_sink = (struct sink){.deadline_ms = DEADLINE_MS,
                               .arg = discard,
                               .prepare = discard_prepare,
                               .forget = discard_forget,

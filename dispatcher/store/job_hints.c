@@ -1,4 +1,4 @@
-#include "dispatcher/lane/job_hints.h"
+#include "dispatcher/store/job_hints.h"
 #include "common/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,7 +15,7 @@ static bool follow_narrow(struct job_hints *hints, bool due) {
         hints->kept[lane].shards = 0;
         for (int shard = 0; shard < SHARD_COUNT; shard++) {
             if (shards & shard_bit(shard)) {
-                hints->follow(hints->arg, lane_name((enum lane)lane), shard_bit(shard),
+                hints->follow(hints->arg, lane_name((enum lane_kind)lane), shard_bit(shard),
                               hints->kept[lane].lowest[shard]);
             }
         }
@@ -27,13 +27,13 @@ static bool follow_wide(struct job_hints *hints, bool due) {
     bool any = hints->kept_wide;
     if (any && due) {
         hints->kept_wide = false;
-        hints->follow(hints->arg, hints->kind, UINT64_MAX, 0);
+        hints->follow(hints->arg, hints->kind, ALL_SHARDS, 0);
         hints->follow(hints->arg, lane_name(LANE_SSE), UINT64_MAX, 0);
     }
     return any;
 }
 
-// Returns when this pace lets kept hints be followed; UINT64_MAX: none is left.
+// Returns when the pace allows following the kept hints, or UINT64_MAX if none is left.
 static uint64_t follow_kept(struct job_hints *hints, struct hint_pace *pace, uint64_t now_ms,
                             bool (*kind)(struct job_hints *hints, bool due)) {
     uint64_t due_ms = hint_due_ms(pace, now_ms);
@@ -57,7 +57,7 @@ static void on_timer(uv_timer_t *timer) {
 
 static void keep(struct job_hints *hints, const char *name, int shard, int64_t lowest) {
     for (int lane = 0; lane < LANE_COUNT; lane++) {
-        if (strcmp(name, lane_name((enum lane)lane)) != 0) {
+        if (strcmp(name, lane_name((enum lane_kind)lane)) != 0) {
             continue;
         }
         if (!(hints->kept[lane].shards & shard_bit(shard)) || lowest < hints->kept[lane].lowest[shard]) {
@@ -67,7 +67,7 @@ static void keep(struct job_hints *hints, const char *name, int shard, int64_t l
     }
 }
 
-// The payload is "lane shard lowest_seq", repeated; what cannot be read wakes everything.
+// The payload is "lane shard lowest_seq", repeated. An unreadable payload wakes everything.
 void job_hints_take(struct job_hints *hints, const char *payload) {
     char lane[16];
     int shard, used;
@@ -96,17 +96,6 @@ void job_hints_init(struct job_hints *hints, uv_loop_t *loop, const char *kind, 
     hints->timer.data = hints;
 }
 
-void job_hints_stop(struct job_hints *hints) {
-    uv_timer_stop(&hints->timer);
-}
-
-static void on_timer_closed(uv_handle_t *handle) {
-    struct job_hints *hints = handle->data;
-    hints->on_closed(hints->closed_arg);
-}
-
-void job_hints_close(struct job_hints *hints, void (*on_closed)(void *arg), void *arg) {
-    hints->on_closed = on_closed;
-    hints->closed_arg = arg;
-    uv_close((uv_handle_t *)&hints->timer, on_timer_closed);
+void job_hints_close(struct job_hints *hints, struct closing *closing) {
+    closing_handle(closing, &hints->timer);
 }

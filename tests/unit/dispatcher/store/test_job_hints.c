@@ -1,5 +1,5 @@
 // NOTIFY rowbell_jobs, which anybody may send: followed at a pace, and none is lost (G7).
-#include "dispatcher/lane/job_hints.h"
+#include "dispatcher/store/job_hints.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +8,13 @@ static uv_loop_t loop;
 static struct job_hints hints;
 static int narrow, wide, wide_sse;  // how often what was followed
 static int64_t lowest[SHARD_COUNT]; // that was said of webhook shards
+
+// The clock that job_hints reads (--wrap in meson.build).
+static uint64_t now_ms = 1000000;
+uint64_t __wrap_clock_ms(void);
+uint64_t __wrap_clock_ms(void) {
+    return now_ms;
+}
 
 static void follow(void *arg, const char *lane, uint64_t shards, int64_t seq) {
     bool sse = strcmp(lane, "sse") == 0;
@@ -24,10 +31,8 @@ static void follow(void *arg, const char *lane, uint64_t shards, int64_t seq) {
     }
 }
 
-// A clock that stands, so that what may be followed at once is a number, not a speed.
 static void start(void) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    clock_stopped_ms = real_clock_ms();
     job_hints_init(&hints, &loop, "webhook", follow, NULL);
 }
 
@@ -37,7 +42,9 @@ static void on_closed(void *arg) {
 
 static void stop(void) {
     bool closed = false;
-    job_hints_close(&hints, on_closed, &closed);
+    struct closing *closing = closing_begin(NULL, NULL, on_closed, &closed);
+    job_hints_close(&hints, closing);
+    closing_done(closing);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert(closed);
     ck_assert_int_eq(uv_loop_close(&loop), 0);
@@ -45,7 +52,7 @@ static void stop(void) {
 
 // The clock goes on; what is due then is followed.
 static void pass(uint64_t ms) {
-    clock_moved_ms += ms;
+    now_ms += ms;
     uv_run(&loop, UV_RUN_ONCE);
 }
 
@@ -101,12 +108,10 @@ END_TEST
 START_TEST(nothing_is_followed_after_the_end) {
     start();
     storm("webhook 1 10", 1000);
-    job_hints_stop(&hints);
     int before = narrow;
-    clock_moved_ms += 1000;
-    uv_run(&loop, UV_RUN_DEFAULT); // nothing is waited for
-    ck_assert_int_eq(narrow, before);
+    now_ms += 1000;
     stop();
+    ck_assert_int_eq(narrow, before);
 }
 END_TEST
 

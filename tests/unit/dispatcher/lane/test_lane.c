@@ -1,8 +1,7 @@
-// The dispatcher over a store that answers when the test says: what is sent, kept, given back, and sent again (G4).
-#include "common/base/clock.h"
+// The lane, step by step, on the test's own clock: what it sends, keeps, gives back and sends again (G4).
 #include "common/base/metrics.h"
-#include "dispatcher/lane/dispatcher.h"
-#include "dispatcher/lane/endpoint.h"
+#include "dispatcher/lane/lane.h"
+#include "dispatcher/lane/queue.h"
 #include "dispatcher/metrics.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <stdio.h>
@@ -23,25 +22,23 @@ struct sent {
     void *arg;
 };
 
-// Both sides of the dispatcher. Everything but rounds is answered at once (in a later turn).
+static uint64_t now_ms = 1000000;
+
+// Every random number that the lane draws (--wrap in meson.build).
+static double chance = 0.5;
+double __wrap_random_next(struct random *random);
+double __wrap_random_next(struct random *random) {
+    return chance;
+}
+
+// Both ports of the lane. The test answers rounds; settle() answers all other requests.
 struct world {
-    uv_loop_t loop;
-    struct dispatcher *dispatcher;
-    uv_timer_t answers;
-    bool stale; // the session has said nothing for long
-    // What waits for an answer.
-    survey_done *survey;
-    changes_done *changes;
-    promoted_done *promoted;
-    shards_done *shards;
-    uint64_t shard_mask;
-    leases_done *leases;
-    released_done *released;
-    void *arg;
-    bool loaded;
+    struct lane *lane;
+    bool stale; // the answer to a round is handled long after it arrived
+    bool asked[STORE_OPERATIONS];
+    uint64_t shards; // that the lane wants to take
+    bool reload;     // the lane does not know the subscription's version
     // The round in flight, copied.
-    job_round_done *round_done;
-    void *round_arg;
     int64_t token;    // of its claims
     int claimed_lost; // of the jobs that its answer brings
     int64_t ends[MOST], end_tokens[MOST], returns[MOST], renewals[MOST], renewal_tokens[MOST];
@@ -51,23 +48,12 @@ struct world {
     int slots;
     struct sent sent[MOST];
     int sent_count;
-    bool stopped;
     unsigned host_wait_ms;
-    struct lease_count others; // leases of another process; leases 0: none
-    int looks, cuts;           // at leases, of leases
+    struct store_item others; // leases of another process; count 0: none
+    int looks, cuts;          // at leases, of leases
 };
 
-static bool is_up(void *arg) {
-    return true;
-}
-static uint64_t answered_ms(void *arg) {
-    return ((struct world *)arg)->stale ? clock_ms() - 8000 : clock_ms();
-}
-static void take_round(void *arg, const struct job_round *round, job_round_done *done, void *done_arg) {
-    struct world *world = arg;
-    ck_assert_ptr_null(world->round_done); // one at a time
-    world->round_done = done;
-    world->round_arg = done_arg;
+static void take_round(struct world *world, const struct job_round *round) {
     world->token = round->token;
     world->end_count = round->end_count;
     world->return_count = round->return_count;
@@ -75,7 +61,7 @@ static void take_round(void *arg, const struct job_round *round, job_round_done 
     for (size_t i = 0; i < round->end_count; i++) {
         world->ends[i] = round->ends[i]->ref.event_seq;
         world->end_tokens[i] = round->ends[i]->ref.token;
-        world->end_texts[i] = round->ends[i]->error;
+        world->end_texts[i] = round->ends[i]->outcome.error;
         world->end_delays[i] = round->ends[i]->delay_ms;
     }
     for (size_t i = 0; i < round->return_count; i++) {
@@ -87,42 +73,33 @@ static void take_round(void *arg, const struct job_round *round, job_round_done 
     }
     world->slots = round->claim_count ? round->claims[0].slots : 0;
 }
-static void take_changes(void *arg, const struct subscription_known *known, size_t count, changes_done *done, void *d) {
-    ((struct world *)arg)->changes = done;
-    ((struct world *)arg)->arg = d;
-}
-static void take_promote(void *arg, promoted_done *done, void *d) {
-    ((struct world *)arg)->promoted = done;
-}
-static void take_hold(void *arg, const int *ids, size_t count, held_done *done, void *d) {
-    ck_abort_msg("nothing is paused");
-}
-static void take_survey(void *arg, survey_done *done, void *d) {
-    ((struct world *)arg)->survey = done;
-}
-static void take_shards(void *arg, uint64_t shards, shards_done *done, void *d) {
-    ((struct world *)arg)->shards = done;
-    ((struct world *)arg)->shard_mask = shards;
-}
-static void take_leases(void *arg, const int *ids, size_t count, leases_done *done, void *d) {
-    ((struct world *)arg)->leases = done;
-}
 
-static void take_cut(void *arg, const struct lease_count *leases, size_t count) {
+static void take_request(void *arg, const struct store_request *request) {
     struct world *world = arg;
-    ck_assert_uint_eq(count, 1);
-    ck_assert_int_eq(leases[0].owner, world->others.owner); // nobody else is there
-    world->cuts++;
-}
-static void take_held(void *arg, held_found_done *done, void *d) {
-}
-static void take_release_held(void *arg, const struct job_release *releases, size_t count, released_done *done,
-                              void *d) {
-    ((struct world *)arg)->released = done;
+    ck_assert(!world->asked[request->operation]);
+    ck_assert_int_ne(request->operation, STORE_HOLD); // nothing is paused
+    world->asked[request->operation] = true;
+    if (request->operation == STORE_ROUND) {
+        take_round(world, &request->round);
+    } else if (request->operation == STORE_LOAD) {
+        world->reload = request->item_count == 0 || strcmp(request->items[0].version, "1") != 0;
+    } else if (request->operation == STORE_TAKE_SHARDS) {
+        world->shards = request->shards;
+    } else if (request->operation == STORE_CUT_LEASES) {
+        ck_assert_uint_eq(request->item_count, 1);
+        ck_assert_int_eq(request->items[0].owner, world->others.owner);
+        world->cuts++;
+    }
 }
 
-static void on_answers(uv_timer_t *timer) {
-    struct world *world = timer->data;
+static void reply(struct world *world, struct store_answer answer) {
+    world->asked[answer.operation] = false;
+    answer.received_ms = world->stale ? now_ms - 8000 : now_ms;
+    lane_on_answer(world->lane, &answer, now_ms);
+}
+
+// Runs the lane until it needs time or the answer to a round. Returns when it wants its next tick.
+static uint64_t settle(struct world *world) {
     static const struct subscription_change one = {.id = 1,
                                                    .name = "w",
                                                    .kind = "webhook",
@@ -132,38 +109,29 @@ static void on_answers(uv_timer_t *timer) {
                                                    .version = "1",
                                                    .failing_ms = -1,
                                                    .idle_ms = -1};
-    if (world->changes) {
-        changes_done *done = world->changes;
-        world->changes = NULL;
-        done(world->arg, &one, world->loaded ? 0 : 1, NULL);
-        world->loaded = true;
+    for (;;) {
+        uint64_t next_ms = lane_on_tick(world->lane, now_ms);
+        enum store_operation operation = STORE_LOAD;
+        while (operation < STORE_ROUND && !world->asked[operation]) {
+            operation++;
+        }
+        if (operation == STORE_ROUND) {
+            return next_ms;
+        }
+        world->looks += operation == STORE_COUNT_LEASES;
+        reply(world, (struct store_answer){.operation = operation,
+                                           .dispatchers = 1,
+                                           .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
+                                           .changes = &one,
+                                           .change_count = world->reload,
+                                           .items = &world->others,
+                                           .item_count = operation == STORE_COUNT_LEASES && world->others.count > 0,
+                                           .next_due_ms = -1});
     }
-    if (world->promoted) {
-        promoted_done *done = world->promoted;
-        world->promoted = NULL;
-        done(world->arg, NULL, 0, false, -1, NULL);
-    }
-    if (world->survey) {
-        survey_done *done = world->survey;
-        world->survey = NULL;
-        done(world->arg, 1, 0, NULL);
-    }
-    if (world->shards) {
-        shards_done *done = world->shards;
-        world->shards = NULL;
-        done(world->arg, world->shard_mask, NULL);
-    }
-    if (world->released) {
-        released_done *done = world->released;
-        world->released = NULL;
-        done(world->arg, NULL, 0, NULL);
-    }
-    if (world->leases) {
-        leases_done *done = world->leases;
-        world->leases = NULL;
-        done(world->arg, &world->others, world->others.leases > 0, NULL);
-        world->looks++;
-    }
+}
+
+static void on_outcome(void *job, const struct attempt_outcome *outcome) {
+    lane_on_outcome(job, outcome, now_ms);
 }
 
 static bool prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
@@ -182,54 +150,35 @@ static void take_send(void *arg, const struct delivery *delivery, sink_done *don
 
 static struct world *open_world_of(int concurrency) {
     static struct world world;
-    static struct job_store store;
     static struct sink sink;
     metrics_init(metrics, METRIC_COUNT);
     memset(&world, 0, sizeof world);
-    store = (struct job_store){.arg = &world,
-                               .is_up = is_up,
-                               .answered_ms = answered_ms,
-                               .round = take_round,
-                               .changes = take_changes,
-                               .promote = take_promote,
-                               .hold = take_hold,
-                               .survey = take_survey,
-                               .take = take_shards,
-                               .release = take_shards,
-                               .leases = take_leases,
-                               .cut = take_cut,
-                               .held = take_held,
-                               .release_held = take_release_held};
-    sink = (struct sink){.kind = "webhook",
-                         .deadline_ms = 1000,
+    sink = (struct sink){.deadline_ms = 1000,
                          .arg = &world,
                          .prepare = prepare,
                          .forget = forget,
                          .wait_ms = host_wait_ms,
                          .send = take_send};
-    uv_loop_init(&world.loop);
-    uv_timer_init(&world.loop, &world.answers);
-    world.answers.data = &world;
-    uv_timer_start(&world.answers, on_answers, 1, 1);
-    world.dispatcher = dispatcher_new(&(struct dispatcher_options){.loop = &world.loop,
-                                                                   .store = &store,
-                                                                   .sink = &sink,
-                                                                   .lane = "webhook",
-                                                                   .concurrency = concurrency,
-                                                                   .lease_ms = LEASE_MS});
-    dispatcher_up(world.dispatcher);
+    world.lane = lane_new(&(struct lane_options){.name = "webhook",
+                                                 .store = {.arg = &world, .request = take_request},
+                                                 .sink = &sink,
+                                                 .on_outcome = on_outcome,
+                                                 .concurrency = concurrency,
+                                                 .lease_ms = LEASE_MS},
+                          now_ms);
+    lane_on_up(world.lane);
     return &world;
 }
 static struct world *open_world(void) {
     return open_world_of(256);
 }
 
-// Turns until a round is in flight.
+// Lets time pass until a round is in flight.
 static void wait_round(struct world *world) {
-    uint64_t deadline = real_clock_ms() + 10000;
-    while (!world->round_done) {
-        ck_assert_msg(real_clock_ms() < deadline, "no round came");
-        uv_run(&world->loop, UV_RUN_ONCE);
+    uint64_t deadline_ms = now_ms + 10000;
+    for (uint64_t next_ms = settle(world); !world->asked[STORE_ROUND]; next_ms = settle(world)) {
+        now_ms = next_ms;
+        ck_assert_msg(now_ms < deadline_ms, "no round came");
     }
 }
 
@@ -264,18 +213,14 @@ static void answer(struct world *world, int64_t first, int count, int64_t lost) 
                                       .renewed_count = renewed_count,
                                       .claimed = claimed,
                                       .claimed_count = (size_t)count};
-    job_round_done *done = world->round_done;
-    world->round_done = NULL;
-    done(world->round_arg, &result, NULL);
+    reply(world, (struct store_answer){.operation = STORE_ROUND, .round = result});
 }
 
 static void fail_round(struct world *world, enum error_code code, const char *sqlstate) {
     struct error error = {.code = code};
     snprintf(error.sqlstate, sizeof error.sqlstate, "%s", sqlstate);
     snprintf(error.text, sizeof error.text, "made by the test");
-    job_round_done *done = world->round_done;
-    world->round_done = NULL;
-    done(world->round_arg, NULL, &error);
+    reply(world, (struct store_answer){.operation = STORE_ROUND, .error = &error});
 }
 
 static void deliver(struct world *world, int index, const char *text) {
@@ -288,24 +233,8 @@ static void answer_500(struct world *world, int index) {
     world->sent[index].done(world->sent[index].arg, &outcome);
 }
 
-static void on_stopped(void *arg) {
-    ((struct world *)arg)->stopped = true;
-}
-
 static void close_world(struct world *world) {
-    if (!world->stopped) {
-        dispatcher_stop(world->dispatcher, on_stopped, world);
-        while (!world->stopped) {
-            if (world->round_done) {
-                answer(world, 0, 0, 0);
-            }
-            uv_run(&world->loop, UV_RUN_ONCE);
-        }
-    }
-    dispatcher_close(world->dispatcher, NULL, NULL);
-    uv_close((uv_handle_t *)&world->answers, NULL);
-    uv_run(&world->loop, UV_RUN_DEFAULT);
-    ck_assert_int_eq(uv_loop_close(&world->loop), 0);
+    lane_free(world->lane);
 }
 
 START_TEST(slots_are_never_exceeded) {
@@ -314,7 +243,7 @@ START_TEST(slots_are_never_exceeded) {
     ck_assert_int_eq(world->slots, 4);
     answer(world, 100, 4, 0);
     ck_assert_int_eq(world->sent_count, 4);
-    ck_assert_int_eq(dispatcher_in_flight(world->dispatcher), 4);
+    ck_assert_int_eq(lane_in_flight(world->lane), 4);
     deliver(world, 0, NULL);
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 1);
@@ -326,7 +255,7 @@ START_TEST(slots_are_never_exceeded) {
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 4); // what ended in one turn goes in one round
     answer(world, 0, 0, 0);
-    ck_assert_int_eq(dispatcher_in_flight(world->dispatcher), 0);
+    ck_assert_int_eq(lane_in_flight(world->lane), 0);
     close_world(world);
 }
 END_TEST
@@ -387,10 +316,10 @@ START_TEST(a_lost_session_keeps_the_ends) {
     answer(world, 100, 2, 0);
     deliver(world, 0, NULL);
     wait_round(world);
-    dispatcher_down(world->dispatcher);
+    lane_on_down(world->lane);
     fail_round(world, ERROR_CONNECT, "");
     deliver(world, 1, NULL); // a send in flight goes on
-    dispatcher_up(world->dispatcher);
+    lane_on_up(world->lane);
     size_t ends = 0;
     while (ends < 2) {
         wait_round(world);
@@ -398,7 +327,7 @@ START_TEST(a_lost_session_keeps_the_ends) {
         ck_assert(world->slots == 0 || ends == 2);
         answer(world, 0, 0, 0);
     }
-    ck_assert_int_eq(dispatcher_in_flight(world->dispatcher), 0);
+    ck_assert_int_eq(lane_in_flight(world->lane), 0);
 
     close_world(world);
 }
@@ -407,18 +336,17 @@ END_TEST
 START_TEST(what_comes_after_the_stop_is_given_back) { // SIGTERM
     struct world *world = open_world();
     wait_round(world);
-    dispatcher_stop(world->dispatcher, on_stopped, world);
+    lane_on_stop(world->lane, now_ms);
     answer(world, 100, 3, 0);
     ck_assert_int_eq(world->sent_count, 0);
     wait_round(world);
     ck_assert_uint_eq(world->return_count, 3);
     ck_assert_int_eq(world->returns[2], 102);
     ck_assert_int_eq(world->slots, 0);
-    ck_assert(!world->stopped);
+    ck_assert(!lane_is_stopped(world->lane));
     answer(world, 0, 0, 0);
-    while (!world->stopped) {
-        uv_run(&world->loop, UV_RUN_ONCE);
-    }
+    settle(world);
+    ck_assert(lane_is_stopped(world->lane));
     close_world(world);
 }
 END_TEST
@@ -427,22 +355,21 @@ START_TEST(a_stop_waits_for_what_is_in_flight) {
     struct world *world = open_world();
     wait_round(world);
     answer(world, 100, 1, 0);
-    dispatcher_stop(world->dispatcher, on_stopped, world);
-    for (int i = 0; i < 50; i++) {
-        uv_run(&world->loop, UV_RUN_ONCE);
+    lane_on_stop(world->lane, now_ms);
+    for (int i = 0; i < 10; i++) {
+        now_ms = settle(world);
     }
-    ck_assert(!world->stopped);
-    if (world->round_done) {
+    ck_assert(!lane_is_stopped(world->lane));
+    if (world->asked[STORE_ROUND]) {
         answer(world, 0, 0, 0);
     }
     deliver(world, 0, NULL);
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 1);
-    ck_assert(!world->stopped);
+    ck_assert(!lane_is_stopped(world->lane));
     answer(world, 0, 0, 0);
-    while (!world->stopped) {
-        uv_run(&world->loop, UV_RUN_ONCE);
-    }
+    settle(world);
+    ck_assert(lane_is_stopped(world->lane));
     close_world(world);
 }
 END_TEST
@@ -466,13 +393,12 @@ END_TEST
 START_TEST(a_claim_that_is_answered_late_is_given_back) { // its lease would end before its request may
     enum { LATEST_MS = LEASE_MS - 1000 - 1000 };          // the request's deadline, and a margin
     struct world *world = open_world();
-    clock_stopped_ms = real_clock_ms();
     wait_round(world);
-    clock_moved_ms += LATEST_MS;
+    now_ms += LATEST_MS;
     answer(world, 100, 1, 0);
     ck_assert_int_eq(world->sent_count, 1);
     wait_round(world);
-    clock_moved_ms += LATEST_MS + 1;
+    now_ms += LATEST_MS + 1;
     answer(world, 101, 2, 0);
     ck_assert_int_eq(world->sent_count, 1);
     wait_round(world);
@@ -493,7 +419,6 @@ START_TEST(retries_are_spread) { // what failed together is not tried again toge
         chance = units[i];
         answer_500(world, i);
     }
-    chance = -1;
     wait_round(world);
     ck_assert_uint_eq(world->end_count, 3);
     for (int i = 0; i < 3; i++) { // in the order of their seqs
@@ -509,10 +434,9 @@ END_TEST
 
 START_TEST(endpoints_are_probed_apart) { // nor are those that failed together
     struct world *world = open_world();
-    clock_stopped_ms = real_clock_ms();
     chance = 0;
     wait_round(world);
-    for (int i = 0; i < ENDPOINT_FAULTS; i++) {
+    for (int i = 0; i < HEALTH_FAULTS; i++) {
         answer(world, 100 + i, 1, 0);
         answer_500(world, i);
         wait_round(world);
@@ -520,33 +444,29 @@ START_TEST(endpoints_are_probed_apart) { // nor are those that failed together
     }
     ck_assert_int_eq(world->slots, 0); // it is failing
     answer(world, 0, 0, 0);
-    clock_moved_ms += ENDPOINT_PROBE_FIRST_MS * 8 / 10;
-    dispatcher_wake(world->dispatcher, 1 << 1, 0);
-    wait_round(world);
+    now_ms += HEALTH_PROBE_FIRST_MS * 8 / 10;
+    lane_on_jobs(world->lane, 1 << 1, 0, now_ms);
+    settle(world);
+    ck_assert(world->asked[STORE_ROUND]);
     ck_assert_int_eq(world->slots, 1);
     answer(world, 0, 0, 0);
     close_world(world);
 }
 END_TEST
 
-// Turns until leases were looked at once more, a second later by the dispatcher's clock.
+// A second passes, and the lane counts leases again.
 static void look_at_leases(struct world *world) {
     int looks = world->looks;
-    clock_moved_ms += 1000;
-    uint64_t deadline = real_clock_ms() + 10000;
-    while (world->looks == looks) {
-        ck_assert_msg(real_clock_ms() < deadline, "nobody looked");
-        ck_assert_ptr_null(world->round_done); // they are in flight, and there are no more slots
-        dispatcher_wake(world->dispatcher, 1 << 1, 0);
-        uv_run(&world->loop, UV_RUN_ONCE);
-    }
+    now_ms += 1000;
+    settle(world);
+    ck_assert_int_eq(world->looks, looks + 1);
+    ck_assert(!world->asked[STORE_ROUND]); // the other process holds all slots
 }
 
 // Its leases are somebody else's to end while it may come back; after five seconds it is gone.
 START_TEST(a_process_without_a_session_is_gone_after_a_while) {
     struct world *world = open_world();
-    clock_stopped_ms = real_clock_ms();
-    world->others = (struct lease_count){.subscription_id = 1, .leases = 4, .owner = 7};
+    world->others = (struct store_item){.subscription_id = 1, .count = 4, .owner = 7};
     for (int i = 0; i < 4; i++) {
         look_at_leases(world);
     }
@@ -571,7 +491,7 @@ START_TEST(no_slot_is_held_while_a_name_is_looked_up_again) {
     wait_round(world);
     world->host_wait_ms = 1;
     answer(world, 100, 2, 0);
-    ck_assert_int_eq(dispatcher_in_flight(world->dispatcher), 0);
+    ck_assert_int_eq(lane_in_flight(world->lane), 0);
     ck_assert_int_eq(world->sent_count, 0);
     wait_round(world);
     ck_assert_uint_eq(world->return_count, 2);
@@ -591,21 +511,21 @@ START_TEST(leases_are_renewed_and_a_lost_one_is_noticed) {
     struct world *world = open_world();
     wait_round(world);
     answer(world, 100, 2, 0);
-    uint64_t began = clock_ms();
+    uint64_t began = now_ms;
     do {
-        if (world->round_done) {
+        if (world->asked[STORE_ROUND]) {
             answer(world, 0, 0, 0);
         }
         wait_round(world);
     } while (world->renewal_count == 0);
     // The lease is the request's own (1 s + 5 s); what is renewed in its last third has the whole one.
-    ck_assert(clock_ms() - began >= LEASE_MS * 2 / 3 - 250 && clock_ms() - began < LEASE_MS - 1000);
+    ck_assert(now_ms - began >= LEASE_MS * 2 / 3 - 250 && now_ms - began < LEASE_MS - 1000);
     ck_assert_uint_eq(world->renewal_count, 2);
     answer(world, 0, 0, 101);
     ck_assert(metric_value(METRIC_LEASES_LOST, NULL, NULL) == 1);
-    began = clock_ms();
+    began = now_ms;
     do {
-        if (world->round_done) {
+        if (world->asked[STORE_ROUND]) {
             answer(world, 0, 0, 0);
         }
         wait_round(world);
@@ -625,9 +545,9 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     answer(world, 100, 2, 0);
     ck_assert_int_eq(world->sent_count, 2);
     wait_round(world);
-    dispatcher_down(world->dispatcher);
+    lane_on_down(world->lane);
     fail_round(world, ERROR_CONNECT, "");
-    dispatcher_up(world->dispatcher);
+    lane_on_up(world->lane);
     wait_round(world);
     ck_assert_int_eq(world->slots, 2);
     int64_t token = world->token;
@@ -649,7 +569,7 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
     ck_assert_int_eq(world->ends[0], 100);
     ck_assert_int_eq(world->end_tokens[0], token);
     answer(world, 0, 0, 0);
-    ck_assert_int_eq(dispatcher_in_flight(world->dispatcher), 0);
+    ck_assert_int_eq(lane_in_flight(world->lane), 0);
     // What is somebody else's is sent.
     wait_round(world);
     world->claimed_lost = 1;
@@ -660,8 +580,8 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
 }
 END_TEST
 
-void add_dispatcher_tests(Suite *suite) {
-    TCase *tcase = suite_case(suite, "dispatcher", 30);
+void add_lane_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "lane", 30);
     tcase_add_test(tcase, slots_are_never_exceeded);
     tcase_add_test(tcase, a_round_claims_half_of_the_process);
     tcase_add_test(tcase, ends_are_kept_and_sent_alone_until_confirmed);

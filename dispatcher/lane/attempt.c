@@ -1,0 +1,145 @@
+// One attempt at a job: whether a claimed job may be sent, and what its outcome changes.
+#include "common/base/log.h"
+#include "common/base/metrics.h"
+#include "dispatcher/lane/lane_state.h"
+#include "dispatcher/metrics.h"
+#include <stdio.h>
+#include <string.h>
+
+enum {
+    MOST_LOST = 3,         // after this many lost attempts a job is sent alone; after as many alone, it is poisoned
+    QUARANTINE_REST = 2,   // after a quarantine, other jobs get this many times its duration
+    ANSWER_AGE_MS = 7000,  // a session whose last answer is older may be gone already
+    SEND_MARGIN_MS = 1000, // must be left of the lease after the longest request
+};
+
+static struct job *find(struct job *list, const struct claimed_job *claimed) {
+    while (list &&
+           (list->claim.event_seq != claimed->event_seq || list->claim.subscription_id != claimed->subscription_id)) {
+        list = list->next;
+    }
+    return list;
+}
+
+// The lane can claim a job that it is still sending, if it lost the lease while it had no session. It does not send
+// the job again: the end of the open attempt is written under the new lease.
+static bool adopt(struct lane *lane, const struct queue *queue, const struct claimed_job *claimed) {
+    if (claimed->lost == 0) {
+        return false;
+    }
+    struct job *job = find(lane->jobs.first[JOB_SENDING], claimed);
+    job = job ? job : find(lane->jobs.first[JOB_ENDED], claimed);
+    if (!job) {
+        return false;
+    }
+    job->end.ref.token = lane->round.token;
+    job->end.attempt = claimed->attempt;
+    job->claim.uncounted = claimed->uncounted;
+    job_lease(job, lane->round.began_ms, queue->claim.lease_ms);
+    log_info("job_adopted", LOG_TEXT("lane", lane->options.name), LOG_INT("subscription_id", queue->id),
+             LOG_INT("seq", claimed->event_seq), LOG_INT("attempt", claimed->attempt),
+             LOG_BOOL("sending", job->stage == JOB_SENDING));
+    return true;
+}
+
+// The lease is counted from before the claim was sent, so it never ends later here than in the database.
+static bool may_send(const struct lane *lane, const struct queue *queue) {
+    uint64_t lease_end_ms = lane->round.began_ms + queue->claim.lease_ms;
+    bool lease_suffices = lane->now_ms + queue->version->deadline_ms + SEND_MARGIN_MS <= lease_end_ms;
+    bool session_is_fresh = lane->now_ms <= lane->operations[STORE_ROUND].succeeded_ms + ANSWER_AGE_MS;
+    return lane_takes_work(lane) && lease_suffices && session_is_fresh;
+}
+
+// True if the job must wait until it can be sent alone. Its subscription waits with it.
+static bool hold_suspect(struct lane *lane, struct queue *queue, const struct job *job) {
+    struct quarantine *quarantine = &lane->quarantine;
+    if (job->claim.lost < MOST_LOST || quarantine->state == QUARANTINE_CLAIMING) {
+        return false;
+    }
+    bool resting = lane->now_ms < quarantine->rest_until_ms;
+    queue_pause(queue, resting ? quarantine->rest_until_ms : lane->now_ms + POLL_MS);
+    if (quarantine->state == QUARANTINE_NONE && !resting) {
+        log_warn("job_quarantined", LOG_INT("subscription_id", queue->id), LOG_INT("seq", job->claim.event_seq),
+                 LOG_INT("lost", job->claim.lost));
+        *quarantine =
+            (struct quarantine){.state = QUARANTINE_WAITING, .suspect = job->end.ref, .began_ms = lane->now_ms};
+    }
+    return true;
+}
+
+void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
+    struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
+    if (queue && adopt(lane, queue, claimed)) {
+        return;
+    }
+    struct job *job = job_new(&lane->jobs, claimed, lane->round.token);
+    // The host's address may have expired since the claim was chosen.
+    if (!queue || !may_send(lane, queue) || hold_suspect(lane, queue, job) ||
+        queue_waits_for_name(queue, lane->now_ms)) {
+        job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
+        return;
+    }
+    if (claimed->lost) {
+        log_warn("attempt_lost", LOG_INT("subscription_id", queue->id), LOG_INT("seq", claimed->event_seq),
+                 LOG_INT("attempt", claimed->attempt - 1), LOG_INT("lost", claimed->lost),
+                 LOG_INT("alone", claimed->lost_alone));
+    }
+    job->lane = lane;
+    job->queue = queue;
+    job_lease(job, lane->round.began_ms, queue->claim.lease_ms);
+    job_move(&lane->jobs, job, JOB_CLAIMED, lane->now_ms);
+}
+
+static void reject(struct lane *lane, struct job *job, enum verdict verdict, const char *reason) {
+    struct attempt_outcome outcome = {.verdict = verdict, .class = CLASS_REJECTED, .error = reason};
+    outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = outcome.total_ms = -1;
+    attempt_end(lane, job, &outcome);
+}
+
+void attempt_begin(struct lane *lane, struct job *job) {
+    const struct error *fault = &job->version->fault;
+    job_move(&lane->jobs, job, JOB_SENDING, lane->now_ms);
+    if (!job->claim.event_id) {
+        reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
+    } else if (job->claim.too_large) {
+        char text[100];
+        snprintf(text, sizeof text, "the event's data has %lld bytes; at most %d can be delivered",
+                 (long long)job->claim.too_large, JOB_DATA_MOST_BYTES);
+        reject(lane, job, VERDICT_REJECTED, text);
+    } else if (job->claim.lost_alone >= MOST_LOST) {
+        reject(lane, job, VERDICT_REJECTED, "the dispatcher that sent it, and nothing else, died three times");
+    } else if (!job->version->prepared) {
+        // The operator can supply a missing key, so that is no reason to give the job up.
+        reject(lane, job, fault->code == ERROR_KEY ? VERDICT_RETRY : VERDICT_REJECTED, fault->text);
+    } else {
+        lane->options.sink->send(lane->options.sink->arg, &job->delivery, lane->options.on_outcome, job);
+    }
+}
+
+// Returns the job's next stage.
+static enum job_stage judge(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
+    if (outcome->unsent) {
+        return JOB_UNSENT;
+    }
+    metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), 1);
+    metric_observe(METRIC_ATTEMPT_SECONDS, lane->options.name, (double)(lane->now_ms - job->end.started_ms) / 1000);
+    if (outcome->class == CLASS_LOST) {
+        return JOB_FREED; // it may or may not have arrived; the next claim records the attempt as lost
+    }
+    job_decide(job, outcome, random_next(lane->options.random));
+    queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
+    if (job->end.subject) {
+        job->queue->may_have_jobs = true; // this end unblocks the next job of the subject
+    }
+    return JOB_ENDED;
+}
+
+void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
+    lane->last_end_ms = lane->now_ms;
+    job_move(&lane->jobs, job, judge(lane, job, outcome), lane->now_ms);
+    struct quarantine *quarantine = &lane->quarantine;
+    if (quarantine->state == QUARANTINE_SENDING) {
+        quarantine->state = QUARANTINE_NONE;
+        quarantine->rest_until_ms = lane->now_ms + QUARANTINE_REST * (lane->now_ms - quarantine->began_ms);
+    }
+}

@@ -1,0 +1,92 @@
+#include "dispatcher/lane/health.h"
+#include "common/base/backoff.h"
+#include <math.h>
+#include <sys/param.h>
+
+void health_init(struct health *health, int max_in_flight, int window_most, bool failing, uint64_t now_ms) {
+    *health = (struct health){.state = failing ? HEALTH_FAILING : HEALTH_WELL,
+                              .max_in_flight = max_in_flight,
+                              .window_most = window_most,
+                              .window = max_in_flight};
+    health_probe_now(health, now_ms);
+}
+
+int health_window(const struct health *health) {
+    return health->state == HEALTH_WELL ? (int)health->window : 1;
+}
+
+int health_allows(const struct health *health, uint64_t now_ms) {
+    return health->state == HEALTH_WELL ? pace_ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
+}
+
+uint64_t health_next_ms(const struct health *health) {
+    return health->state == HEALTH_WELL ? pace_ramp_next_ms(&health->ramp) : health->probe_ms;
+}
+
+void health_sent(struct health *health, int count) {
+    if (health->state == HEALTH_FAILING && count > 0) {
+        health->state = HEALTH_PROBING;
+    }
+    pace_ramp_take(&health->ramp, count);
+}
+
+void health_probe_now(struct health *health, uint64_t now_ms) {
+    health->probe_ms = now_ms;
+    health->probe_wait_ms = HEALTH_PROBE_FIRST_MS;
+}
+
+// Other 5xx answers may be about the job, not about the load.
+static bool is_overload(const struct attempt_outcome *outcome) {
+    return outcome->class == CLASS_TIMEOUT || outcome->class == CLASS_CONNECT || outcome->status == 429 ||
+           outcome->status == 503;
+}
+
+static void on_delivered(struct health *health, double latency_ms, int in_flight) {
+    static const double drift = 1.00002, slower = 1.5, slower_ms = 5;
+    bool fastest = health->latency_ms == 0 || latency_ms < health->latency_ms;
+    health->latency_ms = fastest ? latency_ms : health->latency_ms * drift;
+    if (in_flight * 2 < (int)health->window) {
+        return; // the window is not the limit
+    }
+    bool slowed = latency_ms > health->latency_ms * slower + slower_ms;
+    double step = health->ramp.began_ms && health->window < health->max_in_flight ? 1 : 1 / health->window;
+    if (health->window < health->max_in_flight || !slowed) {
+        health->window = fmin(health->window + step, health->window_most);
+    } else if (health->window > health->max_in_flight) {
+        health->window -= step;
+    }
+}
+
+static void on_fault(struct health *health, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
+    if (health->state == HEALTH_FAILING) {
+        return; // this attempt began earlier, so it is not the probe
+    }
+    if (health->state == HEALTH_PROBING || ++health->faults >= HEALTH_FAULTS) {
+        health->probe_wait_ms = health->state == HEALTH_PROBING ? MIN(health->probe_wait_ms * 2, HEALTH_PROBE_MOST_MS)
+                                                                : HEALTH_PROBE_FIRST_MS;
+        health->probe_ms = now_ms + jitter_ms(health->probe_wait_ms, 0.2, unit);
+        health->state = HEALTH_FAILING;
+    } else if (is_overload(outcome) && now_ms >= health->shrink_ms) {
+        health->window = fmax(health->window / 2, 1);
+        health->shrink_ms = now_ms + (uint64_t)fmax(outcome->total_ms, 0) + 1;
+    }
+}
+
+void health_learn(struct health *health, const struct attempt_outcome *outcome, int in_flight, uint64_t now_ms,
+                  double unit) {
+    if (attempt_class_is_fault(outcome->class) || outcome->status == 429) {
+        on_fault(health, outcome, now_ms, unit);
+        return;
+    }
+    if (outcome->verdict != VERDICT_DELIVERED && outcome->class != CLASS_HTTP_4XX && outcome->class != CLASS_ABORTED) {
+        return; // no request reached the receiver
+    }
+    health->faults = 0;
+    if (health->state != HEALTH_WELL) {
+        health->state = HEALTH_WELL;
+        health->window = 1;
+        pace_ramp_begin(&health->ramp, now_ms);
+    } else if (outcome->verdict == VERDICT_DELIVERED) {
+        on_delivered(health, outcome->total_ms, in_flight);
+    }
+}

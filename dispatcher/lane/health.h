@@ -1,0 +1,35 @@
+// health: how many requests a receiver gets at once, judged by its answers. A circuit breaker with a window. Pure.
+//
+//   WELL --5 faults in a row--> FAILING <--> PROBING --an answer that is no fault--> WELL, with a slow start
+//
+// WELL: the window starts at max_in_flight. Overload halves it. It grows by one for each delivered window, up to
+// window_most while answers stay fast.
+// FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
+// Slow start: a window of one, and a ramp (pace.h) that spreads the backlog over ten seconds.
+#pragma once
+#include "dispatcher/lane/pace.h"
+#include "dispatcher/lane/sink.h"
+#include <stdint.h>
+
+enum { HEALTH_FAULTS = 5, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30000 };
+
+struct health {
+    enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
+    int max_in_flight, window_most;
+    double window;
+    double latency_ms;  // of the fastest delivery; drifts up slowly
+    uint64_t shrink_ms; // the window is not halved again before this: one overload hits all requests in flight
+    int faults;         // in a row
+    uint64_t probe_ms, probe_wait_ms;
+    struct pace_ramp ramp;
+};
+
+void health_init(struct health *health, int max_in_flight, int window_most, bool failing, uint64_t now_ms);
+int health_window(const struct health *health);                  // requests that may be in flight
+int health_allows(const struct health *health, uint64_t now_ms); // requests that may begin now; INT_MAX: any number
+uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0
+void health_sent(struct health *health, int count);
+void health_probe_now(struct health *health, uint64_t now_ms);
+// in_flight includes this attempt. unit is a random number, uniform in [0, 1).
+void health_learn(struct health *health, const struct attempt_outcome *outcome, int in_flight, uint64_t now_ms,
+                  double unit);

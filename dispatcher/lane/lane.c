@@ -1,0 +1,241 @@
+// The happy path: the session comes up. Once a second the lane reads the lock table, takes shards and loads
+// subscriptions. When a queue may have jobs, or attempts have ended, a round goes to the store. Its answer brings jobs
+// for the sink. While rounds find work, the lane waits for no timer.
+//
+// The failure modes: a failed round keeps its ends and sends them again (round.c). Any other failed operation runs
+// again after its period. A lost session takes the shards with it; attempts in flight continue, and the next session
+// writes their ends.
+#include "dispatcher/lane/lane.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/base/metrics.h"
+#include "dispatcher/lane/lane_state.h"
+#include "dispatcher/metrics.h"
+#include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
+
+enum {
+    IDLE_MS = 10000, // after this long without a job, the lane polls less often
+    IDLE_POLL_MS = 1000,
+    UNREADY_MS = 15000,
+    STOP_MARGIN_MS = 5000,
+};
+
+enum lane_event { UP, DOWN, SURVEYED, STOP, FINISHED, LANE_EVENTS };
+
+// The allowed moves. Any other is a bug.
+static const enum lane_state next_state[][LANE_EVENTS] = {
+    [CONNECTING] = {[UP] = STARTING, [DOWN] = CONNECTING, [STOP] = STOPPING_OFFLINE},
+    [STARTING] = {[SURVEYED] = RUNNING, [DOWN] = CONNECTING, [STOP] = STOPPING},
+    [RUNNING] = {[DOWN] = CONNECTING, [STOP] = STOPPING},
+    [STOPPING_OFFLINE] = {[UP] = STOPPING, [DOWN] = STOPPING_OFFLINE, [FINISHED] = STOPPED},
+    [STOPPING] = {[DOWN] = STOPPING_OFFLINE, [FINISHED] = STOPPED},
+    [STOPPED] = {[UP] = STOPPED, [DOWN] = STOPPED},
+};
+
+// Everything that a lane asks of the store. An operation without a start follows from the answer to another one.
+static const struct {
+    uint64_t period_ms;
+    operation_start *start;
+    operation_done *succeeded, *failed;
+} operation_table[STORE_OPERATIONS] = {
+    [STORE_LOAD] = {SURVEY_MS, ownership_load, ownership_loaded, NULL},
+    [STORE_SURVEY] = {SURVEY_MS, ownership_survey, ownership_surveyed, NULL},
+    [STORE_TAKE_SHARDS] = {.succeeded = ownership_taken},
+    [STORE_RELEASE_SHARDS] = {.succeeded = ownership_changed},
+    [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, NULL},
+    [STORE_CUT_LEASES] = {0},
+    [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, NULL},
+    [STORE_HOLD] = {SURVEY_MS, waiting_hold, waiting_held, NULL},
+    [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL},
+    [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL},
+    [STORE_ROUND] = {0, round_start, round_committed, round_failed},
+};
+
+static void move(struct lane *lane, enum lane_event event) {
+    lane->state = next_state[lane->state][event];
+    assert(lane->state != 0);
+    lane->tick_ms = 0;
+}
+
+static bool is_idle(const struct lane *lane, enum store_operation operation) {
+    return lane->operations[operation].state == OPERATION_IDLE;
+}
+
+struct lane *lane_new(const struct lane_options *options, uint64_t now_ms) {
+    assert(options->lease_ms >= options->sink->deadline_ms + JOB_LEASE_MARGIN_MS);
+    struct lane *lane = memory_alloc(sizeof *lane);
+    lane->options = *options;
+    lane->state = CONNECTING;
+    lane->round.backoff = (struct backoff){.first_ms = 200, .most_ms = 5000};
+    lane->last_claim_ms = now_ms;
+    shard_set_init(&lane->shards);
+    queue_table_init(&lane->queues, options->sink);
+    return lane;
+}
+
+void lane_free(struct lane *lane) {
+    if (!lane) {
+        return;
+    }
+    for (int stage = 0; stage < JOB_FREED; stage++) {
+        job_move_all(&lane->jobs, (enum job_stage)stage, JOB_FREED, lane->now_ms);
+    }
+    queue_table_close(&lane->queues);
+    buffer_free(&lane->items);
+    free(lane);
+}
+
+// ---- inputs
+
+static void begin_input(struct lane *lane, uint64_t now_ms) {
+    lane->now_ms = now_ms;
+    lane->tick_ms = 0;
+}
+
+void lane_on_up(struct lane *lane) {
+    move(lane, UP);
+    for (int i = 0; i < STORE_OPERATIONS; i++) {
+        lane->operations[i].due_ms = lane->operations[i].succeeded_ms = 0;
+    }
+    lane->may_have_due_retries = true;
+    memset(lane->absences, 0, sizeof lane->absences);
+}
+
+void lane_on_down(struct lane *lane) {
+    move(lane, DOWN);
+    shard_set_init(&lane->shards);
+    metric_set(METRIC_SHARDS_OWNED, lane->options.name, NULL, 0);
+}
+
+void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t now_ms) {
+    begin_input(lane, now_ms);
+    queue_table_wake(&lane->queues, shards, lowest);
+    if (shards == ALL_SHARDS) { // requeued jobs wait in jobs_waiting, and the operator wants to see them tried
+        lane_schedule(lane, STORE_PROMOTE, 0);
+        QUEUE_FOREACH (&lane->queues, queue) {
+            health_probe_now(&queue->health, now_ms);
+        }
+    }
+}
+
+void lane_on_answer(struct lane *lane, const struct store_answer *answer, uint64_t now_ms) {
+    begin_input(lane, now_ms);
+    struct operation *operation = &lane->operations[answer->operation];
+    assert(operation->state == OPERATION_IN_FLIGHT);
+    operation->state = OPERATION_IDLE;
+    operation_done *done = operation_table[answer->operation].failed;
+    if (!answer->error) {
+        operation->succeeded_ms = answer->received_ms;
+        done = operation_table[answer->operation].succeeded;
+    }
+    if (done) {
+        done(lane, answer);
+    }
+}
+
+void lane_on_outcome(struct job *job, const struct attempt_outcome *outcome, uint64_t now_ms) {
+    begin_input(job->lane, now_ms);
+    attempt_end(job->lane, job, outcome);
+}
+
+void lane_on_stop(struct lane *lane, uint64_t now_ms) {
+    begin_input(lane, now_ms);
+    move(lane, STOP);
+    lane->stop_ms = now_ms;
+    const struct sink *sink = lane->options.sink;
+    if (sink->drain) {
+        sink->drain(sink->arg);
+    }
+}
+
+// ---- time
+
+static bool has_unwritten(const struct lane *lane) {
+    return lane->jobs.first[JOB_ENDED] || lane->jobs.first[JOB_UNSENT] || !is_idle(lane, STORE_ROUND);
+}
+
+static void finish_stop(struct lane *lane) {
+    int in_flight = lane_slots_used(lane);
+    if (in_flight > 0 || has_unwritten(lane)) {
+        uint64_t last_end_ms =
+            in_flight > 0 ? lane->stop_ms + lane->options.sink->deadline_ms : MAX(lane->stop_ms, lane->last_end_ms);
+        if (lane->now_ms < last_end_ms + STOP_MARGIN_MS) {
+            return;
+        }
+        log_warn("drain_incomplete", LOG_TEXT("lane", lane->options.name), LOG_INT("in_flight", in_flight),
+                 LOG_BOOL("unwritten", has_unwritten(lane)));
+    }
+    move(lane, FINISHED);
+}
+
+// Starts the operations that are due, in the order of the table. Returns when the next one is due.
+static uint64_t start_operations(struct lane *lane) {
+    uint64_t next_ms = NEVER;
+    for (int i = 0; i < STORE_OPERATIONS; i++) {
+        struct operation *operation = &lane->operations[i];
+        bool allowed = lane_takes_work(lane) || (lane->state == STOPPING && i == STORE_ROUND);
+        if (!allowed || !operation_table[i].start || operation->state != OPERATION_IDLE) {
+            continue;
+        }
+        if (operation->due_ms <= lane->now_ms) {
+            operation->due_ms = lane->now_ms + operation_table[i].period_ms;
+            operation_table[i].start(lane);
+        }
+        if (operation->due_ms > lane->now_ms) {
+            next_ms = MIN(next_ms, operation->due_ms);
+        }
+    }
+    return next_ms;
+}
+
+uint64_t lane_on_tick(struct lane *lane, uint64_t now_ms) {
+    if (now_ms < lane->tick_ms) {
+        return lane->tick_ms;
+    }
+    lane->now_ms = now_ms;
+    if (now_ms >= lane->poll_ms) {
+        queue_table_wake(&lane->queues, shard_set_owned(&lane->shards), INT64_MAX);
+        lane->poll_ms = now_ms + (now_ms > lane->last_claim_ms + IDLE_MS ? IDLE_POLL_MS : POLL_MS);
+    }
+    uint64_t operation_ms = start_operations(lane);
+    if (lane->state == STOPPING || lane->state == STOPPING_OFFLINE) {
+        finish_stop(lane);
+    } else if (lane->state == STARTING && lane->operations[STORE_LOAD].succeeded_ms &&
+               lane->operations[STORE_SURVEY].succeeded_ms && is_idle(lane, STORE_TAKE_SHARDS)) {
+        move(lane, SURVEYED);
+    }
+    uint64_t claim_ms =
+        is_idle(lane, STORE_ROUND) ? queue_table_next_ms(&lane->queues, lane_claimable(lane), now_ms) : NEVER;
+    lane->tick_ms = MIN(lane->poll_ms, MIN(operation_ms, claim_ms));
+    return lane->tick_ms;
+}
+
+// ---- questions
+
+bool lane_is_stopped(const struct lane *lane) {
+    return lane->state == STOPPED;
+}
+
+bool lane_is_drained(const struct lane *lane, uint64_t now_ms) {
+    return lane->state == RUNNING && !shard_set_settling(&lane->shards) && !lane->may_have_due_retries &&
+           lane_slots_used(lane) == 0 && !has_unwritten(lane) && lane->quarantine.state == QUARANTINE_NONE &&
+           !queue_table_has_held(&lane->queues, lane_claimable(lane)) &&
+           !queue_table_has_work(&lane->queues, lane_claimable(lane), now_ms);
+}
+
+const char *lane_unready(const struct lane *lane, uint64_t now_ms) {
+    if (lane->state == CONNECTING || lane->state == STOPPING_OFFLINE) {
+        return "database: not connected";
+    }
+    if (lane->state == STARTING) {
+        return "starting";
+    }
+    uint64_t answered_ms = MAX(lane->operations[STORE_ROUND].succeeded_ms, lane->operations[STORE_SURVEY].succeeded_ms);
+    return now_ms > answered_ms + UNREADY_MS ? "database: no answer" : NULL;
+}
+
+int lane_in_flight(const struct lane *lane) {
+    return lane_slots_used(lane);
+}

@@ -1,0 +1,137 @@
+// lane_state: the memory of a lane. Only lane.c and the files with its operations include it.
+#pragma once
+#include "common/base/backoff.h"
+#include "common/base/buffer.h"
+#include "dispatcher/lane/job.h"
+#include "dispatcher/lane/lane.h"
+#include "dispatcher/lane/queue.h"
+#include "dispatcher/lane/shard.h"
+#include <assert.h>
+
+#define NEVER UINT64_MAX
+enum {
+    POLL_MS = 200,    // a lost NOTIFY delays a job by this long
+    SURVEY_MS = 1000, // between readings of locks, subscriptions and due jobs
+    MOST_ABSENCES = 16,
+    MOST_CLAIMS = 512, // subscriptions in one round
+};
+
+// See the diagram in lane.h. 0 is no state.
+enum lane_state { CONNECTING = 1, STARTING, RUNNING, STOPPING_OFFLINE, STOPPING, STOPPED };
+
+// Each operation of the store has at most one request in flight.
+struct operation {
+    enum { OPERATION_IDLE, OPERATION_IN_FLIGHT } state;
+    uint64_t due_ms;       // when the next request should start
+    uint64_t succeeded_ms; // 0: not yet in this session
+};
+
+// Another process that has running leases but no session.
+struct absence {
+    int64_t owner;
+    uint64_t since_ms, seen_ms;
+};
+
+// A job whose attempts were lost too often is sent with nothing else in flight. This finds a job that kills its
+// dispatcher, and does not blame the jobs beside it.
+//
+//   NONE --suspect found--> WAITING --nothing in flight--> CLAIMING --claimed--> SENDING --ended--> NONE
+struct quarantine {
+    enum { QUARANTINE_NONE, QUARANTINE_WAITING, QUARANTINE_CLAIMING, QUARANTINE_SENDING } state;
+    struct job_ref suspect;
+    uint64_t began_ms;
+    uint64_t rest_until_ms; // other jobs have the lane until then
+};
+
+// The round in flight, and how the next one is filled.
+struct round {
+    enum {
+        ROUND_FULL,      // ends and claims
+        ROUND_NO_CLAIMS, // after a failure, until all ends are written
+        ROUND_ONE_END,   // the database refused the data of some end: find out which
+    } mode;
+    uint64_t began_ms;
+    int64_t serial, token;
+    struct job_claim claims[MOST_CLAIMS];
+    size_t claim_count;
+    struct backoff backoff;
+};
+
+struct lane {
+    struct lane_options options;
+    enum lane_state state;
+    struct operation operations[STORE_OPERATIONS];
+    struct shard_set shards;
+    struct queue_table queues;
+    struct job_lists jobs;
+    struct round round;
+    struct quarantine quarantine;
+    struct absence absences[MOST_ABSENCES];
+    bool may_have_due_retries;
+    struct buffer items; // of the request that is being built
+
+    uint64_t now_ms;  // of the input that is being handled
+    uint64_t tick_ms; // lane_on_tick has nothing to do before this
+    uint64_t poll_ms; // the next poll
+    uint64_t last_claim_ms, last_end_ms, stop_ms;
+};
+
+static inline bool lane_takes_work(const struct lane *lane) {
+    return lane->state == STARTING || lane->state == RUNNING;
+}
+
+static inline uint64_t lane_claimable(const struct lane *lane) {
+    return lane_takes_work(lane) ? lane->shards.in[SHARD_ACTIVE] : 0;
+}
+
+static inline int lane_slots_used(const struct lane *lane) {
+    return lane->jobs.count[JOB_CLAIMED] + lane->jobs.count[JOB_SENDING];
+}
+
+// The operation starts after delay_ms at the latest.
+static inline void lane_schedule(struct lane *lane, enum store_operation operation, uint64_t delay_ms) {
+    if (lane->now_ms + delay_ms < lane->operations[operation].due_ms) {
+        lane->operations[operation].due_ms = lane->now_ms + delay_ms;
+    }
+}
+
+static inline void lane_add_item(struct lane *lane, struct store_item item) {
+    buffer_append(&lane->items, &item, sizeof item);
+}
+
+// Sends the request with the items that were added.
+static inline void lane_request(struct lane *lane, struct store_request request) {
+    assert(lane->operations[request.operation].state == OPERATION_IDLE);
+    lane->operations[request.operation].state = OPERATION_IN_FLIGHT;
+    request.items = (const void *)lane->items.bytes;
+    request.item_count = lane->items.length / sizeof *request.items;
+    lane->options.store.request(lane->options.store.arg, &request);
+    buffer_clear(&lane->items);
+}
+
+// Sends the items that were added. Returns false if there are none.
+static inline bool lane_request_items(struct lane *lane, enum store_operation operation) {
+    if (lane->items.length == 0) {
+        return false;
+    }
+    lane_request(lane, (struct store_request){.operation = operation});
+    return true;
+}
+
+// The cells of the table of operations in lane.c.
+typedef void operation_start(struct lane *lane); // sends a request if there is something to ask
+typedef void operation_done(struct lane *lane, const struct store_answer *answer);
+
+// ownership.c
+operation_start ownership_survey, ownership_load, ownership_count;
+operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_counted;
+// waiting.c
+operation_start waiting_promote, waiting_hold, waiting_find, waiting_release;
+operation_done waiting_promoted, waiting_held, waiting_found, waiting_released;
+// round.c
+operation_start round_start;
+operation_done round_committed, round_failed;
+// attempt.c
+void attempt_accept(struct lane *lane, const struct claimed_job *claimed);
+void attempt_begin(struct lane *lane, struct job *job);
+void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome);

@@ -1,0 +1,305 @@
+#include "dispatcher/lane/queue.h"
+#include "common/base/memory.h"
+#include <assert.h>
+#include <math.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+enum {
+    FULL_CLAIM_MS = 200,     // between claims that start from 0
+    FULL_CLAIM_SHARE = 20,   // they take at most 1/20 of the time
+    IDLE_STALE_MS = 1000,    // the time of the last success is written only once a second
+    FAILING_MS = 5000,       // a receiver that has failed for longer is probed first
+    SLOT_BYTES = 256 * 1024, // event data for each slot, on average
+};
+
+// ---- the table
+
+void queue_table_init(struct queue_table *table, const struct sink *sink) {
+    *table = (struct queue_table){.sink = sink};
+}
+
+static void queue_free(struct queue *queue) {
+    HASH_DEL(queue->table->by_id, queue);
+    subscription_version_unref(queue->version);
+    free(queue);
+}
+
+void queue_table_close(struct queue_table *table) {
+    while (table->by_id) {
+        queue_free(table->by_id);
+    }
+    free(table->wants);
+    free(table->wanting);
+}
+
+struct queue *queue_find(const struct queue_table *table, int id) {
+    struct queue *queue;
+    HASH_FIND_INT(table->by_id, &id, queue);
+    return queue && !queue->removed ? queue : NULL;
+}
+
+void queue_table_apply(struct queue_table *table, const struct subscription_change *change, uint64_t now_ms) {
+    struct queue *queue;
+    HASH_FIND_INT(table->by_id, &change->id, queue);
+    if (!queue) {
+        queue = memory_alloc(sizeof *queue);
+        *queue = (struct queue){.id = change->id, .table = table};
+        HASH_ADD_INT(table->by_id, id, queue);
+    }
+    queue->removed = !change->name;
+    if (queue->removed) {
+        if (queue->in_flight == 0) {
+            queue_free(queue);
+        }
+        return;
+    }
+    subscription_version_unref(queue->version);
+    const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
+    queue->may_have_jobs = queue->may_have_held = true;
+    queue->claim_from = 0;
+    queue->full_claim_ms = 0;
+    queue->quiet_until_ms = now_ms + change->pause_ms;
+    queue->release_ms = now_ms;
+    queue->release_credit = 0;
+    // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
+    bool failing = !table->sink->paces_itself && change->failing_ms > FAILING_MS;
+    health_init(&queue->health, version->max_in_flight, version->window_most, failing, now_ms);
+    pace_set(&queue->pace, version->rate, now_ms);
+    if (change->idle_ms >= 0) {
+        pace_continue(&queue->pace, now_ms, (uint64_t)MAX(change->idle_ms - IDLE_STALE_MS, 0));
+    }
+}
+
+void queue_wake(struct queue *queue, int64_t lowest) {
+    queue->may_have_jobs = true;
+    queue->claim_from = MIN(queue->claim_from, lowest);
+    queue->lowest_arrival = MIN(queue->lowest_arrival, lowest);
+}
+
+void queue_table_wake(struct queue_table *table, uint64_t shards, int64_t lowest) {
+    QUEUE_FOREACH (table, queue) {
+        if (queue_is_in(queue, shards)) {
+            queue_wake(queue, lowest);
+        }
+    }
+}
+
+// ---- slots
+
+// The slots that it could fill, if time were no limit.
+static int open_slots(const struct queue *queue, uint64_t shards) {
+    if (!queue->may_have_jobs || !queue_is_served(queue, shards)) {
+        return 0;
+    }
+    int slots = health_window(&queue->health) - queue->in_flight - queue->foreign_leases;
+    return MAX(slots, 0);
+}
+
+static int slots_now(const struct queue *queue, uint64_t shards, uint64_t now_ms) {
+    int slots = open_slots(queue, shards);
+    if (slots == 0 || queue->quiet_until_ms > now_ms) {
+        return 0;
+    }
+    int by_rate = pace_allows(&queue->pace, now_ms), by_health = health_allows(&queue->health, now_ms);
+    return MIN(slots, MIN(by_rate, by_health));
+}
+
+uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, uint64_t now_ms) {
+    uint64_t next_ms = UINT64_MAX;
+    QUEUE_FOREACH (table, queue) {
+        if (open_slots(queue, shards) > 0) {
+            uint64_t by_rate = pace_next_ms(&queue->pace), by_health = health_next_ms(&queue->health);
+            uint64_t at_ms = MAX(queue->quiet_until_ms, MAX(by_rate, by_health));
+            next_ms = at_ms > now_ms ? MIN(next_ms, at_ms) : next_ms;
+        }
+    }
+    return next_ms;
+}
+
+bool queue_table_has_work(const struct queue_table *table, uint64_t shards, uint64_t now_ms) {
+    QUEUE_FOREACH (table, queue) {
+        bool waits =
+            queue->quiet_until_ms > now_ms || (queue->health.state != HEALTH_WELL && queue->health.probe_ms > now_ms);
+        if ((queue->unchecked_below && queue_is_served(queue, shards)) || (open_slots(queue, shards) > 0 && !waits)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+uint64_t queue_table_busy_shards(const struct queue_table *table) {
+    uint64_t busy = 0;
+    QUEUE_FOREACH (table, queue) {
+        busy |= queue->in_flight > 0 ? shard_bit(shard_of(queue->id)) : 0;
+    }
+    return busy;
+}
+
+void queue_pause(struct queue *queue, uint64_t until_ms) {
+    queue->quiet_until_ms = MAX(queue->quiet_until_ms, until_ms);
+}
+
+bool queue_waits_for_name(struct queue *queue, uint64_t now_ms) {
+    const struct sink *sink = queue->table->sink;
+    unsigned wait_ms = sink->wait_ms ? sink->wait_ms(sink->arg, &queue->version->subscription) : 0;
+    queue_pause(queue, now_ms + wait_ms);
+    return wait_ms > 0;
+}
+
+struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms) {
+    queue->in_flight++;
+    queue->bytes += bytes;
+    slot_use_begin(&queue->use, now_ms);
+    return subscription_version_ref(queue->version);
+}
+
+void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uint64_t now_ms, double unit) {
+    if (outcome->pause_endpoint) {
+        queue_pause(queue, now_ms + outcome->after_ms);
+    }
+    if (!queue->table->sink->paces_itself) {
+        health_learn(&queue->health, outcome, queue->in_flight, now_ms, unit);
+    }
+}
+
+void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
+                       uint64_t now_ms) {
+    assert(queue->in_flight > 0 && queue->bytes >= bytes);
+    queue->in_flight--;
+    queue->bytes -= bytes;
+    slot_use_end(&queue->use, started_ms, now_ms);
+    subscription_version_unref(version);
+    if (queue->removed && queue->in_flight == 0) {
+        queue_free(queue);
+    }
+}
+
+// ---- claims
+
+// Lists the queues that want slots, starting after the one that was served last. Adds the held slots to the pool.
+static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t now_ms, struct slot_pool *pool) {
+    size_t queues = HASH_COUNT(table->by_id), count = 0;
+    if (queues > table->capacity) {
+        table->capacity = queues * 2;
+        table->wants = memory_resize(table->wants, table->capacity, sizeof *table->wants);
+        table->wanting = memory_resize(table->wanting, table->capacity, sizeof *table->wanting);
+    }
+    struct queue *queue = queue_find(table, table->last_served);
+    for (size_t i = 0; i < queues; i++) {
+        queue = queue && queue->hh.next ? queue->hh.next : table->by_id;
+        if (!queue->may_have_jobs && queue->in_flight == 0) {
+            continue;
+        }
+        double held_ms;
+        enum slot_class class = slot_use_note(&queue->use, now_ms, &held_ms);
+        pool->held[class] += queue->in_flight;
+        pool->bytes[class] += queue->bytes;
+        int slots = slots_now(queue, shards, now_ms);
+        if (slots > 0) {
+            table->wanting[count] = queue;
+            table->wants[count++] =
+                (struct slot_want){.class = class, .held_ms = held_ms, .holds = queue->in_flight, .wants = slots};
+        }
+    }
+    return count;
+}
+
+// A queue that waits for DNS wants no slots. Only queues that got slots are asked: asking costs more than sharing.
+static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now_ms) {
+    bool dropped = false;
+    for (size_t i = 0; i < wanting; i++) {
+        if (table->wants[i].granted > 0 && queue_waits_for_name(table->wanting[i], now_ms)) {
+            table->wants[i].wants = 0;
+            dropped = true;
+        }
+    }
+    return dropped;
+}
+
+size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
+                          struct job_claim *ret_claims, size_t most) {
+    struct slot_pool pool = {.total = total, .bytes_most = (size_t)total * SLOT_BYTES};
+    size_t wanting = room > 0 ? list_wants(table, shards, now_ms, &pool) : 0, count = 0;
+    if (wanting == 0) {
+        return 0;
+    }
+    do {
+        fair_share(&pool, room, table->wants, wanting);
+    } while (drop_waiting(table, wanting, now_ms));
+    for (int holding = 0; holding < 2; holding++) { // queues with nothing in flight come first
+        for (size_t i = 0; i < wanting && count < most; i++) {
+            struct queue *queue = table->wanting[i];
+            if (table->wants[i].granted > 0 && (table->wants[i].holds > 0) == holding) {
+                int64_t lowest = now_ms >= queue->full_claim_ms ? 0 : queue->claim_from;
+                ret_claims[count++] = queue_claim(queue, table->wants[i].granted, lowest, INT64_MAX);
+            }
+        }
+    }
+    if (count > 0) { // if all were served, the order rotates by one
+        table->last_served = ret_claims[count == wanting ? 0 : count - 1].subscription_id;
+    }
+    return count;
+}
+
+struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest) {
+    queue->claim = (struct job_claim){.subscription_id = queue->id,
+                                      .slots = slots,
+                                      .lease_ms = queue->version->deadline_ms + JOB_LEASE_MARGIN_MS,
+                                      .ordered = queue->version->subscription.ordered,
+                                      .lowest = lowest,
+                                      .highest = highest};
+    queue->found = 0;
+    queue->highest_found = 0;
+    queue->lowest_arrival = INT64_MAX;
+    queue->may_have_jobs = false;
+    return queue->claim;
+}
+
+void queue_claim_found(struct queue *queue, int64_t event_seq) {
+    queue->found++;
+    queue->highest_found = MAX(queue->highest_found, event_seq);
+}
+
+void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
+    bool filled = queue->found >= queue->claim.slots;
+    if (queue->claim.lowest == 0) {
+        queue->full_claim_ms = now_ms + MAX((now_ms - claimed_ms) * FULL_CLAIM_SHARE, FULL_CLAIM_MS);
+        queue->claim_from = 0;
+    }
+    if (queue->found > 0) {
+        queue->claim_from = MIN(queue->highest_found + 1, queue->lowest_arrival);
+    }
+    queue->unchecked_below = !filled && queue->claim.lowest > 0;
+    queue->may_have_jobs = queue->may_have_jobs || filled;
+    pace_take(&queue->pace, claimed_ms, queue->found);
+    health_sent(&queue->health, queue->found);
+}
+
+// ---- held jobs
+
+bool queue_table_has_held(const struct queue_table *table, uint64_t shards) {
+    QUEUE_FOREACH (table, queue) {
+        if (queue->may_have_held && queue_is_served(queue, shards)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+int queue_may_release(struct queue *queue, uint64_t now_ms, int most) {
+    double rate = queue->version->resume_rate;
+    if (rate == 0) {
+        return most;
+    }
+    double earned = rate * (double)(now_ms - queue->release_ms) / 1000;
+    queue->release_credit = fmin(queue->release_credit + earned, fmax(rate, 1)); // at most one second is saved up
+    queue->release_ms = now_ms;
+    return MIN((int)queue->release_credit, most);
+}
+
+void queue_released(struct queue *queue, int asked, int count) {
+    queue->may_have_held = count >= asked;
+    queue->release_credit -= count;
+    queue_wake(queue, 0);
+}

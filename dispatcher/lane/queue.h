@@ -1,0 +1,106 @@
+// queue: what the lane knows about the jobs of each subscription: how many may be claimed now, and from which seq.
+//
+// Each shard has one owner, so the limits kept here (slots, rate, health) are exact for the whole fleet.
+//
+// A claim from seq 0 walks over delivered rows that are not vacuumed yet. So claims start at claim_from, above the jobs
+// that were claimed before. This is only an optimization: a job that comes back lowers claim_from (NOTIFY carries the
+// lowest seq), and five times a second a claim starts from 0, as long as that takes under 5 % of the time.
+#pragma once
+#include "dispatcher/lane/fair_share.h"
+#include "dispatcher/lane/health.h"
+#include "dispatcher/lane/job_store.h"
+#include "dispatcher/lane/pace.h"
+#include "dispatcher/lane/shard.h"
+#include "dispatcher/lane/subscription.h"
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <uthash.h>
+
+struct queue {
+    UT_hash_handle hh;
+    int id;                               // of the subscription
+    bool may_have_jobs;                   // false after a claim found fewer jobs than it asked for
+    bool removed;                         // it is freed with its last job
+    int in_flight;                        // jobs that hold a slot
+    int foreign_leases;                   // running leases of former owners; they hold slots too
+    struct subscription_version *version; // the newest
+    struct queue_table *table;
+
+    size_t bytes;        // of the events in flight
+    struct slot_use use; // how long it holds slots
+    struct health health;
+    struct pace pace;        // settings.rate
+    uint64_t quiet_until_ms; // no claims before this
+
+    int64_t claim_from;
+    uint64_t full_claim_ms; // from then on, the next claim starts from 0
+    bool unchecked_below;   // the last claim found too few jobs, and did not start from 0
+    struct job_claim claim; // the latest
+    int found;              // jobs that it brought
+    int64_t highest_found;
+    int64_t lowest_arrival; // of the jobs that became ready since it was made
+
+    bool may_have_held;
+    int releasing;         // held jobs that the latest request asked for
+    double release_credit; // held jobs that settings.resume_rate allowed at release_ms
+    uint64_t release_ms;
+};
+
+struct queue_table {
+    struct queue *by_id;
+    const struct sink *sink; // borrows
+    int last_served;         // an id; the next round begins after it
+    // Working memory of queue_table_choose.
+    struct slot_want *wants;
+    struct queue **wanting;
+    size_t capacity;
+};
+
+// NOLINTNEXTLINE(bugprone-macro-parentheses): name is declared here
+#define QUEUE_FOREACH(table, name) for (struct queue *name = (table)->by_id; name; name = name->hh.next)
+
+void queue_table_init(struct queue_table *table, const struct sink *sink);
+void queue_table_close(struct queue_table *table); // nothing may be in flight
+void queue_table_apply(struct queue_table *table, const struct subscription_change *change, uint64_t now_ms);
+void queue_table_wake(struct queue_table *table, uint64_t shards, int64_t lowest); // queue_wake for each
+// Shares `room` of the lane's `total` slots among the queues of these shards (fair_share.h). Writes up to `most`
+// claims and returns their number.
+size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
+                          struct job_claim *ret_claims, size_t most);
+// When the first queue that only waits for time may be chosen. UINT64_MAX if none waits.
+uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, uint64_t now_ms);
+// True if a queue may have jobs to send now, or as soon as its rate allows.
+bool queue_table_has_work(const struct queue_table *table, uint64_t shards, uint64_t now_ms);
+bool queue_table_has_held(const struct queue_table *table, uint64_t shards);
+uint64_t queue_table_busy_shards(const struct queue_table *table);
+
+struct queue *queue_find(const struct queue_table *table, int id); // NULL if unknown or removed
+
+static inline bool queue_is_in(const struct queue *queue, uint64_t shards) {
+    return shards & shard_bit(shard_of(queue->id));
+}
+// True if the owner of these shards delivers its jobs.
+static inline bool queue_is_served(const struct queue *queue, uint64_t shards) {
+    return queue_is_in(queue, shards) && !queue->removed && queue->version->active;
+}
+
+void queue_wake(struct queue *queue, int64_t lowest); // it may have jobs from this seq on; INT64_MAX if unknown
+void queue_pause(struct queue *queue, uint64_t until_ms);
+// True while the sink resolves its host. The queue is then paused briefly, so the look-up holds no slot.
+bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
+
+// A claim: begun, told each job that it brought, then finished.
+struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest);
+void queue_claim_found(struct queue *queue, int64_t event_seq);
+void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
+
+// A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.
+struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms);
+void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uint64_t now_ms, double unit);
+void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
+                       uint64_t now_ms);
+
+// Held jobs: how many may be released now, and how many of those were.
+int queue_may_release(struct queue *queue, uint64_t now_ms, int most);
+void queue_released(struct queue *queue, int asked, int count);

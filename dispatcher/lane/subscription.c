@@ -1,0 +1,90 @@
+#include "dispatcher/lane/subscription.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include <json-c/json.h>
+#include <stdlib.h>
+#include <string.h>
+
+static bool read_limits(struct subscription_version *version, const char *json, struct error *ret_error) {
+    struct settings settings;
+    bool ok = settings_init(&settings, json, ret_error);
+    if (ok) {
+        if (settings.max_in_flight > 0) {
+            version->max_in_flight = version->window_most = (int)settings.max_in_flight;
+        }
+        if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
+            version->deadline_ms = settings.deadline_ms;
+        }
+        version->rate = settings.rate;
+        version->resume_rate = settings.resume_rate;
+        retry_schedule_from_settings(&version->schedule, &settings);
+    }
+    settings_close(&settings);
+    return ok;
+}
+
+static void read_secrets(struct subscription *subscription, const char *json) {
+    struct json_object *array = json_tokener_parse(json);
+    size_t count = json_object_is_type(array, json_type_array) ? json_object_array_length(array) : 0;
+    subscription->secrets = memory_alloc(sizeof(char *) * (count + 1));
+    for (size_t i = 0; i < count; i++) {
+        subscription->secrets[i] = memory_copy_text(json_object_get_string(json_object_array_get_idx(array, i)));
+    }
+    subscription->secret_count = (int)count;
+    json_object_put(array);
+}
+
+struct subscription_version *subscription_version_new(const struct sink *sink,
+                                                      const struct subscription_change *change) {
+    struct subscription_version *version = memory_alloc(sizeof *version);
+    version->subscription = (struct subscription){.id = change->id,
+                                                  .name = memory_copy_text(change->name),
+                                                  .kind = memory_copy_text(change->kind),
+                                                  .state = memory_copy_text(change->state),
+                                                  .ordered = change->ordered,
+                                                  .settings = memory_copy_text(change->settings),
+                                                  .seal_id = memory_copy_text(change->seal_id)};
+    read_secrets(&version->subscription, change->secrets);
+    version->row_version = memory_copy_text(change->version);
+    version->sink = sink;
+    version->references = 1;
+    version->active = strcmp(change->state, "active") == 0;
+    version->max_in_flight = SUBSCRIPTION_MAX_IN_FLIGHT;
+    version->window_most = SUBSCRIPTION_WINDOW_MOST;
+    version->deadline_ms = sink->deadline_ms;
+    retry_schedule_default(&version->schedule);
+    version->prepared = read_limits(version, change->settings, &version->fault) &&
+                        sink->prepare(sink->arg, &version->subscription, &version->fault);
+    if (!version->prepared) {
+        log_warn("subscription_unusable", LOG_TEXT("subscription", change->name),
+                 LOG_TEXT("error", version->fault.text));
+    }
+    return version;
+}
+
+struct subscription_version *subscription_version_ref(struct subscription_version *version) {
+    version->references++;
+    return version;
+}
+
+void subscription_version_unref(struct subscription_version *version) {
+    if (!version || --version->references > 0) {
+        return;
+    }
+    struct subscription *subscription = &version->subscription;
+    if (version->prepared) {
+        version->sink->forget(version->sink->arg, subscription);
+    }
+    for (int i = 0; i < subscription->secret_count; i++) {
+        explicit_bzero(subscription->secrets[i], strlen(subscription->secrets[i]));
+        free(subscription->secrets[i]);
+    }
+    free(subscription->secrets);
+    free(subscription->name);
+    free(subscription->kind);
+    free(subscription->state);
+    free(subscription->settings);
+    free(subscription->seal_id);
+    free(version->row_version);
+    free(version);
+}

@@ -1,0 +1,29 @@
+// job_hints: follows NOTIFY rowbell_jobs at a limited rate (common/base/hint.h), because any login can send it. Hints
+// that arrive too soon are kept and merged. So a storm of hints causes a steady number of claims, and hides no hint.
+#pragma once
+#include "common/base/closing.h"
+#include "common/base/hint.h"
+#include "dispatcher/lane/shard.h"
+#include "dispatcher/lanes.h"
+#include <stdbool.h>
+#include <stdint.h>
+#include <uv.h>
+
+typedef void job_hints_follow(void *arg, const char *lane, uint64_t shards, int64_t lowest);
+
+struct job_hints {
+    const char *kind; // an unreadable hint wakes this lane and the sse lane; static
+    job_hints_follow *follow;
+    void *arg;
+    struct hint_pace pace, wide_pace; // a wide hint names every shard, and makes the lane probe failing receivers
+    struct {
+        uint64_t shards;
+        int64_t lowest[SHARD_COUNT]; // of each of them
+    } kept[LANE_COUNT];
+    bool kept_wide;
+    uv_timer_t timer;
+};
+
+void job_hints_init(struct job_hints *hints, uv_loop_t *loop, const char *kind, job_hints_follow *follow, void *arg);
+void job_hints_take(struct job_hints *hints, const char *payload);
+void job_hints_close(struct job_hints *hints, struct closing *closing); // no hint is followed after this

@@ -1,0 +1,240 @@
+#include "dispatcher/store/round_pg.h"
+#include "common/db/db_array.h"
+#include "common/db/db_row.h"
+#include "dispatcher/sql.h"
+#include "dispatcher/store/event_id.h"
+#include <string.h>
+
+// The statements of a round, in their order. Deliveries come after other ends, so one success in a round leaves the
+// subscription marked as well.
+enum part { FINISH, FINISH_DELIVERED, UNBLOCK, ALERT, RETURN, RENEW, DISABLE, CLAIM, CLAIM_ORDERED, PARTS };
+
+static const struct {
+    const struct db_statement *statement;
+    int arrays; // its first parameters: one array for each column
+} part_table[PARTS] = {
+    [FINISH] = {&sql_job_finish, ROUND_PG_COLUMNS},
+    [FINISH_DELIVERED] = {&sql_job_finish_delivered, 13},
+    [UNBLOCK] = {&sql_job_unblock, 2},
+    [ALERT] = {&sql_job_poisoned, 3},
+    [RETURN] = {&sql_job_return, 3},
+    [RENEW] = {&sql_job_renew, 3},
+    [DISABLE] = {&sql_subscription_disable, 1},
+    [CLAIM] = {&sql_job_claim, 5},
+    [CLAIM_ORDERED] = {&sql_job_claim_ordered, 5},
+};
+
+// ---- writing
+
+// Adds numbers to the columns from `column` on, and returns the next column.
+#define PUT(column, ...)                                                                                               \
+    put(column, (const int64_t[]){__VA_ARGS__}, sizeof(const int64_t[]){__VA_ARGS__} / sizeof(int64_t))
+static struct buffer *put(struct buffer *column, const int64_t *numbers, size_t count) {
+    for (size_t i = 0; i < count; i++) {
+        db_array_int(column++, numbers[i]);
+    }
+    return column;
+}
+
+static void put_attempt(struct round_pg *pg, enum part part, const struct job_end *end) {
+    const struct attempt_outcome *outcome = &end->outcome;
+    struct buffer *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token, end->attempt,
+                                (int64_t)(pg->now_ms - end->started_ms));
+    db_array_number(column++, outcome->dns_ms);
+    db_array_number(column++, outcome->connect_ms);
+    db_array_number(column++, outcome->tls_ms);
+    db_array_number(column++, outcome->first_byte_ms);
+    db_array_number(column++, outcome->total_ms);
+    if (outcome->status > 0) {
+        db_array_int(column++, outcome->status);
+    } else {
+        db_array_null(column++);
+    }
+    db_array_text(column++, outcome->peer);
+    db_array_text(column++, outcome->response_head);
+    if (part == FINISH) {
+        db_array_text(column++, end->fate == JOB_DELIVERED ? "delivered" : job_state_names[end->fate]);
+        db_array_int(column++, (int64_t)end->delay_ms);
+        db_array_text(column++, attempt_class_name(outcome->class));
+        db_array_text(column++, outcome->error);
+        db_array_int(column++, (int64_t)end->pause_ms);
+        db_array_text(column++, end->subject);
+        db_array_int(column, end->uncounted);
+    }
+}
+
+// Adds a row if this end needs the part.
+static void put_end(struct round_pg *pg, enum part part, const struct job_end *end) {
+    bool only_delivered = end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error &&
+                          !end->pause_ms && !end->subject;
+    if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
+        put_attempt(pg, part, end);
+    } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
+        db_array_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
+    } else if (part == ALERT && end->fate == JOB_POISONED) {
+        PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt);
+    } else if (part == DISABLE && end->outcome.disable_subscription) {
+        PUT(pg->columns, end->ref.subscription_id);
+    }
+}
+
+static void put_rows(struct round_pg *pg, enum part part, const struct job_round *round) {
+    if (part == RETURN || part == RENEW) {
+        const struct job_ref *refs = part == RETURN ? round->returns : round->renewals;
+        for (size_t i = 0; i < (part == RETURN ? round->return_count : round->renewal_count); i++) {
+            PUT(pg->columns, refs[i].subscription_id, refs[i].event_seq, refs[i].token);
+        }
+    } else if (part >= CLAIM) {
+        for (size_t i = 0; i < round->claim_count; i++) {
+            const struct job_claim *claim = &round->claims[i];
+            if (claim->ordered == (part == CLAIM_ORDERED)) {
+                PUT(pg->columns, claim->subscription_id, claim->slots, claim->lease_ms, claim->lowest, claim->highest);
+            }
+        }
+    } else {
+        for (size_t i = 0; i < round->end_count; i++) {
+            put_end(pg, part, round->ends[i]);
+        }
+    }
+}
+
+void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
+    const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
+               *grace = DB_INT(round->throttle_grace_ms);
+    const char *const scalars[PARTS][4] = {
+        [RENEW] = {DB_INT(round->lease_ms)}, [CLAIM] = {token, bytes, grace}, [CLAIM_ORDERED] = {token, bytes, grace}};
+    pg->sent = 0;
+    pg->now_ms = now_ms;
+    for (enum part part = FINISH; part < PARTS; part++) {
+        const char *values[ROUND_PG_COLUMNS];
+        int count = part_table[part].arrays;
+        for (int i = 0; i < count; i++) {
+            db_array_begin(&pg->columns[i]);
+        }
+        put_rows(pg, part, round);
+        if (pg->columns[0].length == strlen("{")) {
+            continue;
+        }
+        for (int i = 0; i < count; i++) {
+            values[i] = db_array_end(&pg->columns[i]);
+        }
+        for (const char *const *scalar = scalars[part]; *scalar; scalar++) {
+            values[count++] = *scalar;
+        }
+        db_batch_add(batch, part_table[part].statement, count, values);
+        pg->sent |= 1u << part;
+    }
+}
+
+// ---- reading
+
+static void read_ref(struct buffer *refs, const PGresult *result, int row) {
+    struct job_ref ref = {db_int(result, row, 0), db_int64(result, row, 1),
+                          PQnfields(result) > 2 ? db_int64(result, row, 2) : 0};
+    buffer_append(refs, &ref, sizeof ref);
+}
+
+// The data of a row change is its address. Its type is "TABLE.OP".
+static void write_address(struct buffer *text, const char *type, const char *op, const char *key) {
+    buffer_text(text, "{\"table\":");
+    buffer_json_string(text, type, strlen(type) - strlen(op) - 1);
+    buffer_text(text, ",\"key\":");
+    buffer_json_string(text, key, strlen(key));
+    buffer_format(text, ",\"op\":\"%s\"}", op);
+}
+
+// A job whose event exists adds three strings to pg->texts: id, time, and data for the case that the row has none.
+static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
+    enum {
+        ID,
+        SEQ,
+        ATTEMPT,
+        UNCOUNTED,
+        LOST,
+        LOST_ALONE,
+        OCCURRED,
+        TYPE,
+        SUBJECT,
+        OP,
+        KEY,
+        DATA,
+        TOO_LARGE,
+        THROTTLED
+    };
+    const char *op = db_text(result, row, OP);
+    struct claimed_job job = {.subscription_id = db_int(result, row, ID),
+                              .event_seq = db_int64(result, row, SEQ),
+                              .attempt = db_int(result, row, ATTEMPT),
+                              .uncounted = db_int(result, row, UNCOUNTED),
+                              .lost = db_int(result, row, LOST),
+                              .lost_alone = db_int(result, row, LOST_ALONE),
+                              .type = db_text(result, row, TYPE),
+                              .subject = db_text(result, row, SUBJECT),
+                              .data = op ? NULL : db_text(result, row, DATA),
+                              .too_large = db_int64(result, row, TOO_LARGE),
+                              .throttled_long = db_bool(result, row, THROTTLED)};
+    buffer_append(&pg->claimed, &job, sizeof job);
+    if (!job.type) {
+        return;
+    }
+    char id[EVENT_ID_BYTES], time[EVENT_TIME_BYTES];
+    int64_t occurred_us = db_int64(result, row, OCCURRED);
+    event_id_write(id, occurred_us, job.event_seq);
+    event_time_write(time, occurred_us);
+    buffer_append(&pg->texts, id, sizeof id);
+    buffer_append(&pg->texts, time, sizeof time);
+    if (op) {
+        write_address(&pg->texts, job.type, op, PQgetvalue(result, row, KEY));
+    } else {
+        buffer_text(&pg->texts, "{}");
+    }
+    buffer_char(&pg->texts, '\0');
+}
+
+// This waits until all rows are read, because the buffer moves while it grows.
+static void point_at_texts(struct claimed_job *jobs, size_t count, const char *text) {
+    for (size_t i = 0; i < count; i++) {
+        if (jobs[i].type) {
+            jobs[i].event_id = text;
+            jobs[i].occurred_at = text + EVENT_ID_BYTES;
+            text += EVENT_ID_BYTES + EVENT_TIME_BYTES;
+            jobs[i].data = jobs[i].data ? jobs[i].data : text;
+            text += strlen(text) + 1;
+        }
+    }
+}
+
+struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const *results) {
+    buffer_clear(&pg->ended);
+    buffer_clear(&pg->renewed);
+    buffer_clear(&pg->claimed);
+    buffer_clear(&pg->texts);
+    for (enum part part = FINISH; part < PARTS; part++) {
+        const PGresult *result = (pg->sent & 1u << part) ? *results++ : NULL;
+        for (int row = 0; result && row < PQntuples(result); row++) {
+            if (part >= CLAIM) {
+                read_claimed(pg, result, row);
+            } else if (part == FINISH || part == FINISH_DELIVERED || part == RENEW) {
+                read_ref(part == RENEW ? &pg->renewed : &pg->ended, result, row);
+            }
+        }
+    }
+    struct claimed_job *claimed = (void *)pg->claimed.bytes;
+    point_at_texts(claimed, pg->claimed.length / sizeof *claimed, pg->texts.bytes);
+    return (struct job_round_result){.ended = (const void *)pg->ended.bytes,
+                                     .ended_count = pg->ended.length / sizeof(struct job_ref),
+                                     .renewed = (const void *)pg->renewed.bytes,
+                                     .renewed_count = pg->renewed.length / sizeof(struct job_ref),
+                                     .claimed = claimed,
+                                     .claimed_count = pg->claimed.length / sizeof *claimed};
+}
+
+void round_pg_free(struct round_pg *pg) {
+    for (int i = 0; i < ROUND_PG_COLUMNS; i++) {
+        buffer_free(&pg->columns[i]);
+    }
+    buffer_free(&pg->ended);
+    buffer_free(&pg->renewed);
+    buffer_free(&pg->claimed);
+    buffer_free(&pg->texts);
+}
