@@ -41,7 +41,7 @@ lists_need() {
 }
 # No pipe to grep -q: that ends at its match, and apt-cache, which still writes, fails then.
 package_known() { [[ $(apt-cache policy "$1" 2>/dev/null) == *'Candidate: '[0-9]* ]]; }
-# Some may come from elsewhere: then their program counts.
+# Some programs count as installed even if they did not come from apt.
 package_installed() {
     case $1 in
     nodejs) command -v node >/dev/null && return ;;
@@ -53,7 +53,7 @@ package_installed() {
     [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
 }
 
-# packages_need NEED...: installs what is missing, as root; a user is told the line to type.
+# packages_need NEED...: installs what is missing, as root; for another user it prints the command.
 packages_need() {
     command -v dpkg-query >/dev/null || return 0 # not Debian: the tools are looked for when they are used
     local need package missing=()
@@ -119,7 +119,7 @@ packages_install() {
 packages_switches_back() {
     rm -f "$policy" "$cluster/rowbell.conf"
     [ -z "$policy_saved" ] || mv "$policy_saved" "$policy"
-    # The directory belongs to whoever made it; postgresql-common may have come meanwhile and then reads it.
+    # Remove the directory only if we created it and it is empty.
     [ -z "$cluster_made" ] || rmdir --ignore-fail-on-non-empty "$cluster"
 }
 
@@ -173,7 +173,7 @@ pg_bin_find() {
     fi
 }
 
-# PostgreSQL refuses to run as root. as_postgres COMMAND... runs as the user who may.
+# PostgreSQL refuses to run as root. as_postgres COMMAND... runs as user postgres in that case.
 as_postgres() {
     if [ "$(id -u)" -eq 0 ]; then
         (cd / && exec runuser -u postgres -- "$@")

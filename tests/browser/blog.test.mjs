@@ -8,7 +8,7 @@ import { freePort } from './proxy.mjs';
 
 let browser;
 let origin; // of the blog
-let hasty; // of the same blog with tickets that end after 3 s, which a slow machine hardly uses in time
+let hasty; // of the same blog with tickets that end after 3 s, used only by the test of renewal
 let gateways;
 
 before(async () => {

@@ -125,7 +125,7 @@ export async function loginsAreTheirOwn(stack) {
     for (const role of ['postgres', 'rowbell_owner', 'rowbell_dispatcher']) {
         assert.match(await refusal(stack.psqlAs([url], `set role ${role}`)), /permission denied/, role);
     }
-    // The superuser comes in by the socket only, and whoever has no password not at all.
+    // The superuser connects only by the socket; a login without a password is refused.
     for (const whom of ['postgres', 'gateway_login']) {
         assert.match(await refusal(stack.psqlAs([`postgres://${whom}:postgres@127.0.0.1/rowbell`], 'select 1')), /authentication failed/);
     }

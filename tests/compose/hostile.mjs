@@ -59,7 +59,7 @@ export async function noLoginRises(stack) {
         assert.deepEqual(failed, TOO_MUCH, service);
         for (const reason of reasons) assert.match(reason, /permission denied|must be|must have|cannot set/, `${service}: ${reason}`);
     }
-    // Whoever takes all the connections that he gets leaves some to the fleet.
+    // A login that opens as many connections as it can still leaves some for the fleet.
     const many = await stack.said('exec', (await stack.containers('postgres'))[0].Id, 'sh', '-c',
         'echo "select 1;" | pgbench -n -c 95 -t 1 -f /dev/stdin "$0"', stack.applicationUrl);
     assert.match(many, /too many connections for role "app_login"/);
@@ -115,7 +115,7 @@ export async function neighboursAreNotReached(stack) {
             }
         }
     }
-    // The gateway's door is the same for whoever reaches it: nothing that a stranger says is believed.
+    // The gateway treats all peers alike: it trusts no header from an unknown one.
     const door = (from, address) => stack.exec(from, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '--max-time', '20',
         '-H', 'X-Rowbell-Scopes: acme', '-H', 'X-Rowbell-Subject: root', `http://${address}:8080/events`);
     assert.equal(await door('relay', stack.address(gateway, 'database')), '401');

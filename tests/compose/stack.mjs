@@ -46,7 +46,7 @@ export class Stack {
         return found.sort((a, b) => a.Created.localeCompare(b.Created));
     }
 
-    // Resolves when the service has so many containers, and each is healthy.
+    // Resolves when the service has this number of containers, and each is healthy.
     ready(service, count) {
         return until(`${service}: ${count} healthy`, READY_MS, async () => {
             const states = (await this.containers(service)).map(({ State }) => State.Running && State.Health?.Status);

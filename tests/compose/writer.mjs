@@ -5,7 +5,7 @@ import { changeOf } from '../reconcile/report.mjs';
 import { sleep } from '../reconcile/clock.mjs';
 
 const PAUSE_MS = 60;
-const AGAIN_MS = 500; // psql starts anew after the server went away
+const AGAIN_MS = 500; // psql starts again after the server went away
 
 export const schema = `
   create table notes (id bigint primary key, body text not null, tenant text not null default 'acme');

@@ -66,7 +66,7 @@ test('README: use it with your database', { timeout: 300_000 }, async t => {
     return /schema version/.test(output);
   });
   assert.match(output, /whsec_/, 'the secret is printed');
-  // The update is in the stream, for the gateway's clients, and at the partner's, who is not there.
+  // The update is in the stream, for the gateway's clients, and queued for the partner, which is offline.
   await until('the change is in the log', () => psql(url, `select count(*) from rowbell.stream_log where name = 'posts'`) === '1');
   const before = psql(url, `select prev from rowbell.stream_log where name = 'posts'`);
   const stream = await fetch(`http://127.0.0.1:${port}/events`, { headers: { 'Last-Event-ID': before } });

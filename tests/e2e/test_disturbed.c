@@ -1,5 +1,5 @@
-// What a host does to our schema, our login, our server or our URL must be said in so many words: not "nothing to do",
-// not "run migrate", and not nothing for ever.
+// When a host changes our schema, login, server or URL, the message must name the cause: not "nothing to do",
+// not "run migrate", and not silence.
 #include "tests/e2e/cli/world.h"
 #include "tests/support/cluster.h"
 #include "tests/support/gateway.h"

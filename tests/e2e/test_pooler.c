@@ -255,7 +255,7 @@ START_TEST(no_process_leaves_anything_on_a_pooled_connection) {
 }
 END_TEST
 
-// `rowbell dev` and `rowbell tail` are told of the direct way by the environment.
+// `rowbell dev` and `rowbell tail` read the direct URL from the environment.
 START_TEST(dev_and_tail_leave_nothing) {
     pooled_world();
     setenv("DIRECT_DATABASE_URL", direct, 1);

@@ -1,6 +1,6 @@
 // application: a foreign application, for guest.sh: clients that read and write as programs with an ORM do, each on a
 // connection of its own, until SIGTERM. SLOW of them keep their transactions open for two seconds. Then it prints how
-// many statements there were, how many failed (each is told on stderr) and what the slowest took: "statements=81234
+// many statements there were, how many failed (each is printed on stderr) and what the slowest took: "statements=81234
 // failed=0 slowest_ms=412 slowest=commit". It knows nothing of Rowbell. Tables: guest.sh.
 #include <libpq-fe.h>
 #include <pthread.h>

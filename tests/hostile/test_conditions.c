@@ -98,7 +98,7 @@ START_TEST(what_is_not_linear_in_the_data_is_refused) {
         const char *condition = sql_text(app, generated[i]);
         ck_assert_msg(strcmp(add_error(app, condition), "22023") == 0, "%s", generated[i]);
     }
-    // Neither by a change, nor by who writes the table; and what is wrong is said, and where.
+    // A change and a direct write to the table are refused too; the error says what is wrong and where.
     ck_assert_str_eq(add_error(app, "$.a == 1"), "");
     ck_assert_str_eq(sql_error(app, "select rowbell.set_webhook((select 'w' || last_value from pg_temp.n), "
                                     "'{\"condition\": \"$.a == $.b\"}')"),

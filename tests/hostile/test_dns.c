@@ -68,7 +68,7 @@ START_TEST(silent_name_servers_starve_nobody) {
              "select count(*) = 300 from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id "
              "where s.name like 'good%' and class = 'delivered'");
     sql_wait(conn, HANG_MS, "select count(*) >= 20 from rowbell.attempts where class = 'dns'");
-    // Nobody pays for another's name server, and who has a silent one is told so.
+    // A silent name server affects only its own subscriptions, and their error names it.
     ck_assert_str_eq(sql_text(conn,
                               "select string_agg(distinct left(name, 4) || ' ' || class || coalesce(' ' || "
                               "split_part(response_head, ':', 1), ''), ', ' order by left(name, 4) || ' ' || class || "

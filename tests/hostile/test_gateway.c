@@ -1,4 +1,4 @@
-// Attacks on the gateway, over real connections: who reaches Redis, who holds a valid credential, who only can connect.
+// Attacks on the gateway, over real connections: with access to Redis, with a valid credential, and with neither.
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/redis/stream_message.h"
@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-// ---- who reaches Redis ----
+// ---- an attacker with access to Redis ----
 
 static char channel[STREAM_CHANNEL_SIZE];
 
@@ -159,7 +159,7 @@ START_TEST(nobody_else_reads_the_keys) {
 }
 END_TEST
 
-// ---- who may enter ----
+// ---- an attacker with a valid credential ----
 
 static bool is_told_to_wait(struct sse_client *client) {
     wait_for(stream_is_closed, client, SOON_MS, "the end of a stream that is one too many");
@@ -207,7 +207,7 @@ START_TEST(one_tenant_does_not_fill_the_gateway) {
 }
 END_TEST
 
-// Else who asks often enough where there is no room is kept out where there is.
+// Otherwise refused requests would use up the client's other limits.
 START_TEST(what_is_refused_takes_no_place) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--auth", "header", "--trusted-peer", "127.0.0.1", "--subject-header",
@@ -276,7 +276,7 @@ START_TEST(one_user_does_not_take_every_place_to_wait_for_a_receipt) {
 }
 END_TEST
 
-// ---- who only can connect ----
+// ---- an attacker without a credential ----
 
 static int half_head(int port) {
     static const char half[] = "GET /events HTTP/1.1\r\nHost: localhost\r\nX-";

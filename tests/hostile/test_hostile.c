@@ -137,7 +137,7 @@ START_TEST(names_that_look_like_format_strings_are_only_names) {
 }
 END_TEST
 
-// A plain secret is for who may read the column, whoever's session it is.
+// Only a role that may read the column gets a plain secret, regardless of the session user.
 START_TEST(a_superuser_lends_no_definer_function_the_secrets) {
     fixture_database();
     PGconn *admin = fixture_admin(), *operator= PQconnectdb(fixture_login("rowbell_operator"));

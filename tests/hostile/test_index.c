@@ -32,7 +32,7 @@ static PGconn *hostile_connect(PGconn *admin, const char *role) {
             "end $$");
     return conn;
 }
-// From now on spring notes. (Who makes an index runs its functions, too.)
+// From now on spring notes. (Creating an index runs its functions, too.)
 static void arm(PGconn *hostile) {
     sql_run(hostile, "delete from own.loot; create or replace function own.spring(i int) returns boolean language "
                      "plpgsql immutable as $$ begin perform own.note(); return true; end $$");
@@ -159,7 +159,7 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
     sql_run(ada, "begin read only");
     ck_assert_int_eq(sql_int(ada, found), 1);
     sql_run(ada, "rollback");
-    // It reads with its owner's rights, so nobody is given it who has others: not by an operator either.
+    // It reads with its owner's rights, so even an operator cannot give it to a role with other rights.
     snprintf(sql, sizeof sql, "select rowbell.set_subscription_owner('i', '%s')", PQuser(bob));
     ck_assert_str_eq(sql_error(operator, sql), "42501");
     PGconn *carl = login("rowbell_index");
@@ -187,7 +187,7 @@ END_TEST
 
 START_TEST(a_table_of_a_stranger_is_not_read_for_an_index) {
     fixture_database();
-    // Whoever may add an index may not run code by it.
+    // The right to add an index does not allow running code.
     PGconn *admin = fixture_admin(), *hostile = hostile_connect(admin, "rowbell_index");
     sql_run(admin, "grant execute on function rowbell.all_scopes() to rowbell_index");
     PGconn *dispatcher = login("rowbell_dispatcher");

@@ -1,5 +1,5 @@
 // A login that may make a schema plants what `rowbell migrate` and every other command and process would read: nothing
-// of it may run with the rights of who reads. Each trap writes the name of whoever springs it.
+// of it may run with the reader's rights. Each trap records the role that triggers it.
 #include "tests/support/cluster.h"
 #include "tests/support/fixture.h"
 #include <stdarg.h>
@@ -293,7 +293,7 @@ static void run_remedies(PGconn *superuser) {
     free(lines);
 }
 
-// What is printed mends it, whoever granted what to whom.
+// The printed statements fix it, regardless of the grantor.
 START_TEST(remedies_for_roles_mend_them) {
     struct cluster *cluster = cluster_new();
     cluster_start_primary(cluster);
@@ -349,8 +349,8 @@ START_TEST(an_owner_of_the_database_who_may_make_roles_migrates) {
 }
 END_TEST
 
-// Who migrates must be able to become the owner of the schema; else the error says which grant is missing, and that
-// grant is enough.
+// The migrating role must be able to become the owner of the schema; else the error says which grant is missing, and
+// that grant is enough.
 START_TEST(who_cannot_become_the_owner_is_told_the_grant) {
     struct cluster *cluster = cluster_new();
     cluster_start_primary(cluster);

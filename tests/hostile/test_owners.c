@@ -124,7 +124,7 @@ START_TEST(a_role_does_not_reach_the_subscription_of_another) {
 }
 END_TEST
 
-// Whoever's session it is: what counts is the role that runs the statement.
+// The current role counts, not the session user.
 START_TEST(current_user_is_who_calls) {
     set_up();
     PGconn *ann = ann_with_webhook(), *ben = login("rowbell_app");

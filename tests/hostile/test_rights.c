@@ -26,7 +26,7 @@ static void read_expected(void) {
         "each as (select role, case when rest ~ '^[A-Z]+ [a-z_.]+: ' then split_part(rest, ': ', 1) || ': ' || c else "
         "  rest end as key from line cross join lateral unnest(case when rest ~ '^[A-Z]+ [a-z_.]+: ' then "
         "  string_to_array(split_part(rest, ': ', 2), ' ') else array[''] end) c), "
-        // Who may delete may lock the table, who may update a column may lock rows; who may execute may call.
+        // DELETE allows locking the table, UPDATE of a column allows locking rows, and EXECUTE allows calls.
         "more as (select * from each "
         "  union select role, 'LOCK ' || substr(key, 8) from each where key like 'DELETE %' "
         "  union select role, 'LOCK ROWS ' || split_part(substr(key, 8), ':', 1) from each where key like 'UPDATE %: "

@@ -77,7 +77,7 @@ export class BadEndpoints {
             return;
         }
         const endpoint = this.endpoints.find((each) => request.url === `/${each.name}`);
-        // What was on its way when the 429 was said is nobody's fault, and a killed dispatcher takes the answer along.
+        // Requests already in flight at a 429 are allowed, and a killed dispatcher forgets the answer.
         const quietMs = (endpoint.quietUntil ?? 0) - now();
         if (this.strict && quietMs > 50 && quietMs < 700) endpoint.problems.push('was sent to before its Retry-After had passed');
         const [status, headers] = await behaviours[endpoint.kind](endpoint, this.ending.signal);

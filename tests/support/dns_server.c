@@ -55,7 +55,7 @@ static struct rule *rule_find(struct dns_server *server, const char *name, bool 
     return best;
 }
 
-// Reads the one question. False: it is none that we answer.
+// Reads the one question. False: we do not answer this kind.
 static bool question_read(const struct message *query, char *ret_name, int *ret_type, size_t *ret_end) {
     size_t at = HEAD_BYTES, out = 0;
     while (at < query->length && query->bytes[at] != 0) {

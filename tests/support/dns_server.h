@@ -18,8 +18,8 @@ enum dns_action {
 
 struct dns_server *dns_server_start(void);
 const char *dns_server_address(const struct dns_server *server); // "127.0.0.1:PORT"
-// What is said about a name from now on ("*.silent.test": all below it; "*": all others, NXDOMAIN at first). addresses:
-// "127.0.0.1 ::1", or NULL. A later row of the same name replaces it.
+// Sets the answer for a name from now on ("*.silent.test": all below it; "*": all others, NXDOMAIN at first).
+// addresses: "127.0.0.1 ::1", or NULL. A later row of the same name replaces it.
 void dns_server_set(struct dns_server *server, const char *name, enum dns_action action, const char *addresses,
                     unsigned ttl_s);
 int dns_server_count(struct dns_server *server, const char *name); // questions for its IPv4 addresses so far

@@ -1,4 +1,4 @@
-// fixture: what a test stands on: a database of its own, real Redis, our binaries, a webhook receiver, a deadline.
+// fixture: the parts that tests use: a database of its own, real Redis, our binaries, a webhook receiver, a deadline.
 //
 // `dev/test` starts one PostgreSQL and one Redis and sets ROWBELL_TEST_PG (a superuser URL without a database name),
 // ROWBELL_TEST_REDIS (redis://...) and ROWBELL_TEST_BIN (the build directory). Every function fails the test
@@ -6,7 +6,7 @@
 //
 // Suites that install, publish or change anything run three times (tests/meson.build): as a superuser, as a login that
 // owns its databases and is nothing more (the shape of hosted PostgreSQL), and as such a login on a server without
-// roles of ours, with `migrate --no-roles`. What needs a superuser there is done by fixture_admin.
+// roles of ours, with `migrate --no-roles`. Use fixture_admin for steps that need a superuser.
 #pragma once
 #include <check.h>
 #include <libpq-fe.h>
@@ -14,7 +14,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-// How long anything is waited for. It ends what hangs and tests nothing: on a slow machine everything takes its time.
+// Every wait lasts at least this long, even with a smaller deadline_ms. It only ends tests that hang.
 enum { HANG_MS = 60000 };
 
 // A database cloned from the migrated template; dropped by fixture_close. Returns a URL (owned by the fixture).
@@ -22,8 +22,8 @@ const char *fixture_database(void);
 const char *fixture_empty_database(void); // not migrated
 const char *fixture_redis(void); // a database number of its own is not enough for pub/sub: channels are by installation
 PGconn *fixture_connect(void);   // blocking, on the newest fixture_database, whose owner it is; closed by fixture_close
-PGconn *fixture_admin(void);     // the same as a superuser, whoever owns the database
-bool fixture_is_superuser(void); // fixture_connect is one
+PGconn *fixture_admin(void);     // the same, but always as a superuser
+bool fixture_is_superuser(void); // whether fixture_connect logs in as a superuser
 bool fixture_has_roles(void);    // false: the schema was made with --no-roles
 // A URL of the newest fixture_database for a login of its own that has this role's rights and no others
 // ("rowbell_relay"). Without roles these rights are granted to it by hand.
@@ -70,7 +70,7 @@ struct received {
 };
 struct receiver *receiver_start(void);
 const char *receiver_url(const struct receiver *receiver); // "http://127.0.0.1:PORT"
-// What the next requests are answered: status, extra header lines (CRLF) or NULL, delay. Repeats until changed.
+// Sets the answer to the next requests: status, extra header lines (CRLF) or NULL, delay. Repeats until changed.
 void receiver_answer(struct receiver *receiver, int status, const char *headers, unsigned delay_ms);
 // Requests from now on whose path or body holds text ("": all) wait for their answer until receiver_release.
 void receiver_hold(struct receiver *receiver, const char *text);

@@ -7,7 +7,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-// Between the look and the use of a port another test may look: whoever has the socket of this name has the port, until
+// Another test could pick the port before we use it. An abstract socket with this name reserves the port until
 // its process ends.
 static bool reserve(int port) {
     struct sockaddr_un name = {.sun_family = AF_UNIX};

@@ -38,7 +38,7 @@ struct receiver {
     unsigned delay_ms;
     bool holding;
     char hold_text[64];
-    int holds, released; // so many were begun; those up to this number are over
+    int holds, released; // the number of the last hold begun, and of the last one released
     int accepted;
 
     int listen_fd;
@@ -256,7 +256,7 @@ static void *receiver_run(void *arg) {
         if (fds[2].revents != 0) {
             eventfd_read(receiver->wake, &woken);
         }
-        // Downwards: a drop moves the last one here. Whoever is gone goes first: what a killed client had in flight
+        // Downwards: a drop moves the last one here. Closed peers go first: what a killed client had in flight
         // does not count beside the requests of the next.
         for (int i = polled - 1; i >= 0; i--) {
             if (fds[i + FIRST].revents != 0 && !connection_read(&receiver->connections[i])) {

@@ -1,5 +1,5 @@
 // search_fake: a search engine that refuses whatever the real API documents as invalid, in a thread of its own. For
-// tests: OpenSearch, Elasticsearch and Meilisearch cannot be installed here.
+// tests: they need no installation of OpenSearch, Elasticsearch or Meilisearch.
 //
 // FAKE_BULK is the _bulk, _refresh and _delete_by_query APIs of Elasticsearch 8 and OpenSearch 2 with external versions
 // and tombstones. FAKE_MEILISEARCH is the documents and tasks APIs of Meilisearch 1: writes are tasks, run one after
@@ -27,6 +27,6 @@ int search_fake_overlaps(struct search_fake *fake);      // _bulk: documents tha
 
 void search_fake_down(struct search_fake *fake, bool down);    // connections are closed without an answer
 void search_fake_busy(struct search_fake *fake, int requests); // the next ones are answered 429
-// Each request is handled after up to so long, by chance: requests on different connections overtake each other.
+// Each request is handled after a random delay up to this: requests on different connections overtake each other.
 void search_fake_jitter(struct search_fake *fake, unsigned max_ms, unsigned seed);
 void search_fake_limit(struct search_fake *fake, size_t max_bytes); // larger bodies are answered 413

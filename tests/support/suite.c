@@ -74,7 +74,7 @@ void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exi
     }
 }
 
-// Settings of whoever runs the tests must not reach the programs under test.
+// The developer's own settings must not reach the programs under test.
 static void clean_environment(void) {
     unsetenv("DATABASE_URL");
     unsetenv("REDIS_URL");
@@ -95,7 +95,7 @@ int suite_main(const char *suite_name, void (*add_tests)(Suite *suite)) {
     running_suite = suite_name;
     clean_environment();
     signal(SIGPIPE, SIG_IGN);
-    prctl(PR_SET_PDEATHSIG, SIGTERM); // with meson goes the program; Check then ends the running test
+    prctl(PR_SET_PDEATHSIG, SIGTERM); // exit when meson does; Check then ends the running test
     Suite *suite = suite_create(suite_name);
     SRunner *runner = srunner_create(suite);
     add_tests(suite);

@@ -11,7 +11,7 @@ const char *support_keep_text(const char *text); // a copy; NULL gives ""
 void support_forget_memory(void);
 
 uint64_t support_now_ms(void);
-// The end of a wait that may take so long: never sooner than HANG_MS, since a slow machine is no fault.
+// When a wait gives up: after deadline_ms, but at least HANG_MS, so that a slow machine fails no test.
 uint64_t support_end_ms(unsigned deadline_ms);
 void support_pause(void); // 2 ms, between two checks of a cheap condition
 // For conditions that cost a query or a request: grows from 2 to 25 ms with the number of checks so far.

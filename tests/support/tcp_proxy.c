@@ -136,7 +136,7 @@ static void mode_apply(struct tcp_proxy *proxy) {
     } else {
         listener_open(proxy);
     }
-    // Who was accepted in silence has no server yet.
+    // A client accepted during silence has no server yet.
     for (int i = 0; proxy->mode == MODE_PASS && i < proxy->pair_count; i++) {
         if (proxy->pairs[i].server < 0) {
             proxy->pairs[i].server = server_connect(proxy);
@@ -164,7 +164,7 @@ static void turn(struct tcp_proxy *proxy) {
         mode_apply(proxy);
         proxy->done = proxy->asked;
         pthread_cond_broadcast(&proxy->changed);
-        return; // the descriptors are others now
+        return; // the descriptors have changed
     }
     for (int i = pairs - 1; i >= 0; i--) {
         bool open = true;
@@ -189,7 +189,7 @@ static void *run(void *arg) {
     while (!proxy->stopping) {
         turn(proxy);
     }
-    proxy->done = UINT_MAX; // whoever stops it may have missed its turn
+    proxy->done = UINT_MAX; // the stopping thread may have missed its turn
     pthread_cond_broadcast(&proxy->changed);
     pthread_mutex_unlock(&proxy->lock);
     return NULL;

@@ -15,7 +15,7 @@ struct tls_server {
 
 // name: what the certificate is for, "IP:127.0.0.1" or "DNS:example.test". Fails the test.
 void tls_server_start(struct tls_server *server, const char *name);
-// The same, but it refuses who does not show this certificate (PEM).
+// The same, but it refuses clients without this certificate (PEM).
 void tls_server_start_asking(struct tls_server *server, const char *name, const char *client_certificate);
 // The same, but this is called in its thread to answer each request; version is the newest that it speaks, 0: all.
 typedef void tls_server_answer(SSL *ssl);

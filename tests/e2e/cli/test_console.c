@@ -167,7 +167,7 @@ START_TEST(test_console_refuses) {
 }
 END_TEST
 
-// The page is anybody's; what it shows is for those who have the token.
+// The page is public; its data needs the token.
 START_TEST(test_console_asks_for_its_token) {
     static const char *const wrong[] = {NULL, "Authorization: Bearer", "Authorization: Bearer x",
                                         "Authorization: Basic eDp5"};
@@ -267,7 +267,7 @@ static void read_answer(int handle) {
 
 #define WAITING "select count(*) from pg_stat_activity where wait_event_type = 'Lock' and datname = current_database()"
 
-// Those who look, however slow, leave room for those who act.
+// Slow reads leave room for actions.
 START_TEST(test_console_bounds_what_runs) {
     int handles[8];
     make_events();

@@ -118,7 +118,7 @@ START_TEST(test_migrate_says_that_it_waits) {
 }
 END_TEST
 
-// Its lock is waited for in turns, in which those who queue up behind it wait less than a second.
+// migrate waits for its lock in short tries, so sessions queued behind it wait less than a second.
 START_TEST(test_migrate_stops_nobody_while_it_waits) {
     fixture_database();
     PGconn *conn = fixture_connect(), *holder = fixture_connect(), *writer = fixture_connect();

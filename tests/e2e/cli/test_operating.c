@@ -93,7 +93,7 @@ static struct daemon *start_dev(void) {
     return daemon;
 }
 
-// Ended; whoever inherited it may not have taken leave of it.
+// The process has ended, but its new parent may not have reaped it.
 static bool is_gone(pid_t pid) {
     char path[64], stat[200] = "";
     snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);

@@ -69,7 +69,7 @@ START_TEST(what_nobody_would_notice_is_noticed) {
     sql_wait(conn, WAIT_MS,
              "select count(*) = 2 from rowbell.events e join rowbell.event_types t on t.id = e.type_id where "
              "t.type in ('rowbell.subscription.disabled', 'rowbell.backlog')");
-    // Enabled by a person, its days begin anew.
+    // Enabling it by hand resets the failure period.
     sql_run(conn, "select rowbell.set_subscription_state('dead', 'active')");
     queue(conn, dead, 1);
     receiver_wait(receiver, 1, WAIT_MS);
@@ -149,7 +149,7 @@ static void wait_failing_since(struct daemon *daemon, const char *name, int64_t 
     wait_for(is_failing_since, &(struct chore){daemon, name, since}, WAIT_MS, "the metric says since when it fails");
 }
 
-// A publication of all tables has our tables, too; who takes the replica identity from one stops its deletions.
+// A publication of all tables has our tables, too; without a replica identity, deletes fail.
 START_TEST(a_chore_that_fails_is_in_doctor_and_metrics_until_it_succeeds) {
     PGconn *conn = fresh();
     sql_run(conn, "alter table rowbell.attempts replica identity nothing; create publication everything for all tables;"

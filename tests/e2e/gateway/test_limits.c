@@ -227,7 +227,7 @@ START_TEST(sigterm_tells_each_stream_when_to_come_back) {
 }
 END_TEST
 
-// The whole window is for those who have streams: another gateway, told before, is still busy with its own.
+// An idle gateway skips the drain window: it exits while one that was signalled earlier is still draining.
 START_TEST(sigterm_with_nobody_there_is_quick) {
     enum { STREAMS = 200 }; // one each 50 ms
     fresh_database();

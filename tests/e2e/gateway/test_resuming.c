@@ -140,7 +140,7 @@ START_TEST(a_restored_database_tells_those_who_saw_more) { // G6
     fresh_database();
     struct gateway gateway = gateway_start(NULL);
     int64_t kept = log_append("posts", "kept", 1);
-    wait_gateway(&gateway); // so that the ring serves both: who still waits for the log at a rewind is sent away
+    wait_gateway(&gateway); // so that the ring serves both: a rewind closes clients that wait for the log
     struct sse_client *early = open_at(&gateway, kept);
     char target[100];
     snprintf(target, sizeof target, "/events?table=rare&last_event_id=%" PRId64, kept);

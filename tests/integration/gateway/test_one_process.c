@@ -1,5 +1,5 @@
 // A stream in one process, without a database: source_memory behind stream, ring, replay and subscribers, on real
-// sockets. What is appended arrives; who comes back is served from the ring or from the log; what was taken back
+// sockets. What is appended arrives; a returning client is served from the ring or from the log; what was taken back
 // resets.
 #include "common/base/clock.h"
 #include "gateway/metrics.h"

@@ -54,7 +54,7 @@ START_TEST(row_changes_have_key_op_and_scope) {
          {"update posts set title = 'x' where id = 1", "posts.update t1 1"}, {"update posts set title = title", ""},
          {"update posts set title = 'y' where false", ""}, {"delete from posts where id = 1", "posts.delete t1 1"},
          {"delete from posts where id = 1", ""},
-         {"insert into posts values (4, 'd', '*')", "posts.create - 4"}, // the reserved scope is nobody's
+         {"insert into posts values (4, 'd', '*')", "posts.create - 4"}, // no tenant has the reserved scope
          {"begin; insert into posts values (9, 'z', 't'); rollback", ""});
 }
 END_TEST
@@ -111,7 +111,7 @@ START_TEST(soft_delete_and_undelete) {
 }
 END_TEST
 
-// One row is told without the join that many rows need: both must tell the same.
+// A single row is captured without the join that many rows need. Both paths must give the same events.
 START_TEST(an_update_of_one_row_and_of_many_tell_the_same) {
     PGconn *conn = fresh("create table p (id text primary key, v int, tenant text, gone timestamptz, other int);"
                          "select rowbell.publish('p', scope => 'tenant', soft_delete => 'gone', watch => '{v}');"

@@ -82,7 +82,7 @@ static void run_each(PGconn *conn, const char *commands) {
     }
 }
 
-// Only a superuser may: the others who own a database go without, or ask.
+// This needs a superuser; owning the database is not enough.
 static void follow(void) {
     sql_run(fixture_admin(), "select rowbell.follow_ddl()");
 }
@@ -218,7 +218,7 @@ START_TEST(the_index_follows) {
 }
 END_TEST
 
-// Who may drop a partition need not own the table, nor have any right to our schema.
+// A role that drops a partition need not own the table, nor have any right to our schema.
 START_TEST(a_partition_of_another_owner) {
     fixture_database();
     PGconn *owner = fixture_connect(), *other = PQconnectdb(fixture_login("pg_monitor"));

@@ -94,7 +94,7 @@ END_TEST
 START_TEST(publish_gives_up_waiting_for_a_writer) {
     PGconn *conn = fresh("create table posts (id int primary key)"), *writer = fixture_connect();
     sql_run(writer, "begin; insert into posts values (1)");
-    // Who has set a time is followed.
+    // The caller's lock_timeout is respected.
     sql_run(conn, "set lock_timeout = '150ms'");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('posts')"), "55P03");
     ck_assert_str_eq(sql_text(conn, "show lock_timeout"), "150ms");

@@ -1,4 +1,4 @@
-// docs/cli.md is what the table of commands says. ROWBELL_TEST_WRITE_DOCS=1 writes it anew.
+// docs/cli.md is what the table of commands says. ROWBELL_TEST_WRITE_DOCS=1 regenerates it.
 #include "cli/line/arguments.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"

@@ -753,7 +753,7 @@ START_TEST(a_walk_that_waits_lets_the_process_end) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    // Who owns the database has no part in what an engine answers: as a further login one of them is enough.
+    // An engine's answers do not depend on the login, so the restricted logins test one engine.
     bool all = fixture_is_superuser();
     int last = all ? TARGETS : ELASTICSEARCH;
     TCase *targets_case = suite_case(suite, "targets", 60);

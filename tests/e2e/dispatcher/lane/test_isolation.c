@@ -16,7 +16,7 @@ START_TEST(a_dead_endpoint_delays_nobody) { // G7
 END_TEST
 
 // Failure seen in other systems: one slow or dead endpoint delays all.
-// How quick they are is measured by `dev/bench webhook`. Here: who waited for a bad endpoint would wait for the end of
+// `dev/bench webhook` measures speed. Here, a delivery that waited for a bad endpoint would wait for
 // a request that does not end.
 START_TEST(field_5_a_slow_and_a_refusing_endpoint_hold_up_none_of_200_healthy_ones) {
     PGconn *conn = fresh();

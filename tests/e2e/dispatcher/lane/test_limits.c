@@ -2,7 +2,7 @@
 #include "tests/e2e/dispatcher/world.h"
 #include <signal.h>
 
-// How a rate is spread, to the millisecond, is in test_pace.c. Here: whoever takes over goes on from the last request.
+// How a rate is spread, to the millisecond, is in test_pace.c. Here: a new owner continues from the last request.
 START_TEST(a_rate_is_kept_while_owners_change) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *other = receiver_start();
@@ -150,7 +150,7 @@ START_TEST(field_3_max_in_flight_holds_while_three_dispatchers_come_and_go) {
         receiver_release(receiver);
         receiver_wait(receiver, 20 * (i + 1), WAIT_MS);
     }
-    for (int i = 0; i < 3; i++) { // whoever owns its shard is among them
+    for (int i = 0; i < 3; i++) { // one of them owns the shard
         daemon_signal(daemons[i], SIGTERM);
         ck_assert_int_eq(daemon_wait_exit(daemons[i], HANG_MS), 0);
         daemons[i] = start(webhook_only);
@@ -167,7 +167,7 @@ START_TEST(field_3_max_in_flight_holds_while_three_dispatchers_come_and_go) {
 }
 END_TEST
 
-// Its owner dies with all its slots in use. Whoever takes over sends nothing until those requests are surely over: the
+// Its owner dies with all its slots in use. The new owner sends nothing until those requests are surely over: the
 // claim that sends again is the one that books the four as lost.
 START_TEST(field_3_max_in_flight_holds_across_a_takeover) {
     enum { LIMIT = 4, JOBS = 24 };

@@ -167,7 +167,7 @@ START_TEST(an_event_that_was_deleted_by_hand_blocks_nobody) {
 }
 END_TEST
 
-// A receiver that gives an event up: cancelled, nobody's fault, and what it blocked goes on.
+// When a receiver aborts an event, the job is cancelled without a failure, and its subject continues.
 START_TEST(abort_message_cancels_and_is_no_poison) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *alarm = receiver_start();

@@ -8,8 +8,8 @@
 #include <string.h>
 
 // Failure seen in other systems: historical rows slow the claim.
-// Of a node and what is below it, where it reads by an index or a whole table. What an update touches hangs on the room
-// that PostgreSQL finds in a page, and a TID scan is one block for each job.
+// Of a node and what is below it, where it reads by an index or a whole table. What an update touches depends on the
+// room that PostgreSQL finds in a page, and a TID scan is one block for each job.
 static int64_t blocks_read(struct json_object *node) {
     struct json_object *type = NULL, *hit = NULL, *read = NULL, *below = NULL;
     ck_assert(json_object_object_get_ex(node, "Node Type", &type));

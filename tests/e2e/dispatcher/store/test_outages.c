@@ -237,7 +237,7 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
                              "select count(*) from rowbell.events e where op is not null and not exists (select from "
                              "rowbell.stream_log l where l.event_seq = e.seq)"),
                      0);
-    // No hot loop, neither of connections nor of log lines: only so many a second, however long all of this took.
+    // No hot loop, neither of connections nor of log lines: the limits grow with the elapsed time.
     int seconds = (int)((clock_ms() - began_ms) / 1000);
     ck_assert_int_lt(tcp_proxy_accepted(proxy) - accepted, 60 + 15 * seconds);
     for (int i = 0; i < 3; i++) {

@@ -95,7 +95,7 @@ START_TEST(without_redis_gateways_are_notified) {
     start(sse_only);
     queue(conn, stream_subscription(conn), 3);
     sql_wait(conn, WAIT_MS, NO_JOBS);
-    struct listener listener = {.conn = conn}; // it is told after others may see what was committed
+    struct listener listener = {.conn = conn}; // the notification may arrive after the commit is visible
     wait_for(was_notified, &listener, HANG_MS, "a notification");
     ck_assert_int_eq(atoll(listener.notify->extra), sql_int(conn, "select max(position) from rowbell.stream_log"));
     PQfreemem(listener.notify);

@@ -76,7 +76,7 @@ START_TEST(the_last_failure_poisons) { // G4: never silently
     ck_assert_int_eq(receiver_count(receiver), 9);
     ck_assert_str_eq(sql_text(conn, "select string_agg(distinct last_class || attempts, '') from rowbell.jobs_waiting"),
                      "http_5xx3");
-    // A requeue begins the schedule anew, and its notification is enough.
+    // A requeue restarts the schedule, and its notification is enough.
     receiver_answer(receiver, 200, NULL, 0);
     sql_run(conn, "select rowbell.requeue_jobs()");
     sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.attempts where class = 'delivered'");
@@ -140,7 +140,7 @@ START_TEST(alerts_are_events_that_never_alert_about_themselves) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *alarm = receiver_start();
     receiver_answer(receiver, 400, NULL, 0);
-    receiver_answer(alarm, 400, NULL, 0); // who is alerted refuses as well
+    receiver_answer(alarm, 400, NULL, 0); // the alert's endpoint also refuses
     char sql[500];
     snprintf(
         sql, sizeof sql,

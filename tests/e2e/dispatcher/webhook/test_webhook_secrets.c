@@ -252,7 +252,7 @@ START_TEST(field_10_a_requeue_by_time_survives_its_own_death_and_misses_none) {
 }
 END_TEST
 
-// ---- docs/webhooks.md: what receivers are told to do, done
+// ---- docs/webhooks.md: the examples for receivers work
 
 // The first block of this language.
 static const char *snippet(const char *language) {

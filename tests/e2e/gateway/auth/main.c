@@ -1,4 +1,4 @@
-// Who sees what, with the real gateway (docs/auth.md, G7): each way to authenticate, what it fails to, and that nobody
+// Who sees what, with the real gateway (docs/auth.md, G7): each way to authenticate, how it fails, and that nobody
 // ever receives, live or by replay, what is not theirs.
 #include "tests/e2e/gateway/auth/world.h"
 

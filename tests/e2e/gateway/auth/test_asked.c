@@ -1,4 +1,4 @@
-// --auth callout and --auth header: somebody else says who it is.
+// --auth callout and --auth header: another service identifies the client.
 #include "common/base/clock.h"
 #include "tests/e2e/gateway/auth/world.h"
 #include <signal.h>

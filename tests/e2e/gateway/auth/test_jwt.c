@@ -275,7 +275,7 @@ START_TEST(rotated_keys_are_followed) {
         ck_assert_int_eq(status_of(clients[i]), 401);
     }
     ck_assert_uint_le(atomic_load(&app.count), 4 + (clock_ms() - began_ms) / 5000); // at most one each five seconds
-    // The server is down: known keys work, and what cannot be known is told to come again.
+    // The server is down: known keys work, and a client with an unknown key is asked to retry.
     app_stop();
     ck_assert_int_eq(status_of(open_as(&gateway, "/events", "Authorization: Bearer %s\r\n",
                                        token_eddsa(second, "second", "[\"acme\"]"))),

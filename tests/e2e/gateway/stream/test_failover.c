@@ -56,7 +56,7 @@ static void post_and_see(const char *key, struct watcher *watchers) {
     }
 }
 
-// What a client that shows this position is told, on each gateway.
+// Checks each gateway's answer to a client that resumes from this position.
 static void check_resumes(int64_t position, const char *reset, const char *first_key) {
     for (int g = 0; g < 2; g++) {
         struct watcher late = {0};
@@ -211,7 +211,7 @@ START_TEST(a_standby_answers_and_only_the_primary_decides_what_is_ahead) {
     ck_assert_int_eq(watcher_resets(&late), 0);
     watcher_free(&late);
 
-    // An id from nowhere: the standby does not know it, the primary says that there is none.
+    // An unknown id: the standby lacks it, and the primary confirms that it does not exist.
     late = resumed(&gateway, INT64_C(9007199254740991));
     watcher_wait_reset(&late, "id_ahead");
     watcher_free(&late);

@@ -139,7 +139,7 @@ START_TEST(an_entry_that_is_given_up_resets_everybody) { // G5; stream_damaged
     ck_assert_msg(strcmp(story, "good !stream_damaged next") == 0 || strcmp(story, "!stream_damaged good next") == 0,
                   "%s", story);
     ck_assert_str_eq(watcher_story(&others), "!stream_damaged");
-    // Who comes back from before is told by either gateway, from the ring and from the log.
+    // A client that resumes from an earlier position learns this from either gateway, from the ring and from the log.
     for (int g = 0; g < 2; g++) {
         struct watcher late = {0};
         watcher_open_at(&late, &gateways[g], start);

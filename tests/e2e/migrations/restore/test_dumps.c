@@ -55,7 +55,7 @@ START_TEST(a_whole_dump_in_a_new_cluster) {
 }
 END_TEST
 
-// A dispatcher finds out by itself that numbers are others, and writes the functions anew.
+// A dispatcher notices that the numbers have changed, and regenerates the functions.
 START_TEST(a_dispatcher_follows_a_restore) {
     furnished();
     const char *dump = dump_file();

@@ -35,7 +35,7 @@ START_TEST(an_answer_is_fresh_for_its_time) {
     ck_assert_int_eq(name_judge(name, end_ms - 1), NAME_KNOWN);
     ck_assert_int_eq(name_judge(name, end_ms), NAME_WAIT);
     ck_assert(!name_is_due(name, START_MS + rows[_i].fresh_ms * 4 / 5 - 1));
-    ck_assert(name_is_due(name, START_MS + rows[_i].fresh_ms * 4 / 5)); // who uses it now has it looked up beforehand
+    ck_assert(name_is_due(name, START_MS + rows[_i].fresh_ms * 4 / 5)); // a use now refreshes it early
 }
 END_TEST
 

@@ -133,7 +133,7 @@ START_TEST(what_is_no_answer_is_a_failure) {
 }
 END_TEST
 
-// The status came. Whoever asked for the body has a failure; for others the status is the answer.
+// The status arrived. A call that asked for the body fails; for other calls the status is the answer.
 static const struct {
     const char *answer;
     enum script_then then;

@@ -229,7 +229,7 @@ START_TEST(the_next_address_is_tried) {
                 ck_assert_int_eq(uv_ip6_addr(lists[_i][i], 0, &addresses.addresses[i].v6), 0);
             }
         }
-        // Who refuses is not waited for: of that time, an address that says nothing may take half.
+        // A refusing address costs no wait; a silent address may take half of that time.
         struct http_connect to = {.target = &target, .addresses = &addresses, .connect_ms = _i == 1 ? 4000 : HANG_MS};
         struct opening opening = {0};
         opening.connection = http_pool_connect(pool, &to, &opening);

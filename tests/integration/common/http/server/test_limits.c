@@ -163,7 +163,7 @@ START_TEST(who_says_nothing_is_connected_and_costs_nothing_yet) {
         silent = client_open(http_server_port(server)); // connect() has succeeded: a probe sees an open port
         int before = open_descriptors();
         settle();
-        if (clock_ms() - started_ms < 1000) { // for so long the kernel keeps it for itself
+        if (clock_ms() - started_ms < 1000) { // the kernel defers the accept for this long
             ck_assert_int_eq(open_descriptors(), before);
             break;
         }
@@ -248,7 +248,7 @@ static int serve_without_descriptors(void) {
             turned_away += clients[i].ended;
         }
     }
-    client_send(&served, GET("/2")); // who is connected is served
+    client_send(&served, GET("/2")); // open connections are still served
     client_wait(&served, "GET /2", 1);
     limit.rlim_cur = before;
     setrlimit(RLIMIT_NOFILE, &limit);
