@@ -210,10 +210,11 @@ return (select string_agg(format(case when rowbell.index_own_type(a.atttypid) th
           from unnest(p.key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = p.relation and a.attname = k.attname and not a.attisdropped);
 
--- The SQL condition that a row is not soft-deleted.
+-- The SQL condition that a row is not soft-deleted. It avoids IS NULL, which would match the application's partial indexes: with poor
+-- statistics, the planner would scan such an index in full for each key (docs/decisions/0006).
 create or replace function rowbell.index_alive_sql(p rowbell.published) returns text
 language sql immutable
-return case when p.soft_delete is null then 'true' else format('"rowbell$r".%I is not distinct from null', p.soft_delete) end;
+return case when p.soft_delete is null then 'true' else format('num_nonnulls("rowbell$r".%I) = 0', p.soft_delete) end;
 
 create or replace function rowbell.index_scope_sql(p rowbell.published) returns text
 language sql stable

@@ -52,7 +52,8 @@ drop function if exists rowbell.receipt_status(text);   -- its columns may have 
 create function rowbell.receipt_status(token text)
 returns table (state text, events bigint, pending bigint, poisoned bigint, webhook bigint, index bigint, sse bigint,
                fanned_out boolean, indexed boolean, first_seq bigint)
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_column
 declare
   part   text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{32})$');
@@ -82,25 +83,27 @@ begin
   newest := part[5]::bigint;
   -- 1 s: for a clock that is set back in between.
   low := rowbell.seq_before('epoch'::timestamptz + part[4]::bigint * interval '1 microsecond' - interval '1 s');
-  select count(*), count(*) filter (where e.fanned_out_at is null and e.poisoned_at is null), count(*) filter (where e.poisoned_at is not null and e.fanned_out_at is null),
-         min(e.seq)
-    into events, pending, poisoned, first_seq
-    from (select e.seq, e.fanned_out_at, e.poisoned_at from rowbell.events e
-           where e.seq > low and e.seq <= newest and e.xact = writer order by e.seq limit 10000) as e;
+  -- Each lookup is a subquery for one primary key, so no statistics can turn it into a join of whole tables (docs/decisions/0006).
   with mine as materialized (
-    select e.seq, e.fanout, e.fanout_via from rowbell.events e
+    select e.seq, e.fanned_out_at, e.poisoned_at, e.fanout, e.fanout_via from rowbell.events e
      where e.seq > low and e.seq <= newest and e.xact = writer order by e.seq limit 10000),
-  jobs as (   -- a coalesced event is covered by the later event's job
+  jobs as (
     select m.seq, f.subscription_id from mine m cross join unnest(m.fanout) as f(subscription_id)
-    union
-    select v.seq, s.id from mine m cross join unnest(m.fanout_via) as v(seq) cross join rowbell.subscriptions s where s."coalesce"),
-  open as (
-    select s.kind from jobs q join rowbell.subscriptions s on s.id = q.subscription_id
-     where exists (select from rowbell.jobs j where j.subscription_id = q.subscription_id and j.event_seq = q.seq)
-        or exists (select from rowbell.jobs_waiting w where w.subscription_id = q.subscription_id and w.event_seq = q.seq and w.state = 'waiting')
+    union   -- a coalesced event is covered by the later event's job
+    select v.seq, f.subscription_id
+      from (select distinct unnest(m.fanout_via) as seq from mine m) as v
+     cross join unnest((select e.fanout from rowbell.events e where e.seq = v.seq)) as f(subscription_id)
+     where (select s."coalesce" from rowbell.subscriptions s where s.id = f.subscription_id)),
+  open as materialized (
+    select s.kind from jobs q cross join lateral (select o.kind from rowbell.subscriptions o where o.id = q.subscription_id limit 1) as s
+     where (select true from rowbell.jobs j where j.subscription_id = q.subscription_id and j.event_seq = q.seq)
+        or (select w.state = 'waiting' from rowbell.jobs_waiting w where w.subscription_id = q.subscription_id and w.event_seq = q.seq)
      limit 1000)
-  select count(*) filter (where o.kind = 'webhook'), count(*) filter (where o.kind = 'index'), count(*) filter (where o.kind = 'sse')
-    into webhook, index, sse from open o;
+  select * into events, pending, poisoned, first_seq, webhook, index, sse
+    from (select count(*), count(*) filter (where m.fanned_out_at is null and m.poisoned_at is null),
+                 count(*) filter (where m.fanned_out_at is null and m.poisoned_at is not null), min(m.seq) from mine m) as of_events,
+         (select count(*) filter (where o.kind = 'webhook'), count(*) filter (where o.kind = 'index'),
+                 count(*) filter (where o.kind = 'sse') from open o) as of_jobs;
   fanned_out := pending = 0;
   indexed := pending = 0 and index = 0;
   return next;

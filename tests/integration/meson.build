@@ -112,6 +112,10 @@ test_programs += {'publish-integration': {
   'logins': 'short',
 }}
 
+test_programs += {'bounded_reads-integration': {
+  'sources': files('migrations/test_bounded_reads.c'),
+}}
+
 test_programs += {'schema_moves-integration': {
   'sources': files('migrations/test_schema_moves.c'),
   'suites': ['capture', 'guest'],

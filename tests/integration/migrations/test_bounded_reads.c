@@ -1,0 +1,98 @@
+// Functions that must read only the rows they are asked about, however large the tables are. Each test runs with
+// real statistics and with statistics of empty tables (docs/decisions/0006), and counts the rows that were read.
+#include "common/db/db_session.h"
+#include "tests/support/fixture.h"
+#include <stdlib.h>
+
+enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
+
+static void prepare_planner(PGconn *conn, int flags) {
+    sql_run(conn, "analyze");
+    if (flags & STATISTICS_EMPTY) {
+        sql_run(conn, "update pg_class set reltuples = 0, relpages = pg_relation_size(oid) / 8192 "
+                      "where relnamespace::regnamespace::text in ('rowbell', 'public') and relkind in ('r', 'i')");
+    }
+    if (flags & OUR_SESSION) {
+        char *settings = db_session_settings_sql(&(struct db_conn_options){.statement_timeout_ms = 60000}, false);
+        sql_run(conn, settings);
+        free(settings);
+    }
+}
+
+// Counts the rows of sequential scans and the entries of index scans.
+static void assert_reads(PGconn *conn, const char *sql, const char *expected, int64_t max_rows) {
+    static const char rows_read[] = "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class "
+                                    "where relnamespace::regnamespace::text in ('rowbell', 'public')";
+    sql_run(conn, "begin");
+    int64_t before = sql_int(conn, rows_read);
+    ck_assert_str_eq(sql_text(conn, sql), expected);
+    int64_t rows = sql_int(conn, rows_read) - before;
+    ck_assert_msg(rows > 0 && rows <= max_rows, "%lld rows read by %s", (long long)rows, sql);
+    sql_run(conn, "rollback");
+}
+
+START_TEST(an_index_reads_by_key_despite_a_partial_index) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn,
+            "create table posts (id int primary key, title text, deleted_at date) with (autovacuum_enabled = off);"
+            "create index on posts (deleted_at) where deleted_at is null;"
+            "insert into posts select i, i, now() from generate_series(1, 20000) i");
+    prepare_planner(conn, _i | OUR_SESSION); // while the partial index is empty
+    sql_run(conn,
+            "update public.posts set deleted_at = null;"
+            "select rowbell.publish('public.posts', soft_delete => 'deleted_at');"
+            "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}');"
+            "update public.posts set title = 'new', deleted_at = case when id % 2 = 0 then now() end where id <= 20");
+    assert_reads(conn,
+                 "select count(*) || ' ' || count(r.document) from rowbell.subscriptions s, "
+                 "rowbell.index_read(s.id, array(select seq from rowbell.events)) r where s.kind = 'index'",
+                 "20 10", 500);
+    assert_reads(conn,
+                 "select count(*) from rowbell.subscriptions s, "
+                 "rowbell.index_write(s.id, array(select seq from rowbell.events)) where s.kind = 'index'",
+                 "0", 500);
+    assert_reads(conn,
+                 "select count(*) || ' ' || count(r.document) from rowbell.subscriptions s, "
+                 "rowbell.index_walk_rows(s.id, 'posts', '10', 20) r where s.kind = 'index'",
+                 "20 15", 500);
+}
+END_TEST
+
+START_TEST(a_receipt_reads_only_its_own_jobs) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
+                  "select rowbell.add_webhook('w', 'https://w.example/', '{posts.*}');"
+                  "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}');"
+                  "insert into rowbell.subscriptions (name, kind, types, \"coalesce\") "
+                  "select 'other' || i, 'index', '{other.*}', true from generate_series(1, 500) i");
+    sql_run(conn, "insert into posts select generate_series(1, 10);"
+                  "create temp table receipt as select rowbell.receipt() as token");
+    // Each event has a waiting job of the webhook (id 2), and is covered by the job of a later event for the index (id
+    // 3).
+    sql_run(
+        conn,
+        "insert into posts select generate_series(11, 10000);"
+        "update rowbell.events set fanned_out_at = now(), fanout = '{2,3}' where key::int > 10;"
+        "update rowbell.events set fanned_out_at = now(), fanout = '{2}', fanout_via = array[seq + 10] where key::int <= 10;"
+        "insert into rowbell.jobs select 3, seq from rowbell.events where key::int > 10;"
+        "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) "
+        "select 2, seq, 'waiting', now() from rowbell.events");
+    prepare_planner(conn, _i);
+    for (int call = 0; call < 7; call++) { // the sixth call may switch to a generic plan
+        assert_reads(conn, "select concat_ws(' ', events, webhook, index) from receipt, rowbell.receipt_status(token)",
+                     "10 10 10", 200);
+    }
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "bounded_reads", 120);
+    tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
+    tcase_add_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);
+}
+
+int main(void) {
+    return suite_main("bounded_reads", add_tests);
+}
