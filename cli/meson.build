@@ -89,6 +89,7 @@ cli_dependency = declare_dependency(
     'secrets.c',
     'stream/sse_parser.c',
     'status.c',
+    'subscription/setting_flags.c',
     'subscription/subscription.c',
     'subscription/subscription_test.c',
     'stream/tail.c',

@@ -6,6 +6,7 @@
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/base/memory.h"
+#include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -96,8 +97,7 @@ bool run_unpublish(struct cli *cli, struct error *ret_error) {
     if (ok && cli->json) {
         output_json(output_json_row(result, 0));
     } else if (ok) {
-        printf(PQgetvalue(result, 0, 0)[0] == 't' ? "%s is not captured any more\n" : "%s was not published\n",
-               relation.name);
+        printf(db_bool(result, 0, 0) ? "%s is not captured any more\n" : "%s was not published\n", relation.name);
     }
     PQclear(result);
     PQclear(relation.row);

@@ -4,6 +4,7 @@
 #include "cli/line/output.h"
 #include "cli/sql.h"
 #include "common/base/memory.h"
+#include "common/db/db_row.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -216,7 +217,7 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
                       struct error *ret_error) {
     const char *id = PQgetvalue(rows, row, 0), *name = PQgetvalue(rows, row, 1);
     const char *secrets_text = PQgetvalue(rows, row, 2);
-    const char *client_key = PQgetisnull(rows, row, 3) ? NULL : PQgetvalue(rows, row, 3);
+    const char *client_key = db_text(rows, row, 3);
     json_object *secrets = json_tokener_parse(secrets_text), *after = json_object_new_array();
     struct secret_place place = {.is_index = strcmp(PQgetvalue(rows, row, 5), "index") == 0};
     snprintf(place.seal_id, sizeof place.seal_id, "%s", PQgetvalue(rows, row, 4));
@@ -235,7 +236,7 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
                                 client_key, client_key ? key_after.bytes : NULL};
         PGresult *result = NULL;
         ok = cli_query(cli, &sql_secrets_store, 5, values, &result, ret_error);
-        if (ok && atoi(PQgetvalue(result, 0, 0)) == 0) {
+        if (ok && db_int(result, 0, 0) == 0) {
             ok = error_set(ret_error, ERROR_SQL, "subscription %s was changed meanwhile: run it again", name);
         }
         PQclear(result);

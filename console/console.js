@@ -85,15 +85,23 @@ const words = (value) => (Array.isArray(value) ? value.join(", ") : typeof value
 const text = (value) => (value === null || value === undefined || value === "" ? make("span", { className: "soft" }, "–") : words(value));
 const count = (value) => (value >= 100000 ? "100,000 or more" : value.toLocaleString("en"));
 
-const tones = {
-  good: ["active", "delivered", "fanned-out", "ok"],
-  busy: ["ready", "running", "pending"],
-  warn: ["waiting", "held", "retrying", "paused", "timeout", "http_5xx", "lost", "connect", "dns", "tls"],
-  bad: ["poisoned", "disabled", "rejected", "http_4xx", "egress_denied", "condition", "failed"],
+// Each name with its colour.
+// generated from common/rules
+const eventStates = {
+  "pending": "busy", "retrying": "warn", "poisoned": "bad", "cancelled": "", "fanned-out": "good",
 };
+const jobStates = {
+  "ready": "busy", "running": "busy", "waiting": "warn", "held": "warn", "poisoned": "bad", "cancelled": "",
+};
+const attemptClasses = {
+  "delivered": "good", "dns": "warn", "connect": "warn", "tls": "warn", "timeout": "warn", "http_4xx": "bad",
+  "http_5xx": "warn", "rejected": "bad", "lost": "warn", "egress_denied": "bad", "condition": "bad", "aborted": "",
+};
+// end
+const tones = new Map(Object.entries({ ...eventStates, ...jobStates, ...attemptClasses, active: "good", ok: "good", paused: "warn", disabled: "bad", failed: "bad" }));
 function state(name) {
   if (name === null) return text(null);
-  const tone = Object.keys(tones).find((key) => tones[key].includes(name)) ?? "";
+  const tone = tones.get(name) ?? "";
   return make("span", { className: `state ${tone}`, data: { state: name } }, name);
 }
 
@@ -204,9 +212,6 @@ const testSteps = (answer) =>
 
 // ---- views
 
-const eventStates = ["pending", "retrying", "poisoned", "cancelled", "fanned-out"];
-const jobStates = ["ready", "running", "waiting", "held", "poisoned", "cancelled"];
-const classes = ["delivered", "dns", "connect", "tls", "timeout", "http_4xx", "http_5xx", "rejected", "lost", "egress_denied", "condition", "aborted"];
 const limits = ["50", "200", "1000"];
 
 const subscriptionColumns = [
@@ -266,7 +271,7 @@ const views = {
   },
 
   events: {
-    filters: { state: eventStates, type: null, limit: limits },
+    filters: { state: Object.keys(eventStates), type: null, limit: limits },
     load: (options) => output("event list", [], options),
     draw: (rows, options) => [
       options.state !== "poisoned" ? null : make("div", { className: "actions" },
@@ -314,7 +319,7 @@ const views = {
   },
 
   jobs: {
-    filters: { state: jobStates, subscription: null, limit: limits },
+    filters: { state: Object.keys(jobStates), subscription: null, limit: limits },
     load: (options) => output("job list", [], options),
     draw: (rows, { state: only, subscription }) => [
       ["poisoned", "cancelled", "held", "waiting"].includes(only) ? make("div", { className: "actions" },
@@ -334,7 +339,7 @@ const views = {
   },
 
   attempts: {
-    filters: { subscription: null, class: classes, limit: limits },
+    filters: { subscription: null, class: Object.keys(attemptClasses), limit: limits },
     load: (options) => output("attempt list", [], options),
     draw: (rows) => [
       make("section", {}, table("attempts", rows, [

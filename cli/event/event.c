@@ -5,12 +5,12 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
+#include "common/db/db_row.h"
+#include "common/rules/states.h"
 #include <stdio.h>
 
-static const char *const event_states[] = {"pending", "retrying", "poisoned", "cancelled", "fanned-out", NULL};
-
 bool run_event_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_event_list, "state", event_states, "type", ret_error);
+    return list_some(cli, &sql_event_list, "state", event_state_names, "type", ret_error);
 }
 
 bool run_event_cancel(struct cli *cli, struct error *ret_error) {
@@ -21,16 +21,11 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
         return false;
     }
     bool found =
-        PQgetvalue(result, 0, 0)[0] == 't' ||
+        db_bool(result, 0, 0) ||
         error_set(ret_error, ERROR_SQL,
                   "event %s is not poisoned: see rowbell event show; one job is given up by rowbell job cancel", id);
-    if (found && cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "event", json_object_new_string(id));
-        json_object_object_add(json, "state", json_object_new_string("cancelled"));
-        output_json(json);
-    } else if (found) {
-        printf("event %s is cancelled\n", id);
+    if (found) {
+        output_done(cli->json, FIELDS("event", id, "state", "cancelled"), "event %s is cancelled", id);
     }
     PQclear(result);
     return found;

@@ -5,33 +5,23 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
+#include "common/db/db_row.h"
+#include "common/rules/states.h"
 #include <stdio.h>
 #include <string.h>
 
-static const char *const job_states[] = {"ready", "running", "waiting", "held", "poisoned", "cancelled", NULL};
-
 bool run_job_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_job_list, "state", job_states, "subscription", ret_error);
+    return list_some(cli, &sql_job_list, "state", job_state_names, "subscription", ret_error);
 }
 
-static const char *const attempt_classes[] = {"delivered", "dns",      "connect",  "tls",  "timeout",
-                                              "http_4xx",  "http_5xx", "rejected", "lost", "egress_denied",
-                                              "condition", "aborted",  NULL};
-
 bool run_attempt_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_attempt_list, "class", attempt_classes, "subscription", ret_error);
+    return list_some(cli, &sql_attempt_list, "class", attempt_class_names, "subscription", ret_error);
 }
 
 static void print_job(const struct cli *cli, const char *key, const char *value, const char *text) {
-    if (cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "subscription", json_object_new_string(cli->arguments[0]));
-        json_object_object_add(json, "event", json_object_new_string(cli->arguments[1]));
-        json_object_object_add(json, key, json_object_new_string(value));
-        output_json(json);
-    } else {
-        printf("event %s to %s %s\n", cli->arguments[1], cli->arguments[0], text);
-    }
+    const char *name = cli->arguments[0], *event = cli->arguments[1];
+    output_done(cli->json, FIELDS("subscription", name, "event", event, key, value), "event %s to %s %s", event, name,
+                text);
 }
 
 bool run_job_retry(struct cli *cli, struct error *ret_error) {
@@ -63,7 +53,7 @@ bool run_job_cancel(struct cli *cli, struct error *ret_error) {
         return false;
     }
     bool found =
-        PQgetvalue(result, 0, 0)[0] == 't' ||
+        db_bool(result, 0, 0) ||
         error_set(ret_error, ERROR_SQL, "there is no job of event %s to %s: it was delivered, or cancelled already",
                   cli->arguments[1], cli->arguments[0]);
     if (found) {

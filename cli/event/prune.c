@@ -6,6 +6,7 @@
 #include "cli/line/output.h"
 #include "cli/sql.h"
 #include "common/base/config.h"
+#include "common/db/db_row.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,7 +33,7 @@ static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *
         PGresult *result = NULL;
         ok = cli_query(cli, pruned->statement, pruned->cursor ? 2 : 1, values, &result, ret_error);
         if (ok) {
-            int64_t count = strtoll(PQgetvalue(result, 0, 0), NULL, 10);
+            int64_t count = db_int64(result, 0, 0);
             *ret_count += count;
             more = pruned->cursor ? !PQgetisnull(result, 0, 1) : count > 0;
             if (pruned->cursor && more) {

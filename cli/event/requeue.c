@@ -7,6 +7,8 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
+#include "common/db/db_row.h"
+#include "common/rules/states.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,13 +48,7 @@ static void print_result(const struct cli *cli, int64_t count, const char *what,
 }
 
 static bool is_state(void *arg, const char *value) {
-    static const char *const states[] = {"poisoned", "cancelled", "waiting", "held"};
-    for (size_t i = 0; i < sizeof states / sizeof *states; i++) {
-        if (strcmp(states[i], value) == 0) {
-            return true;
-        }
-    }
-    return error_set(arg, ERROR_USAGE, "--state %s: expected poisoned, cancelled, waiting or held", value);
+    return option_check_choice("state", value, JOB_WAITING_STATE_NAMES, arg);
 }
 
 // What one call of a requeue function did.
@@ -65,7 +61,7 @@ static bool requeue_step(struct cli *cli, bool jobs, const char **values, bool d
     bool ok = jobs ? cli_query(cli, &sql_requeue_jobs, 7, values, &result, ret_error)
                    : cli_query(cli, &sql_requeue_events, 5, event_values, &result, ret_error);
     if (ok) {
-        *ret_count = atoll(PQgetvalue(result, 0, 0));
+        *ret_count = db_int64(result, 0, 0);
     }
     PQclear(result);
     return ok;
@@ -144,8 +140,8 @@ bool run_replay(struct cli *cli, struct error *ret_error) {
         ok = cli_query(cli, &sql_replay, 6, values, &result, ret_error);
         more = ok && !PQgetisnull(result, 0, 1);
         if (more) {
-            queued += atoll(PQgetvalue(result, 0, 0));
-            looked_at += atoll(PQgetvalue(result, 0, 2));
+            queued += db_int64(result, 0, 0);
+            looked_at += db_int64(result, 0, 2);
             snprintf(after, sizeof after, "%s", PQgetvalue(result, 0, 1));
             print_progress(cli, "events looked at", looked_at, 0);
         }

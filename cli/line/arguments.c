@@ -1,122 +1,48 @@
 #include "cli/line/arguments.h"
+#include "common/base/config.h"
+#include "common/base/flags.h"
 #include "common/base/memory.h"
+#include "common/rules/settings.h"
 #include <assert.h>
-#include <errno.h>
-#include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { MAX_OPTIONS = 32, MAX_WORDS = 4, FIRST_VALUE = 1000 };
+enum { PATH_BYTES = 100 };
 
-const struct command_option arguments_global_options[] = {
-    {"database-url", "URL", "PostgreSQL to work on; else ROWBELL_DATABASE_URL or DATABASE_URL"},
-    {"json", NULL, "write JSON for programs instead of text for people"},
-    {"help", NULL, "say what the command does and takes"},
-    {"version", NULL, "print the version"},
+static const struct command_option global_options[] = {
+    FLAG("database-url", "URL", "the database, instead of ROWBELL_DATABASE_URL or DATABASE_URL"),
+    FLAG("json", NULL, "print JSON instead of text"),
+    FLAG("help", NULL, "print help for the command"),
+    FLAG("version", NULL, "print the version"),
     {0},
 };
 
-static const struct command_option no_options[] = {{0}};
-
-static const struct command_option *options_of(const struct command *command) {
-    return command && command->options ? command->options : no_options;
-}
-
-// getopt_long's table, made from ours: the value of the nth option is FIRST_VALUE + n.
-struct long_options {
-    struct option table[MAX_OPTIONS];
-    const struct command_option *options[MAX_OPTIONS];
-    int count;
-};
-
-static void long_options_add(struct long_options *all, const struct command_option *options) {
-    for (; options->flag; options++) {
-        assert(all->count < MAX_OPTIONS - 1);
-        all->table[all->count] = (struct option){
-            .name = options->flag,
-            .has_arg = options->argument ? required_argument : no_argument,
-            .val = FIRST_VALUE + all->count,
-        };
-        all->options[all->count++] = options;
-    }
-}
-
-static bool is(const struct command_option *option, const char *flag) {
-    return strcmp(option->flag, flag) == 0;
-}
-
-// Reads options from argv[first] on. `stop_early`: until the first word that is no option, else to the end (getopt
-// moves the words behind the options). The index of the first word is left in optind.
-static bool read_options(struct cli *cli, const struct command *command, int argc, char **argv, bool stop_early,
-                         struct error *ret_error) {
-    struct long_options all = {0};
-    long_options_add(&all, arguments_global_options);
-    long_options_add(&all, options_of(command));
-    const char *space = command ? " " : "";
-    const char *path = command ? command->path : "";
-
-    optind = 0;
-    opterr = 0;
-    int found;
-    while ((found = getopt_long(argc, argv, stop_early ? "+:" : ":", all.table, NULL)) != -1) {
-        if (found == '?' && optopt >= FIRST_VALUE) {
-            return error_set(ret_error, ERROR_USAGE, "--%s takes no value: see rowbell%s%s --help",
-                             all.options[optopt - FIRST_VALUE]->flag, space, path);
-        }
-        if (found == ':' && optopt >= FIRST_VALUE) {
-            return error_set(ret_error, ERROR_USAGE, "--%s needs a value (%s): see rowbell%s%s --help",
-                             all.options[optopt - FIRST_VALUE]->flag, all.options[optopt - FIRST_VALUE]->argument,
-                             space, path);
-        }
-        if (found == '?' || found == ':') {
-            if (optopt != 0) {
-                return error_set(ret_error, ERROR_USAGE, "unknown flag -%c: see rowbell%s%s --help", optopt, space,
-                                 path);
+// command may be NULL: only the global options exist then.
+static const struct command_option *find_option(const struct command *command, const char *flag) {
+    const struct command_option *const tables[] = {global_options, command ? command->options : NULL};
+    for (size_t i = 0; i < 2; i++) {
+        for (const struct command_option *option = tables[i]; option && option->flag; option++) {
+            if (strcmp(option->flag, flag) == 0) {
+                return option;
             }
-            return error_set(ret_error, ERROR_USAGE, "unknown flag %s: see rowbell%s%s --help", argv[optind - 1], space,
-                             path);
-        }
-        const struct command_option *option = all.options[found - FIRST_VALUE];
-        cli->given[cli->given_count++] = (struct given_option){option, optarg};
-        cli->json |= is(option, "json");
-    }
-    return true;
-}
-
-static const struct given_option *last_given(const struct cli *cli, const char *flag) {
-    for (int i = cli->given_count - 1; i >= 0; i--) {
-        if (is(cli->given[i].option, flag)) {
-            return &cli->given[i];
         }
     }
     return NULL;
 }
 
-// How many of the words make the path; 0 when it is another command.
-static int path_words(const char *path, int count, char **words) {
-    int used = 0;
-    for (const char *at = path; *at != 0; used++) {
-        size_t length = strcspn(at, " ");
-        if (used == count || strlen(words[used]) != length || strncmp(words[used], at, length) != 0) {
-            return 0;
-        }
-        at += length;
-        at += strspn(at, " ");
+static bool read_flag(struct cli *cli, struct flags *flags, struct error *ret_error) {
+    const struct command_option *option = find_option(cli->command, flags->name);
+    if (!option) {
+        return flags_unknown(flags, ret_error);
     }
-    return used;
-}
-
-static const struct command *find_command(const struct command *table, int count, char **words, int *ret_used) {
-    const struct command *best = NULL;
-    *ret_used = 0;
-    for (const struct command *command = table; command->path; command++) {
-        int used = path_words(command->path, count, words);
-        if (used > *ret_used) {
-            best = command;
-            *ret_used = used;
-        }
+    if (!option->argument && flags->value) {
+        return error_set(ret_error, ERROR_USAGE, "--%s takes no value: see %s --help", option->flag, flags->program);
     }
-    return best;
+    if (option->argument && !flags_take_value(flags, option->argument, ret_error)) {
+        return false;
+    }
+    cli->given[cli->given_count++] = (struct given_option){option, flags->value};
+    return true;
 }
 
 static bool in_group(const struct command *command, const char *prefix) {
@@ -124,94 +50,88 @@ static bool in_group(const struct command *command, const char *prefix) {
     return length == 0 || (strncmp(command->path, prefix, length) == 0 && strchr(" ", command->path[length]));
 }
 
-// The longest beginning of the words that is the beginning of some command ("subscription"), for a helpful error.
-static void find_group(const struct command *table, int count, char **words, char *ret_group, size_t size) {
-    ret_group[0] = 0;
-    for (int used = 1; used <= count && used <= MAX_WORDS; used++) {
-        char prefix[100] = "";
-        for (int i = 0; i < used; i++) {
-            size_t length = strlen(prefix);
-            snprintf(prefix + length, sizeof prefix - length, "%s%s", i > 0 ? " " : "", words[i]);
-        }
-        for (const struct command *command = table; command->path; command++) {
-            if (in_group(command, prefix)) {
-                snprintf(ret_group, size, "%s", prefix);
-            }
+// Adds the word to the path if some command starts that way. Sets cli->command when the path is complete.
+static bool extend_path(const struct command *table, char path[PATH_BYTES], const char *word, struct cli *cli) {
+    size_t length = strlen(path);
+    snprintf(path + length, PATH_BYTES - length, "%s%s", length > 0 ? " " : "", word);
+    for (const struct command *command = table; command->path; command++) {
+        if (in_group(command, path)) {
+            cli->command = strcmp(command->path, path) == 0 ? command : NULL;
+            return true;
         }
     }
+    path[length] = '\0';
+    return false;
 }
 
-static bool unknown_command(const char *group, int count, char **words, struct error *ret_error) {
-    if (count == 0) {
-        return error_set(ret_error, ERROR_USAGE, "no command given: see rowbell --help");
+static bool unknown_command(const char *path, const char *word, struct error *ret_error) {
+    if (path[0] != '\0') {
+        return error_set(ret_error, ERROR_USAGE, "%s is not a whole command: see rowbell %s --help", path, path);
     }
-    if (group[0] != 0) {
-        return error_set(ret_error, ERROR_USAGE, "%s is not a whole command: see rowbell %s --help", group, group);
-    }
-    return error_set(ret_error, ERROR_USAGE, "unknown command %s: see rowbell --help", words[0]);
+    return word ? error_set(ret_error, ERROR_USAGE, "unknown command %s: see rowbell --help", word)
+                : error_set(ret_error, ERROR_USAGE, "no command given: see rowbell --help");
 }
 
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
                      struct error *ret_error) {
+    char path[PATH_BYTES] = "", program[PATH_BYTES + 8] = "rowbell";
+    struct flags flags = {.next = argv + 1, .end = argv + argc, .program = program};
     *ret_exit = false;
-    cli->given = memory_alloc((size_t)argc * 2 * sizeof *cli->given);
-    if (!read_options(cli, NULL, argc, argv, true, ret_error)) {
-        return false;
+    cli->given = memory_alloc((size_t)argc * sizeof *cli->given);
+    while (flags_next(&flags)) {
+        if (flags.is_flag) {
+            if (!read_flag(cli, &flags, ret_error)) {
+                return false;
+            }
+        } else if (!cli->command) {
+            if (!extend_path(table, path, flags.value, cli)) {
+                return unknown_command(path, flags.value, ret_error);
+            }
+            snprintf(program, sizeof program, "rowbell %s", path);
+        } else if (cli->argument_count < cli->command->most) {
+            assert(cli->argument_count < COMMAND_ARGUMENTS_MAX);
+            cli->arguments[cli->argument_count++] = flags.value;
+        } else {
+            return error_set(ret_error, ERROR_USAGE, "unexpected argument %s: see %s --help", flags.value, program);
+        }
     }
-    char **words = argv + optind;
-    int count = argc - optind;
-    if (last_given(cli, "version")) {
+    cli->json = option_given(cli, "json");
+    bool version = option_given(cli, "version"), help = option_given(cli, "help");
+    *ret_exit = version || help;
+    if (version) {
         printf("rowbell %s\n", ROWBELL_VERSION);
-        *ret_exit = true;
-        return true;
-    }
-    bool help = last_given(cli, "help") != NULL;
-    int used = 0;
-    cli->command = find_command(table, count, words, &used);
-    if (!cli->command) {
-        char group[100];
-        find_group(table, count, words, group, sizeof group);
-        for (int i = 0; i < count; i++) {
-            help |= strcmp(words[i], "--help") == 0;
-        }
-        if (!help || (count > 0 && group[0] == 0)) {
-            return unknown_command(group, count, words, ret_error);
-        }
-        arguments_print_tree(stdout, table, group);
-        *ret_exit = true;
-        return true;
-    }
-    // getopt skips its argv[0]: the last word of the command takes that place.
-    char **rest = words + used - 1;
-    int rest_count = count - used + 1;
-    if (!read_options(cli, cli->command, rest_count, rest, false, ret_error)) {
-        return false;
-    }
-    if (last_given(cli, "help")) {
+    } else if (help && cli->command) {
         arguments_print_command(stdout, cli->command);
-        *ret_exit = true;
-        return true;
-    }
-    cli->arguments = (const char *const *)rest + optind;
-    cli->argument_count = rest_count - optind;
-    if (cli->argument_count < cli->command->least) {
-        return error_set(ret_error, ERROR_USAGE, "%s needs %s: see rowbell %s --help", cli->command->path,
-                         cli->command->arguments, cli->command->path);
-    }
-    if (cli->argument_count > cli->command->most) {
-        return error_set(ret_error, ERROR_USAGE, "unexpected argument %s: see rowbell %s --help",
-                         cli->arguments[cli->command->most], cli->command->path);
+    } else if (help) {
+        arguments_print_tree(stdout, table, path);
+    } else if (!cli->command) {
+        return unknown_command(path, NULL, ret_error);
+    } else if (cli->argument_count < cli->command->least) {
+        return error_set(ret_error, ERROR_USAGE, "%s needs %s: see %s --help", path, cli->command->arguments, program);
     }
     return true;
 }
 
-static void print_options(FILE *file, const struct command_option *options) {
-    for (; options->flag; options++) {
-        char left[60];
-        snprintf(left, sizeof left, "--%s%s%s", options->flag, options->argument ? " " : "",
-                 options->argument ? options->argument : "");
-        fprintf(file, "  %-26s  %s\n", left, options->help);
+static void write_choices(const char *const *choices, const char *prefix, struct buffer *out) {
+    for (const char *const *choice = choices; choice && *choice; choice++) {
+        buffer_format(out, "%s%s", choice == choices ? prefix : ", ", *choice);
     }
+}
+
+static void print_options(FILE *file, const struct command_option *options) {
+    struct buffer out = {0}, text = {0};
+    for (const struct command_option *option = options; option->flag; option++) {
+        buffer_clear(&text);
+        buffer_text(&text, option->help);
+        write_choices(option->choices, ": ", &text);
+        if (option->setting) {
+            setting_write_range(setting_find(option->setting), "; ", &text);
+        }
+        flags_help(&out, option->flag, option->argument, text.bytes);
+    }
+    fputs(buffer_cstr(&out), file);
+    buffer_free(&out);
+    buffer_free(&text);
 }
 
 void arguments_print_tree(FILE *file, const struct command *table, const char *prefix) {
@@ -241,10 +161,10 @@ void arguments_print_tree(FILE *file, const struct command *table, const char *p
         char left[80];
         snprintf(left, sizeof left, "%*s%s%s%s", indent, "", name, command->arguments[0] != 0 ? " " : "",
                  command->arguments);
-        fprintf(file, "%-30s  %s\n", left, command->sentence);
+        fprintf(file, "%-29s  %s\n", left, command->sentence);
     }
     fputs("\nFlags of every command:\n", file);
-    print_options(file, arguments_global_options);
+    print_options(file, global_options);
     fputs(
         "\nrowbell COMMAND --help lists a command's own flags.\n"
         "Exit status: 0 done, 1 failed, 2 wrong usage, 3 database or gateway unreachable, 4 schema missing or newer,\n"
@@ -255,37 +175,31 @@ void arguments_print_tree(FILE *file, const struct command *table, const char *p
 void arguments_print_command(FILE *file, const struct command *command) {
     fprintf(file, "Usage: rowbell %s%s%s [FLAGS]\n\n%s.\n\n", command->path, command->arguments[0] != 0 ? " " : "",
             command->arguments, command->sentence);
-    if (options_of(command)->flag) {
+    if (command->options) {
         fputs("Flags:\n", file);
-        print_options(file, options_of(command));
+        print_options(file, command->options);
         fputs("\n", file);
     }
     fputs("Flags of every command:\n", file);
-    print_options(file, arguments_global_options);
+    print_options(file, global_options);
 }
 
-// Asserted by every reader below: a misspelt flag in our own code fails at its first use, not silently.
-static bool flag_exists(const struct cli *cli, const char *flag) {
-    for (const struct command_option *option = options_of(cli->command); option->flag; option++) {
-        if (is(option, flag)) {
-            return true;
+static const struct given_option *last_given(const struct cli *cli, const char *flag) {
+    const struct command_option *option = find_option(cli->command, flag);
+    assert(option); // catches a misspelt flag in our own code
+    for (int i = cli->given_count - 1; i >= 0; i--) {
+        if (cli->given[i].option == option) {
+            return &cli->given[i];
         }
     }
-    for (const struct command_option *option = arguments_global_options; option->flag; option++) {
-        if (is(option, flag)) {
-            return true;
-        }
-    }
-    return false;
+    return NULL;
 }
 
 bool option_given(const struct cli *cli, const char *flag) {
-    assert(flag_exists(cli, flag));
     return last_given(cli, flag) != NULL;
 }
 
 const char *option_value(const struct cli *cli, const char *flag) {
-    assert(flag_exists(cli, flag));
     const struct given_option *given = last_given(cli, flag);
     return given ? given->value : NULL;
 }
@@ -310,26 +224,32 @@ static bool each_part(const char *value, char separator, bool (*each)(void *arg,
 
 bool option_each(const struct cli *cli, const char *flag, char separator, bool (*each)(void *arg, const char *value),
                  void *arg) {
-    assert(flag_exists(cli, flag));
+    const struct command_option *option = find_option(cli->command, flag);
+    assert(option);
     for (int i = 0; i < cli->given_count; i++) {
-        if (is(cli->given[i].option, flag) && !each_part(cli->given[i].value, separator, each, arg)) {
+        if (cli->given[i].option == option && !each_part(cli->given[i].value, separator, each, arg)) {
             return false;
         }
     }
     return true;
 }
 
-bool option_choice(const struct cli *cli, const char *flag, const char *const *choices, struct error *ret_error) {
-    const char *text = option_value(cli, flag);
-    char list[200] = "";
-    for (const char *const *choice = choices; text && *choice; choice++) {
-        if (strcmp(text, *choice) == 0) {
+bool option_check_choice(const char *flag, const char *value, const char *const *choices, struct error *ret_error) {
+    for (const char *const *choice = choices; *choice; choice++) {
+        if (strcmp(value, *choice) == 0) {
             return true;
         }
-        size_t length = strlen(list);
-        snprintf(list + length, sizeof list - length, "%s%s", length > 0 ? ", " : "", *choice);
     }
-    return !text || error_set(ret_error, ERROR_USAGE, "--%s %s: expected one of %s", flag, text, list);
+    struct buffer list = {0};
+    write_choices(choices, "", &list);
+    error_set(ret_error, ERROR_USAGE, "--%s %s: expected one of %s", flag, value, buffer_cstr(&list));
+    buffer_free(&list);
+    return false;
+}
+
+bool option_choice(const struct cli *cli, const char *flag, const char *const *choices, struct error *ret_error) {
+    const char *value = option_value(cli, flag);
+    return !value || option_check_choice(flag, value, choices, ret_error);
 }
 
 bool option_integer(const struct cli *cli, const char *flag, int64_t least, int64_t most, int64_t *ret_value,
@@ -338,10 +258,8 @@ bool option_integer(const struct cli *cli, const char *flag, int64_t least, int6
     if (!text) {
         return true;
     }
-    char *end;
-    errno = 0;
-    long long value = strtoll(text, &end, 10);
-    if (errno != 0 || end == text || *end != 0 || value < least || value > most) {
+    long value = 0;
+    if (!config_parse_integer(text, &value, NULL) || value < least || value > most) {
         return error_set(ret_error, ERROR_USAGE, "--%s %s: expected a whole number from %lld to %lld", flag, text,
                          (long long)least, (long long)most);
     }

@@ -5,8 +5,6 @@
 #include <stdint.h>
 #include <stdio.h>
 
-extern const struct command_option arguments_global_options[];
-
 // Fills command, arguments, given and json of *cli. --help and --version print to stdout and set *ret_exit. Anything
 // else that is not a whole command is ERROR_USAGE and names what is wrong. Global options may stand before the command.
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
@@ -25,6 +23,8 @@ bool option_each(const struct cli *cli, const char *flag, char separator, bool (
                  void *arg);
 // True when the flag was not given, or is one of these (ends with NULL).
 bool option_choice(const struct cli *cli, const char *flag, const char *const *choices, struct error *ret_error);
+// The same check for one value of the flag.
+bool option_check_choice(const char *flag, const char *value, const char *const *choices, struct error *ret_error);
 // *ret_value is left alone when the flag was not given.
 bool option_integer(const struct cli *cli, const char *flag, int64_t least, int64_t most, int64_t *ret_value,
                     struct error *ret_error);

@@ -7,11 +7,16 @@
 
 struct cli;
 
+enum { COMMAND_ARGUMENTS_MAX = 2 };
+
 struct command_option {
-    const char *flag;     // without dashes; NULL ends a table
-    const char *argument; // for --help; NULL: the flag takes no value
-    const char *help;     // without a full stop
+    const char *flag;           // without dashes; NULL ends a table
+    const char *argument;       // for --help; NULL: the flag takes no value
+    const char *help;           // without a full stop
+    const char *const *choices; // --help lists them; may be NULL
+    const char *setting;        // --help shows the range of this key of settings.def; may be NULL
 };
+#define FLAG(...) {.flag = __VA_ARGS__}
 
 struct command {
     const char *path;      // "subscription add webhook"; NULL ends the table
@@ -32,7 +37,7 @@ struct given_option {
 
 struct cli {
     const struct command *command;
-    const char *const *arguments; // view of argv
+    const char *arguments[COMMAND_ARGUMENTS_MAX]; // views of argv
     int argument_count;
     struct given_option *given; // owned; in the order of the command line
     int given_count;

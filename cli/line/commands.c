@@ -1,187 +1,189 @@
 // The table of commands: the parser, --help and docs/cli.md come from it.
 #include "cli/line/command.h"
+#include "common/rules/states.h"
 
 static const struct command_option migrate_options[] = {
-    {"status", NULL, "list the migrations: name, applied at, state"},
-    {"dry-run", NULL, "say what would be applied, and change nothing"},
-    {"print", NULL, "write the SQL for psql to stdout; needs no database"},
-    {"no-roles", NULL, "create and use no roles: for managed databases"},
-    {"trust", "ROLE,...", "roles that may run code with the rights of this login: see docs/operating.md"},
+    FLAG("status", NULL, "list the migrations: name, applied at, state"),
+    FLAG("dry-run", NULL, "say what would be applied, and change nothing"),
+    FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
+    FLAG("no-roles", NULL, "create and use no roles: for managed databases"),
+    FLAG("trust", "ROLE,...", "roles that may run code with the rights of this login: see docs/operating.md"),
     {0},
 };
 
 static const struct command_option publish_options[] = {
-    {"scope", "COLUMN", "the column that says who may see the row's address"},
-    {"soft-delete", "COLUMN", "the column that turns non-null when the row is deleted"},
-    {"watch", "A,B", "only updates that change one of these columns count"},
-    {"key", "A,B", "unique columns that address a row, instead of the primary key"},
-    {"name", "NAME", "the table's name on the wire, instead of its own"},
-    {"no-webhook", NULL, "its events may not leave by webhook"},
-    {"capture", "rows|collection",
-     "an event for each row, or one for each statement, which costs the same whatever it changes"},
-    {"lastval", "true|false", "keep lastval(); default: where a column takes numbers of a sequence"},
+    FLAG("scope", "COLUMN", "the column that says who may see the row's address"),
+    FLAG("soft-delete", "COLUMN", "the column that turns non-null when the row is deleted"),
+    FLAG("watch", "A,B", "only updates that change one of these columns count"),
+    FLAG("key", "A,B", "unique columns that address a row, instead of the primary key"),
+    FLAG("name", "NAME", "the table's name on the wire, instead of its own"),
+    FLAG("no-webhook", NULL, "its events may not leave by webhook"),
+    FLAG("capture", "rows|collection",
+         "an event for each row, or one for each statement, which costs the same whatever it changes"),
+    FLAG("lastval", "true|false", "keep lastval(); default: where a column takes numbers of a sequence"),
     {0},
 };
 
-// What can be set when an endpoint is added, and later.
-#define WEBHOOK_OPTIONS                                                                                                \
-    {"type", "PATTERN", "events to send: posts.update, 'posts.*', '*'; repeat it for more"},                           \
-        {"scope", "SCOPE",                                                                                             \
-         "only events of this scope; without it every scope's, for which the right all_scopes is needed"},             \
-        {"condition", "JSONPATH", "only events whose data it is true for, such as '$.plan == \"pro\"'"},               \
-        {"retry", "1s,5s,5m", "delays between attempts, instead of 5s,5m,30m,2h,5h,10h,14h,20h,24h"},                  \
-        {"deadline", "20s", "how long one request may take in all, at most 20s"},                                      \
-        {"max-in-flight", "N", "requests at a time, 1 to 64 (16)"},                                                    \
-        {"rate", "10|30/m", "at most so many requests a second, minute (/m) or hour (/h)"},                            \
-        {"header", "'NAME: VALUE'", "a header to send with each request; repeat it for more"},                         \
-        {"status", "404=retry", "what an answer means: delivered, retry, reject, disable; 4xx=... for a class"},       \
-        {"signature", "STYLE",                                                                                         \
-         "standard (webhook-signature), timestamp (t=...,v1=...) or body (x-hub-signature-256)"},                      \
-        {"ca", "FILE", "authorities to judge its certificate by, instead of the system's (PEM)"},                      \
-        {"client-certificate", "FILE", "to show to a receiver that asks for one (PEM)"},                               \
-        {"client-key", "FILE", "its private key (PEM); stored sealed under ROWBELL_SECRET_KEY"},                       \
-        {"ordered", NULL, "one at a time and in order for each subject"},                                              \
-        {"allow-http", NULL, "the URL may be http: instead of https:"}
+// Options of a webhook that are columns of rowbell.subscriptions. The others are rows of settings.def.
+#define ROUTING_OPTIONS                                                                                                \
+    FLAG("type", "PATTERN", "events to send: posts.update, 'posts.*', '*'; can be repeated"),                          \
+        FLAG("scope", "SCOPE", "only events of this scope; omitting it needs the all_scopes right"),                   \
+        FLAG("condition", "JSONPATH", "only events whose data matches, such as '$.plan == \"pro\"'"),                  \
+        FLAG("ordered", NULL, "send the events of each subject one at a time, in order")
 #define SECRET_OPTIONS                                                                                                 \
-    {"ed25519", NULL, "sign with a new Ed25519 key (v1a); its public part is printed"},                                \
-        {"secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)"}
+    FLAG("ed25519", NULL, "sign with a new Ed25519 key (v1a) and print its public key"),                               \
+        FLAG("secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)")
+#define SETTING_OPTION(key, type, name, argument, help, ...) FLAG(name, argument, help, .setting = #key),
 
-static const struct command_option webhook_options[] = {WEBHOOK_OPTIONS, SECRET_OPTIONS, {0}};
+static const struct command_option webhook_options[] = {
+    ROUTING_OPTIONS,
+#define SETTING SETTING_OPTION
+#define STORED(...)
+#include "common/rules/settings.def"
+    SECRET_OPTIONS,
+    {0},
+};
 
 static const struct command_option index_options[] = {
-    {"target", "TARGET", "postgres (rowbell.search), opensearch, elasticsearch or meilisearch"},
-    {"type", "PATTERN", "tables to index: 'posts.*', '*'; repeat it for more"},
-    {"url", "URL", "of the search engine; not with postgres"},
-    {"columns", "A,B", "columns to index, instead of all; with postgres the first one weighs most"},
-    {"language", "NAME", "postgres: how words are read: simple (default), english, german, ..."},
-    {"index", "NAME", "the engine's index of each table, such as app-{table} ({table})"},
-    {"scope", "SCOPE", "only rows of this scope; without it every scope's, for which the right all_scopes is needed"},
-    {"authorization-file", "FILE", "its first line is the Authorization header for the engine (- for standard input)"},
-    {"max-in-flight", "N", "changes in one batch, 1 to 1000 (200)"},
-    {"allow-http", NULL, "the URL may be http: instead of https:"},
+    FLAG("target", "TARGET", "postgres (rowbell.search), opensearch, elasticsearch or meilisearch"),
+    FLAG("type", "PATTERN", "tables to index: 'posts.*', '*'; repeat it for more"),
+    FLAG("url", "URL", "of the search engine; not with postgres"),
+    FLAG("columns", "A,B", "columns to index, instead of all; with postgres the first one weighs most"),
+    FLAG("language", "NAME", "postgres: how words are read: simple (default), english, german, ..."),
+    FLAG("index", "NAME", "the engine's index of each table, such as app-{table} ({table})"),
+    FLAG("scope", "SCOPE",
+         "only rows of this scope; without it every scope's, for which the right all_scopes is needed"),
+    FLAG("authorization-file", "FILE",
+         "its first line is the Authorization header for the engine (- for standard input)"),
+    FLAG("max-in-flight", "N", "changes in one batch, 1 to 1000 (200)"),
+    FLAG("allow-http", NULL, "the URL may be http: instead of https:"),
     {0},
 };
 
 static const struct command_option index_rebuild_options[] = {
-    {"no-wait", NULL, "do not wait for its end"},
+    FLAG("no-wait", NULL, "do not wait for its end"),
     {0},
 };
 
 static const struct command_option set_options[] = {
-    {"url", "URL", "where to send them"},
-    WEBHOOK_OPTIONS,
-    {"unset", "FLAG,FLAG", "back to what it is without this flag: scope, rate, header, ordered, ..."},
+    FLAG("url", "URL", "where to send them"),
+    ROUTING_OPTIONS,
+#define SETTING SETTING_OPTION
+#define STORED(...)
+#include "common/rules/settings.def"
+    FLAG("unset", "FLAG,FLAG", "back to what it is without this flag: scope, rate, header, ordered, ..."),
     {0},
 };
 
 static const struct command_option rotate_secret_options[] = {
-    {"grace", "24h", "how long the old secret signs beside the new one, 0s to 7d"},
+    FLAG("grace", "24h", "how long the old secret signs beside the new one, 0s to 7d"),
     SECRET_OPTIONS,
     {0},
 };
 
 static const struct command_option resume_options[] = {
-    {"rate", "10|30/m", "let go of the held jobs at so many a second, minute (/m) or hour (/h)"},
+    FLAG("rate", "10|30/m", "let go of the held jobs at so many a second, minute (/m) or hour (/h)"),
     {0},
 };
 
 static const struct command_option test_options[] = {
-    {"allow-egress", "CIDR",
-     "addresses that the dispatchers may reach although they are private; else ROWBELL_ALLOW_EGRESS"},
-    {"ca-file", "FILE", "authorities that the dispatchers were given (PEM)"},
+    FLAG("allow-egress", "CIDR",
+         "addresses that the dispatchers may reach although they are private; else ROWBELL_ALLOW_EGRESS"),
+    FLAG("ca-file", "FILE", "authorities that the dispatchers were given (PEM)"),
     {0},
 };
 
 static const struct command_option dry_run_options[] = {
-    {"dry-run", NULL, "say how many it would be, and change nothing"},
+    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
     {0},
 };
 
 static const struct command_option event_list_options[] = {
-    {"type", "TYPE", "only this type, such as posts.update"},
-    {"state", "STATE", "only pending, retrying, poisoned, cancelled or fanned-out ones"},
-    {"limit", "N", "at most so many (50)"},
+    FLAG("type", "TYPE", "only this type, such as posts.update"),
+    FLAG("state", "STATE", "only this state", event_state_names),
+    FLAG("limit", "N", "at most so many (50)"),
     {0},
 };
 
 static const struct command_option job_list_options[] = {
-    {"state", "STATE", "only ready, running, waiting, held, poisoned or cancelled ones"},
-    {"subscription", "NAME", "only of this subscription"},
-    {"limit", "N", "at most so many (50)"},
+    FLAG("state", "STATE", "only this state", job_state_names),
+    FLAG("subscription", "NAME", "only of this subscription"),
+    FLAG("limit", "N", "at most so many (50)"),
     {0},
 };
 
 static const struct command_option attempt_list_options[] = {
-    {"subscription", "NAME", "only of this subscription"},
-    {"class", "CLASS", "only those that ended so: delivered, dns, connect, tls, timeout, http_4xx, http_5xx, ..."},
-    {"limit", "N", "at most so many (50)"},
+    FLAG("subscription", "NAME", "only of this subscription"),
+    FLAG("class", "CLASS", "only this class", attempt_class_names),
+    FLAG("limit", "N", "at most so many (50)"),
     {0},
 };
 
 static const struct command_option requeue_events_options[] = {
-    {"id", "ID", "this event (number or UUID); repeat it, or separate them by commas"},
-    {"since", "TIME", "poisoned since then: 2026-11-29T20:00Z, or an age such as 2h"},
-    {"until", "TIME", "poisoned before then"},
-    {"all", NULL, "every poisoned event"},
-    {"dry-run", NULL, "say how many it would be, and change nothing"},
+    FLAG("id", "ID", "this event (number or UUID); repeat it, or separate them by commas"),
+    FLAG("since", "TIME", "poisoned since then: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "poisoned before then"),
+    FLAG("all", NULL, "every poisoned event"),
+    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
     {0},
 };
 
 static const struct command_option requeue_jobs_options[] = {
-    {"subscription", "NAME", "of this subscription"},
-    {"id", "ID", "of this event (number or UUID); repeat it, or separate them by commas"},
-    {"since", "TIME", "of events since then: 2026-11-29T20:00Z, or an age such as 2h"},
-    {"until", "TIME", "of events before then"},
-    {"state", "STATE", "poisoned, cancelled, waiting (not at its time but now) or held; repeat it for more"},
-    {"all", NULL, "every poisoned or cancelled job"},
-    {"dry-run", NULL, "say how many it would be, and change nothing"},
+    FLAG("subscription", "NAME", "of this subscription"),
+    FLAG("id", "ID", "of this event (number or UUID); repeat it, or separate them by commas"),
+    FLAG("since", "TIME", "of events since then: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "of events before then"),
+    FLAG("state", "STATE", "jobs in this state (can be repeated)", JOB_WAITING_STATE_NAMES),
+    FLAG("all", NULL, "every poisoned or cancelled job"),
+    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
     {0},
 };
 
 static const struct command_option replay_options[] = {
-    {"since", "TIME", "events since then: 2026-11-29T20:00Z, or an age such as 2h"},
-    {"until", "TIME", "events before then"},
-    {"dry-run", NULL, "say how many it would be, and change nothing"},
+    FLAG("since", "TIME", "events since then: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "events before then"),
+    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
     {0},
 };
 
 static const struct command_option prune_options[] = {
-    {"events", "AGE", "events that were fanned out so long ago, and that no job names (7d)"},
-    {"attempts", "AGE", "attempts that began so long ago (30d)"},
-    {"stream", "AGE", "entries of the stream that were appended so long ago (24h)"},
+    FLAG("events", "AGE", "events that were fanned out so long ago, and that no job names (7d)"),
+    FLAG("attempts", "AGE", "attempts that began so long ago (30d)"),
+    FLAG("stream", "AGE", "entries of the stream that were appended so long ago (24h)"),
     {0},
 };
 
 static const struct command_option status_options[] = {
-    {"watch", NULL, "again every two seconds, until interrupted"},
+    FLAG("watch", NULL, "again every two seconds, until interrupted"),
     {0},
 };
 
 static const struct command_option tail_options[] = {
-    {"url", "URL", "the gateway's stream (http://127.0.0.1:8080/events)"},
-    {"table", "NAME", "only changes of this table; repeat it for more"},
-    {"header", "'NAME: VALUE'", "a header to send, such as Authorization; repeat it for more"},
-    {"last-event-id", "ID", "go on after this event"},
-    {"count", "N", "end after so many events"},
+    FLAG("url", "URL", "the gateway's stream (http://127.0.0.1:8080/events)"),
+    FLAG("table", "NAME", "only changes of this table; repeat it for more"),
+    FLAG("header", "'NAME: VALUE'", "a header to send, such as Authorization; repeat it for more"),
+    FLAG("last-event-id", "ID", "go on after this event"),
+    FLAG("count", "N", "end after so many events"),
     {0},
 };
 
 static const struct command_option generate_client_options[] = {
-    {"module", "NAME", "where the pages import rowbell.js from, instead of rowbell"},
+    FLAG("module", "NAME", "where the pages import rowbell.js from, instead of rowbell"),
     {0},
 };
 
 static const struct command_option console_options[] = {
-    {"listen", "ADDRESS:PORT", "where the page is (127.0.0.1:8070)"},
-    {"token-file", "FILE", "its first line is the token to give, instead of a new one each time"},
-    {"read-only", NULL, "show, and change nothing"},
+    FLAG("listen", "ADDRESS:PORT", "where the page is (127.0.0.1:8070)"),
+    FLAG("token-file", "FILE", "its first line is the token to give, instead of a new one each time"),
+    FLAG("read-only", NULL, "show, and change nothing"),
     {0},
 };
 
 static const struct command_option dev_options[] = {
-    {"listen", "ADDRESS:PORT", "where the gateway serves GET /events and its demo page (127.0.0.1:8080)"},
-    {"allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; repeat it for more"},
-    {"cors-origin", "ORIGIN", "web origin that may read the stream; repeat it for more"},
+    FLAG("listen", "ADDRESS:PORT", "where the gateway serves GET /events and its demo page (127.0.0.1:8080)"),
+    FLAG("allow-egress", "CIDR",
+         "addresses that webhooks may be sent to, besides this machine's own; repeat it for more"),
+    FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; repeat it for more"),
     {0},
 };
 

@@ -2,6 +2,7 @@
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include <ctype.h>
+#include <stdarg.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -322,4 +323,20 @@ void output_rows(const PGresult *result, bool json) {
     } else {
         output_table(result);
     }
+}
+
+void output_done(bool json, const char *const *fields, const char *format, ...) {
+    if (json) {
+        json_object *object = json_object_new_object();
+        for (; *fields; fields += 2) {
+            json_object_object_add(object, fields[0], json_object_new_string(fields[1]));
+        }
+        output_json(object);
+        return;
+    }
+    va_list arguments;
+    va_start(arguments, format);
+    vprintf(format, arguments);
+    va_end(arguments);
+    putchar('\n');
 }

@@ -20,3 +20,7 @@ void output_json(json_object *json);                           // takes; one doc
 void output_rows(const PGresult *result, bool json);
 // Text from elsewhere, safe for a terminal.
 void output_text(const char *text);
+
+// Reports a change: as a JSON object of the fields (name, text, name, text, ...), or as one line.
+void output_done(bool json, const char *const *fields, const char *format, ...) __attribute__((format(printf, 3, 4)));
+#define FIELDS(...) ((const char *const[]){__VA_ARGS__, NULL})

@@ -4,22 +4,12 @@
 #include "cli/sql.h"
 #include "common/base/config.h"
 #include "common/base/memory.h"
+#include "common/db/db_array.h"
 #include <ctype.h>
 #include <string.h>
 
-void parameter_array_add(struct buffer *buffer, const char *element) {
-    buffer_text(buffer, buffer->length > 0 ? ",\"" : "{\"");
-    for (const char *at = element; *at != 0; at++) {
-        if (*at == '"' || *at == '\\') {
-            buffer_char(buffer, '\\');
-        }
-        buffer_char(buffer, *at);
-    }
-    buffer_char(buffer, '"');
-}
-
 static bool add_value(void *arg, const char *value) {
-    parameter_array_add(arg, value);
+    db_array_text(arg, value);
     return true;
 }
 
@@ -27,9 +17,9 @@ const char *parameter_array(const struct cli *cli, const char *flag, char separa
     if (!option_given(cli, flag)) {
         return NULL;
     }
+    db_array_begin(buffer);
     option_each(cli, flag, separator, add_value, buffer);
-    buffer_char(buffer, '}');
-    return buffer->bytes;
+    return db_array_end(buffer);
 }
 
 static bool is_seq(const char *text) {
@@ -57,19 +47,13 @@ bool parameter_event(const char *text, struct error *ret_error) {
                      text);
 }
 
-struct event_check {
-    struct error *error;
-};
-
 static bool check_event(void *arg, const char *value) {
-    struct event_check *check = arg;
     return parameter_is_event(value) ||
-           error_set(check->error, ERROR_USAGE, "--id %s: expected an event's number or UUID, as in rowbell event list",
-                     value);
+           error_set(arg, ERROR_USAGE, "--id %s: expected an event's number or UUID, as in rowbell event list", value);
 }
 
 bool parameter_events(const struct cli *cli, struct buffer *buffer, const char **ret_array, struct error *ret_error) {
-    if (!option_each(cli, "id", ',', check_event, &(struct event_check){ret_error})) {
+    if (!option_each(cli, "id", ',', check_event, ret_error)) {
         return false;
     }
     *ret_array = parameter_array(cli, "id", ',', buffer);
@@ -82,14 +66,9 @@ bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct e
     if (!text) {
         return true;
     }
-    long age_ms;
-    char age[32];
-    const char *values[] = {NULL, text};
-    if (config_parse_duration_ms(text, &age_ms, NULL)) {
-        snprintf(age, sizeof age, "%ld", age_ms);
-        values[0] = age;
-        values[1] = NULL;
-    }
+    long age_ms = 0;
+    bool is_age = config_parse_duration_ms(text, &age_ms, NULL);
+    const char *values[] = {is_age ? DB_INT(age_ms) : NULL, is_age ? NULL : text};
     PGresult *result;
     if (!cli_query(cli, &sql_time_parse, 2, values, &result, ret_error)) {
         // Class 22: what PostgreSQL cannot read as a time.

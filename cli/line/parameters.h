@@ -6,7 +6,6 @@
 // The values of a repeatable flag as the literal of a PostgreSQL array; a value is split at separator (0: not). The
 // view is NULL when the flag was not given, and valid as long as *buffer.
 const char *parameter_array(const struct cli *cli, const char *flag, char separator, struct buffer *buffer);
-void parameter_array_add(struct buffer *buffer, const char *element); // the literal without its closing brace
 
 // An event's seq (decimal) or id (UUID)?
 bool parameter_is_event(const char *text);

@@ -16,6 +16,7 @@
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/db/db_row.h"
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -168,7 +169,7 @@ static bool read_records(struct cli *cli, struct database *database, struct erro
     for (int row = 0; row < PQntuples(rows); row++) {
         database->records[row] = (struct migration_record){
             .name = PQgetvalue(rows, row, 0),
-            .version = atoi(PQgetvalue(rows, row, 1)),
+            .version = db_int(rows, row, 1),
             .checksum = PQgetvalue(rows, row, 2),
             .applied_at = PQgetvalue(rows, row, 3),
         };
@@ -182,14 +183,14 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
     if (!cli_query(cli, &sql_migration_schema, 0, NULL, &schema, ret_error)) {
         return false;
     }
-    database->exists = PQgetvalue(schema, 0, 0)[0] == 't';
-    database->owned_by_role = PQgetvalue(schema, 0, 1)[0] == 't';
-    database->recorded = PQgetvalue(schema, 0, 2)[0] == 't';
-    database->has_tables = PQgetvalue(schema, 0, 3)[0] == 't';
+    database->exists = db_bool(schema, 0, 0);
+    database->owned_by_role = db_bool(schema, 0, 1);
+    database->recorded = db_bool(schema, 0, 2);
+    database->has_tables = db_bool(schema, 0, 3);
     if (!PQgetisnull(schema, 0, 6)) {
         database->missing_grant = memory_copy_text(PQgetvalue(schema, 0, 6));
     }
-    bool may_create = PQgetvalue(schema, 0, 5)[0] == 't';
+    bool may_create = db_bool(schema, 0, 5);
     bool ok = database->exists || may_create ||
               error_set(ret_error, ERROR_SQL,
                         "migrate: %s may not create a schema in this database: connect as its owner or as a superuser",
@@ -238,7 +239,7 @@ static bool take_lock(struct cli *cli, struct error *ret_error) {
     if (!cli_query(cli, &sql_migration_lock_try, 0, NULL, &result, ret_error)) {
         return false;
     }
-    bool taken = PQgetvalue(result, 0, 0)[0] == 't';
+    bool taken = db_bool(result, 0, 0);
     PQclear(result);
     return (taken || wait_for_lock(cli, ret_error)) && cli_script(cli, lock_timeout, ret_error);
 }

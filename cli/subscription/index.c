@@ -7,6 +7,9 @@
 #include "cli/line/parameters.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
+#include "common/db/db_array.h"
+#include "common/db/db_row.h"
+#include "common/rules/settings.h"
 #include <errno.h>
 #include <openssl/crypto.h>
 #include <stdio.h>
@@ -74,7 +77,7 @@ static bool read_options(struct cli *cli, json_object *options, struct error *re
         option_each(cli, "columns", ',', add_column, columns);
     }
     int64_t max_in_flight = 0;
-    if (!option_integer(cli, "max-in-flight", 1, 1000, &max_in_flight, ret_error)) {
+    if (!option_integer(cli, "max-in-flight", 1, SETTINGS_BATCH_MOST, &max_in_flight, ret_error)) {
         return false;
     }
     if (max_in_flight > 0) {
@@ -138,21 +141,23 @@ bool run_index_status(struct cli *cli, struct error *ret_error) {
 
 // The tables and events of a rebuild, as two array literals.
 static void list_rebuilds(const PGresult *rebuilds, struct buffer *names, struct buffer *events) {
+    db_array_begin(names);
+    db_array_begin(events);
     for (int row = 0; row < PQntuples(rebuilds); row++) {
-        parameter_array_add(names, PQgetvalue(rebuilds, row, 0));
-        parameter_array_add(events, PQgetvalue(rebuilds, row, 1));
+        db_array_text(names, PQgetvalue(rebuilds, row, 0));
+        db_array_text(events, PQgetvalue(rebuilds, row, 1));
     }
-    buffer_char(names, '}');
-    buffer_char(events, '}');
+    db_array_end(names);
+    db_array_end(events);
 }
 
 static void print_progress(const PGresult *rows, bool terminal) {
     long long done = 0, expected = 0;
     int ready = 0;
     for (int row = 0; row < PQntuples(rows); row++) {
-        done += atoll(PQgetvalue(rows, row, 1));
-        expected += atoll(PQgetvalue(rows, row, 2));
-        ready += PQgetvalue(rows, row, 3)[0] == 't';
+        done += db_int64(rows, row, 1);
+        expected += db_int64(rows, row, 2);
+        ready += db_bool(rows, row, 3);
     }
     fprintf(stderr, "%s%lld of about %lld rows, %d of %d tables ready%s", terminal ? "\r\033[K" : "", done,
             expected > done ? expected : done, ready, PQntuples(rows), terminal ? "" : "\n");
@@ -172,8 +177,8 @@ static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_
         }
         ready = true;
         for (int row = 0; row < PQntuples(rows); row++) {
-            ready = ready && PQgetvalue(rows, row, 3)[0] == 't';
-            if (PQgetvalue(rows, row, 4)[0] == 't') {
+            ready = ready && db_bool(rows, row, 3);
+            if (db_bool(rows, row, 4)) {
                 ok = error_set(ret_error, ERROR_SQL, "the rebuild was given up: see rowbell job list --subscription %s",
                                cli->arguments[0]);
             }

@@ -5,6 +5,8 @@
 #include "cli/line/list.h"
 #include "cli/line/output.h"
 #include "cli/sql.h"
+#include "cli/subscription/setting_flags.h"
+#include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -33,51 +35,48 @@ bool run_subscription_show(struct cli *cli, struct error *ret_error) {
     return found;
 }
 
-// A function that answers whether there was such a subscription.
-static bool change(struct cli *cli, const struct db_statement *statement, const char *state, const char *done,
+// Runs a statement that returns whether the subscription exists.
+static bool change(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
                    struct error *ret_error) {
-    const char *values[] = {cli->arguments[0], state};
-    PGresult *result;
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, statement, state ? 2 : 1, values, &result, ret_error)) {
-        return false;
-    }
-    bool found = PQgetvalue(result, 0, 0)[0] == 't' || no_such_subscription(cli, ret_error);
+    PGresult *result = NULL;
+    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              cli_query(cli, statement, value_count, values, &result, ret_error) &&
+              (db_bool(result, 0, 0) || no_such_subscription(cli, ret_error));
     PQclear(result);
-    if (found && cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
-        json_object_object_add(json, "state", json_object_new_string(state ? state : "removed"));
-        output_json(json);
-    } else if (found) {
-        printf("subscription %s %s\n", cli->arguments[0], done);
-    }
-    return found;
+    return ok;
+}
+
+static bool print_state(const struct cli *cli, const char *state, const char *text) {
+    output_done(cli->json, FIELDS("name", cli->arguments[0], "state", state), "subscription %s %s", cli->arguments[0],
+                text);
+    return true;
 }
 
 bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
-    PGresult *result;
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_subscription_set_owner, 2, cli->arguments, &result, ret_error)) {
+    const char *name = cli->arguments[0], *owner = cli->arguments[1];
+    if (!change(cli, &sql_subscription_set_owner, DB_VALUES(name, owner), ret_error)) {
         return false;
     }
-    bool found = PQgetvalue(result, 0, 0)[0] == 't' || no_such_subscription(cli, ret_error);
-    PQclear(result);
-    if (found && cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
-        json_object_object_add(json, "owner", json_object_new_string(cli->arguments[1]));
-        output_json(json);
-    } else if (found) {
-        printf("subscription %s belongs to %s\n", cli->arguments[0], cli->arguments[1]);
-    }
-    return found;
+    output_done(cli->json, FIELDS("name", name, "owner", owner), "subscription %s belongs to %s", name, owner);
+    return true;
 }
 
 bool run_subscription_remove(struct cli *cli, struct error *ret_error) {
-    return change(cli, &sql_subscription_remove, NULL, "and its jobs were removed", ret_error);
+    return change(cli, &sql_subscription_remove, DB_VALUES(cli->arguments[0]), ret_error) &&
+           print_state(cli, "removed", "and its jobs were removed");
 }
 
 bool run_subscription_pause(struct cli *cli, struct error *ret_error) {
-    return change(cli, &sql_subscription_set_state, "paused", "is paused: its jobs are held", ret_error);
+    return change(cli, &sql_subscription_set_state, DB_VALUES(cli->arguments[0], "paused"), ret_error) &&
+           print_state(cli, "paused", "is paused: its jobs are held");
+}
+
+bool run_subscription_resume(struct cli *cli, struct error *ret_error) {
+    json_object *settings = json_object_new_object();
+    bool ok = setting_flag_read(cli, "rate", setting_find("resume_rate"), settings, ret_error);
+    const char *rate = json_object_get_string(json_object_object_get(settings, "resume_rate"));
+    ok = ok && change(cli, &sql_subscription_resume, DB_VALUES(cli->arguments[0], rate), ret_error) &&
+         print_state(cli, "active", "is active");
+    json_object_put(settings);
+    return ok;
 }

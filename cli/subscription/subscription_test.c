@@ -12,10 +12,11 @@
 #include "cli/sql.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/db/db_row.h"
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include "common/net/resolver.h"
-#include "common/webhook/webhook_endpoint.h"
+#include "common/webhook/webhook_settings.h"
 #include <arpa/inet.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -29,7 +30,7 @@ struct test {
     uv_loop_t loop;
     struct egress_policy egress;
     struct seal_keys keys;
-    struct webhook_endpoint endpoint;
+    struct webhook_settings settings;
     struct http_target target;
     bool https;
     bool passed; // the last step
@@ -68,12 +69,12 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 
 // ---- settings and secrets
 
-static bool read_endpoint(struct test *test, const PGresult *row) {
+static bool read_settings(struct test *test, const PGresult *row) {
     struct error error = {0};
     if (strcmp(PQgetvalue(row, 0, 0), "webhook") != 0) {
         return step(test, false, "settings", "it is no webhook but of kind %s", PQgetvalue(row, 0, 0));
     }
-    if (PQgetvalue(row, 0, 5)[0] != 't') {
+    if (!db_bool(row, 0, 5)) {
         return step(test, false, "settings",
                     "its headers or its client key may be credentials, which this login may not read: connect as the "
                     "schema's owner");
@@ -86,20 +87,20 @@ static bool read_endpoint(struct test *test, const PGresult *row) {
         stored[i] = (char *)json_object_get_string(json_object_array_get_idx(secrets, (size_t)i));
         readable &= stored[i] != NULL;
     }
-    bool ok = readable ? webhook_endpoint_init(&test->endpoint, PQgetvalue(row, 0, 1), stored, count,
+    bool ok = readable ? webhook_settings_init(&test->settings, PQgetvalue(row, 0, 1), stored, count,
                                                PQgetvalue(row, 0, 6), &test->keys, false, &error)
                        : error_set(&error, ERROR_SQL,
                                    "secret: it is stored unsealed, and this login may not read it: seal it (rowbell "
                                    "secrets rekey), or connect as the schema's owner");
     free(stored);
     json_object_put(secrets);
-    ok = ok && http_target_parse(test->endpoint.url, test->endpoint.allow_http, &test->target, &error);
+    ok = ok && http_target_parse(test->settings.values.url, test->settings.values.allow_http, &test->target, &error);
     if (!ok) {
         return step(test, false, "settings", "%s", error.text);
     }
-    test->https = strncasecmp(test->endpoint.url, "https:", 6) == 0;
-    return step(test, true, "settings", "%s, signed in %s by %d secret%s", test->endpoint.url,
-                webhook_signer_header(test->endpoint.signer), count, count == 1 ? "" : "s");
+    test->https = strncasecmp(test->settings.values.url, "https:", 6) == 0;
+    return step(test, true, "settings", "%s, signed in %s by %d secret%s", test->settings.values.url,
+                webhook_signer_header(test->settings.signer), count, count == 1 ? "" : "s");
 }
 
 // ---- dns and egress
@@ -177,7 +178,7 @@ static const char *advice_for(int status) {
 }
 
 static void explain_answer(struct test *test, const struct http_outcome *http) {
-    enum status_fate fate = status_policy_find(&test->endpoint.statuses, http->status);
+    enum status_fate fate = status_policy_find(&test->settings.statuses, http->status);
     bool good = fate == STATUS_DELIVERED || (fate == STATUS_USUAL && http->status >= 200 && http->status <= 299);
     step(test, good, "http", "%d after %.0f ms%s%s%s", http->status, http->first_byte_ms,
          fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "", good ? "" : advice_for(http->status),
@@ -201,13 +202,14 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     step(test, true, "connect", "%s in %.0f ms", http->peer, http->connect_ms);
     if (test->https && http->tls_ms < 0) {
         step(test, false, "tls", "%s%s", http->error,
-             test->endpoint.ca ? "" : "; if its authority is your own, give it: rowbell subscription set --ca FILE");
+             test->settings.values.ca ? ""
+                                      : "; if its authority is your own, give it: rowbell subscription set --ca FILE");
         return;
     }
     if (test->https) {
         step(test, true, "tls", "verified against %s in %.0f ms%s",
-             test->endpoint.ca ? "its own authorities" : "the system's authorities", http->tls_ms,
-             test->endpoint.client_certificate ? ", with a client certificate" : "");
+             test->settings.values.ca ? "its own authorities" : "the system's authorities", http->tls_ms,
+             test->settings.values.client_certificate ? ", with a client certificate" : "");
     }
     if (http->status == 0) {
         step(test, false, "http", "%s", http->error);
@@ -230,8 +232,7 @@ static void send_event(struct test *test, const PGresult *row) {
                        &(struct webhook_event){
                            .id = id, .type = "rowbell.test", .timestamp = PQgetvalue(row, 0, 4), .data = data.bytes});
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
-    struct http_call call =
-        webhook_endpoint_call(&test->endpoint, id, strtoll(PQgetvalue(row, 0, 7), NULL, 10), &body, &headers, list);
+    struct http_call call = webhook_settings_call(&test->settings, id, db_int64(row, 0, 7), &body, &headers, list);
     test->done = false;
     http_client_send(client, &call, on_answer, test);
     while (!test->done) {
@@ -307,12 +308,12 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;
         uv_loop_init(&test.loop);
-        if (read_endpoint(&test, row) && resolve(&test)) {
+        if (read_settings(&test, row) && resolve(&test)) {
             send_event(&test, row);
         }
         uv_loop_close(&test.loop);
         ok = verdict(&test, ret_error);
-        webhook_endpoint_close(&test.endpoint);
+        webhook_settings_close(&test.settings);
     }
     PQclear(row);
     egress_policy_close(&test.egress);

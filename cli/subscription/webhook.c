@@ -6,17 +6,13 @@
 #include "cli/line/parameters.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
+#include "cli/subscription/setting_flags.h"
 #include "common/base/config.h"
-#include "common/base/memory.h"
+#include "common/db/db_row.h"
 #include "common/http/http_client.h"
-#include "common/webhook/pem.h"
-#include "common/webhook/status_policy.h"
-#include "common/webhook/webhook_header.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { MAX_PEM_BYTES = 65536 };
 
 struct reading {
     json_object *json; // what the values are collected in
@@ -29,187 +25,19 @@ static bool read_text(void *arg, const char *value) {
     return true;
 }
 
-static bool read_retry(void *arg, const char *value) {
-    struct reading *reading = arg;
-    long delay_ms;
-    // A first attempt is made at once in any case; "0s" as first delay is allowed and means: again at once.
-    if (!config_parse_duration_ms(value, &delay_ms, NULL)) {
-        return error_set(reading->error, ERROR_USAGE, "--retry %s: expected delays such as 1s,5s,5m", value);
+static void copy_option(const struct cli *cli, const char *flag, json_object *options) {
+    if (option_given(cli, flag)) {
+        const char *value = option_value(cli, flag);
+        json_object_object_add(options, flag, value ? json_object_new_string(value) : json_object_new_boolean(true));
     }
-    json_object_array_add(reading->json, json_object_new_int64(delay_ms));
-    return true;
 }
 
-static bool read_header(void *arg, const char *text) {
-    struct reading *reading = arg;
-    const char *colon = strchr(text, ':');
-    char name[WEBHOOK_HEADER_MAX_BYTES];
-    if (!colon || (size_t)(colon - text) >= sizeof name) {
-        return error_set(reading->error, ERROR_USAGE, "--header %.60s: expected 'name: value'", text);
-    }
-    snprintf(name, sizeof name, "%.*s", (int)(colon - text), text);
-    const char *value = colon + 1 + strspn(colon + 1, " \t");
-    if (!webhook_header_check(name, value, strlen(value), reading->error)) {
-        return error_wrap(reading->error, "--header");
-    }
-    json_object_object_add(reading->json, name, json_object_new_string(value));
-    if (json_object_object_length(reading->json) > WEBHOOK_HEADERS_MAX) {
-        return error_set(reading->error, ERROR_USAGE, "--header: at most %d", WEBHOOK_HEADERS_MAX);
-    }
-    return true;
-}
-
-static bool read_status(void *arg, const char *text) {
-    struct reading *reading = arg;
-    const char *equals = strchr(text, '=');
-    char key[8];
-    snprintf(key, sizeof key, "%.*s", equals ? (int)(equals - text) : 7, text);
-    json_object_object_add(reading->json, key, json_object_new_string(equals ? equals + 1 : ""));
-    struct status_policy policy;
-    return status_policy_read(&policy, reading->json, NULL) ||
-           error_set(reading->error, ERROR_USAGE,
-                     "--status %.60s: expected a status (404) or a class (4xx), then =delivered, =retry, =reject or "
-                     "=disable",
-                     text);
-}
-
-// "10", "10/s", "30/m", "100/h": a second.
-static bool read_rate(const char *flag, const char *text, json_object **ret_rate, struct error *ret_error) {
-    char *end;
-    double rate = strtod(text, &end);
-    double seconds = *end == 0 || strcmp(end, "/s") == 0 ? 1
-                     : strcmp(end, "/m") == 0            ? 60
-                     : strcmp(end, "/h") == 0            ? 3600
-                                                         : 0;
-    if (end == text || seconds == 0 || !(rate / seconds >= 0.0001 && rate / seconds <= 100000)) {
-        return error_set(ret_error, ERROR_USAGE, "--%s %s: expected how many a second (10), or 30/m, or 100/h", flag,
-                         text);
-    }
-    char decimal[40];
-    snprintf(decimal, sizeof decimal, "%.9g", rate / seconds);
-    *ret_rate = json_object_new_double_s(rate / seconds, decimal);
-    return true;
-}
-
-static bool read_pem(const char *flag, const char *path, char **ret_text, struct error *ret_error) {
-    FILE *file = fopen(path, "r");
-    if (!file) {
-        return error_set(ret_error, ERROR_IO, "--%s %s: %m", flag, path);
-    }
-    *ret_text = memory_alloc(MAX_PEM_BYTES + 1);
-    size_t length = fread(*ret_text, 1, MAX_PEM_BYTES + 1, file);
-    bool whole = !ferror(file) && length <= MAX_PEM_BYTES && strlen(*ret_text) == length;
-    fclose(file);
-    return whole ||
-           error_set(ret_error, ERROR_USAGE, "--%s %s: not a text of at most %d bytes", flag, path, MAX_PEM_BYTES);
-}
-
-// Certificates, and the client's key, which leaves this process sealed, and so apart from the options.
-static bool read_tls(struct cli *cli, const struct seal_keys *keys, json_object *options, struct buffer *ret_client_key,
-                     struct error *ret_error) {
-    const char *ca_path = option_value(cli, "ca"), *certificate_path = option_value(cli, "client-certificate"),
-               *key_path = option_value(cli, "client-key");
-    char *ca = NULL, *certificate = NULL, *key = NULL;
-    bool ok = true;
-    if (ca_path) {
-        ok = read_pem("ca", ca_path, &ca, ret_error) && pem_certificates_check(ca, "--ca", ret_error);
-    }
-    if (ok && ca) {
-        json_object_object_add(options, "ca", json_object_new_string(ca));
-    }
-    if (ok && (certificate_path != NULL) != (key_path != NULL)) {
-        ok = error_set(ret_error, ERROR_USAGE, "--client-certificate and --client-key need each other");
-    }
-    if (ok && key_path && keys->count == 0) {
-        ok = error_set(ret_error, ERROR_USAGE,
-                       "--client-key: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers");
-    }
-    if (ok && key_path) {
-        ok = read_pem("client-certificate", certificate_path, &certificate, ret_error) &&
-             read_pem("client-key", key_path, &key, ret_error) && pem_pair_check(certificate, key, ret_error);
-    }
-    if (ok && key && strlen(key) > SEAL_TEXT_MAX_BYTES) {
-        ok = error_set(ret_error, ERROR_USAGE, "--client-key %s: more than %d bytes", key_path, SEAL_TEXT_MAX_BYTES);
-    }
-    if (ok && key) {
-        buffer_text(ret_client_key, key);
-        json_object_object_add(options, "client_certificate", json_object_new_string(certificate));
-    }
-    if (key) {
-        explicit_bzero(key, MAX_PEM_BYTES);
-    }
-    free(ca);
-    free(certificate);
-    free(key);
-    return ok;
-}
-
-// Flags whose values are collected.
-static const struct collected {
-    const char *flag, *key;
-    char separator;
-    bool is_object;
-    bool (*read)(void *arg, const char *value);
-} collected[] = {
-    {"retry", "retry", ',', false, read_retry},
-    {"header", "headers", 0, true, read_header},
-    {"status", "statuses", ',', true, read_status},
-};
-
-static const char *const signatures[] = {"standard", "timestamp", "body", NULL};
-
-// The options of rowbell.add_webhook and set_webhook that were given, but the secret.
-static bool read_options(struct cli *cli, const struct seal_keys *keys, json_object *options,
+// Reads the options that rowbell.add_webhook and rowbell.set_webhook share.
+static bool read_options(const struct cli *cli, const struct seal_keys *keys, json_object *options,
                          struct buffer *ret_client_key, struct error *ret_error) {
-    for (size_t i = 0; i < sizeof collected / sizeof *collected; i++) {
-        if (!option_given(cli, collected[i].flag)) {
-            continue;
-        }
-        struct reading reading = {.json = collected[i].is_object ? json_object_new_object() : json_object_new_array(),
-                                  .error = ret_error};
-        json_object_object_add(options, collected[i].key, reading.json);
-        if (!option_each(cli, collected[i].flag, collected[i].separator, collected[i].read, &reading)) {
-            return false;
-        }
-    }
-    if (option_given(cli, "allow-http")) {
-        json_object_object_add(options, "allow_http", json_object_new_boolean(true));
-    }
-    if (option_given(cli, "ordered")) {
-        json_object_object_add(options, "ordered", json_object_new_boolean(true));
-    }
-    const char *deadline = option_value(cli, "deadline");
-    long deadline_ms;
-    if (deadline) {
-        if (!config_parse_duration_ms(deadline, &deadline_ms, NULL) || deadline_ms < 100 || deadline_ms > 20000) {
-            return error_set(ret_error, ERROR_USAGE, "--deadline %s: expected a duration from 100ms to 20s", deadline);
-        }
-        json_object_object_add(options, "deadline_ms", json_object_new_int64(deadline_ms));
-    }
-    int64_t max_in_flight = 0;
-    if (!option_integer(cli, "max-in-flight", 1, 64, &max_in_flight, ret_error)) {
-        return false;
-    }
-    if (max_in_flight > 0) {
-        json_object_object_add(options, "max_in_flight", json_object_new_int64(max_in_flight));
-    }
-    json_object *rate = NULL;
-    if (option_given(cli, "rate") && !read_rate("rate", option_value(cli, "rate"), &rate, ret_error)) {
-        return false;
-    }
-    if (rate) {
-        json_object_object_add(options, "rate", rate);
-    }
-    if (!option_choice(cli, "signature", signatures, ret_error)) {
-        return false;
-    }
-    if (option_given(cli, "signature")) {
-        json_object_object_add(options, "signature", json_object_new_string(option_value(cli, "signature")));
-    }
-    if (option_given(cli, "condition")) {
-        json_object_object_add(options, "condition", json_object_new_string(option_value(cli, "condition")));
-    }
-    return read_tls(cli, keys, options, ret_client_key, ret_error);
+    copy_option(cli, "ordered", options);
+    copy_option(cli, "condition", options);
+    return setting_flags_read(cli, keys->count > 0, options, ret_client_key, ret_error);
 }
 
 static const char *text_of(json_object *json) {
@@ -325,62 +153,44 @@ bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
-static bool print_changed(struct cli *cli, const PGresult *result, const char *what, struct error *ret_error) {
-    if (PQgetvalue(result, 0, 0)[0] != 't') {
+static bool print_changed(struct cli *cli, const PGresult *result, struct error *ret_error) {
+    if (!db_bool(result, 0, 0)) {
         return error_set(ret_error, ERROR_SQL, "there is no webhook %s: see rowbell subscription list",
                          cli->arguments[0]);
     }
-    if (cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
-        output_json(json);
-    } else {
-        printf("subscription %s %s\n", cli->arguments[0], what);
-    }
+    output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
     return true;
 }
 
 // ---- subscription set
 
-// Flag names as --unset takes them, and the settings that go.
-static const struct unsettable {
-    const char *name;
-    const char *keys[2];
-} unsettables[] = {
-    {"allow-http", {"allow_http", NULL}},
-    {"ca", {"ca", NULL}},
-    {"client-certificate", {"client_certificate", "client_key"}},
-    {"condition", {"condition", NULL}},
-    {"deadline", {"deadline_ms", NULL}},
-    {"header", {"headers", NULL}},
-    {"max-in-flight", {"max_in_flight", NULL}},
-    {"ordered", {"ordered", NULL}},
-    {"rate", {"rate", NULL}},
-    {"retry", {"retry", NULL}},
-    {"scope", {"scope", NULL}},
-    {"signature", {"signature", NULL}},
-    {"status", {"statuses", NULL}},
-};
-
-static bool read_unset(void *arg, const char *name) {
-    struct reading *reading = arg;
-    for (size_t i = 0; i < sizeof unsettables / sizeof *unsettables; i++) {
-        if (strcmp(unsettables[i].name, name) != 0) {
-            continue;
+// The key that `--unset FLAG` removes, or NULL.
+static const char *key_to_unset(const char *flag) {
+    for (const struct setting *setting = setting_table; setting->key; setting++) {
+        if (setting->flag && setting->type != SETTING_SEALED && strcmp(setting->flag, flag) == 0) {
+            return setting->key;
         }
-        if (strcmp(name, "scope") == 0) {
-            json_object_object_add(reading->json, "all_scopes", json_object_new_boolean(true));
-        }
-        for (int k = 0; k < 2 && unsettables[i].keys[k]; k++) {
-            if (json_object_object_get_ex(reading->json, unsettables[i].keys[k], NULL)) {
-                return error_set(reading->error, ERROR_USAGE, "--unset %s: it is set by the same command", name);
-            }
-            json_object_object_add(reading->json, unsettables[i].keys[k], NULL);
-        }
-        return true;
     }
-    return error_set(reading->error, ERROR_USAGE,
-                     "--unset %s: give the name of a flag that can be left out, such as rate", name);
+    return strcmp(flag, "scope") == 0 || strcmp(flag, "condition") == 0 || strcmp(flag, "ordered") == 0 ? flag : NULL;
+}
+
+static bool read_unset(void *arg, const char *flag) {
+    struct reading *reading = arg;
+    const char *key = key_to_unset(flag);
+    if (!key) {
+        return error_set(reading->error, ERROR_USAGE,
+                         "--unset %s: give the name of a flag that can be left out, such as rate", flag);
+    }
+    if (json_object_object_get_ex(reading->json, key, NULL)) {
+        return error_set(reading->error, ERROR_USAGE, "--unset %s: it is set by the same command", flag);
+    }
+    json_object_object_add(reading->json, key, NULL);
+    if (strcmp(key, "scope") == 0) {
+        json_object_object_add(reading->json, "all_scopes", json_object_new_boolean(true));
+    } else if (strcmp(key, "client_certificate") == 0) {
+        json_object_object_add(reading->json, "client_key", NULL);
+    }
+    return true;
 }
 
 bool run_subscription_set(struct cli *cli, struct error *ret_error) {
@@ -391,12 +201,8 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     json_object *changes = json_object_new_object();
     struct buffer client_key = {0};
     bool ok = read_options(cli, &keys, changes, &client_key, ret_error);
-    if (ok && option_given(cli, "url")) {
-        json_object_object_add(changes, "url", json_object_new_string(option_value(cli, "url")));
-    }
-    if (ok && option_given(cli, "scope")) {
-        json_object_object_add(changes, "scope", json_object_new_string(option_value(cli, "scope")));
-    }
+    copy_option(cli, "url", changes);
+    copy_option(cli, "scope", changes);
     if (ok && option_given(cli, "type")) {
         struct reading types = {.json = json_object_new_array(), .error = ret_error};
         json_object_object_add(changes, "types", types.json);
@@ -414,7 +220,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     secret_wipe(&client_key);
     const char *values[] = {cli->arguments[0], text_of(changes)};
     ok = ok && (cli_query(cli, &sql_subscription_set_webhook, 2, values, &result, ret_error) || as_usage(ret_error)) &&
-         print_changed(cli, result, "was changed", ret_error);
+         print_changed(cli, result, ret_error);
     PQclear(result);
     json_object_put(changes);
     return ok;
@@ -447,10 +253,8 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
         new_secret_plain(&secret, &form);
     }
     seal_keys_close(&keys);
-    char grace_text[24];
-    snprintf(grace_text, sizeof grace_text, "%ld", grace_ms);
     PGresult *result = NULL;
-    const char *values[] = {cli->arguments[0], grace_text, form.length > 0 ? form.bytes : NULL};
+    const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : NULL};
     ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || as_usage(ret_error));
     if (ok && cli->json) {
         json_object *json = output_json_row(result, 0);
@@ -466,33 +270,5 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     PQclear(result);
     secret_wipe(&form);
     new_secret_wipe(&secret);
-    return ok;
-}
-
-// ---- subscription resume
-
-bool run_subscription_resume(struct cli *cli, struct error *ret_error) {
-    json_object *rate = NULL;
-    if (option_given(cli, "rate") && !read_rate("rate", option_value(cli, "rate"), &rate, ret_error)) {
-        return false;
-    }
-    const char *values[] = {cli->arguments[0], rate ? json_object_get_string(rate) : NULL};
-    PGresult *result = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              (cli_query(cli, &sql_subscription_resume, 2, values, &result, ret_error) || as_usage(ret_error));
-    if (ok && PQgetvalue(result, 0, 0)[0] != 't') {
-        ok = error_set(ret_error, ERROR_SQL, "there is no subscription %s: see rowbell subscription list",
-                       cli->arguments[0]);
-    }
-    if (ok && cli->json) {
-        json_object *json = json_object_new_object();
-        json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
-        json_object_object_add(json, "state", json_object_new_string("active"));
-        output_json(json);
-    } else if (ok) {
-        printf("subscription %s is active\n", cli->arguments[0]);
-    }
-    PQclear(result);
-    json_object_put(rate);
     return ok;
 }

@@ -1,5 +1,6 @@
 #include "common/base/config.h"
 #include "common/base/buffer.h"
+#include "common/base/flags.h"
 #include "common/base/memory.h"
 #include <arpa/inet.h>
 #include <assert.h>
@@ -30,16 +31,6 @@ static const struct config_option *option_at(const struct config_program *progra
 
 static size_t option_total(const struct config_program *program) {
     return program->option_count + COMMON_COUNT;
-}
-
-static const struct config_option *option_find(const struct config_program *program, const char *flag, size_t length) {
-    for (size_t i = 0; i < option_total(program); i++) {
-        const struct config_option *option = option_at(program, i);
-        if (strlen(option->flag) == length && memcmp(option->flag, flag, length) == 0) {
-            return option;
-        }
-    }
-    return NULL;
 }
 
 enum { VARIABLE_SIZE = 80 };
@@ -74,36 +65,26 @@ static const char *variable_value(const struct config_option *option, char ret_n
     return NULL;
 }
 
-// How a bad value is named in an error. URLs and connection strings hold passwords, and anything may be put behind the
-// wrong flag by mistake: only a short word without the marks of either is repeated.
-static const char *shown(const char *value, char *ret_shown, size_t size) {
-    static const char *const marks[] = {"@", "://", "pass", "secret", "key", "token", "whsec"};
-    if (strlen(value) > 40) {
-        return "the value given";
+// Reports a bad value. A user may give a password to the wrong flag, so only a short, harmless value is repeated.
+static bool refuse(const char *value, const char *problem, const char *detail, struct error *ret_error) {
+    static const char *const signs[] = {"@", "://", "pass", "secret", "key", "token", "whsec"};
+    bool hide = strlen(value) > 40;
+    for (size_t i = 0; i < sizeof signs / sizeof signs[0]; i++) {
+        hide = hide || strcasestr(value, signs[i]);
     }
-    for (size_t i = 0; i < sizeof marks / sizeof marks[0]; i++) {
-        if (strcasestr(value, marks[i])) {
-            return "the value given";
-        }
-    }
-    snprintf(ret_shown, size, "\"%s\"", value);
-    return ret_shown;
+    return hide ? error_set(ret_error, ERROR_USAGE, "the value given is %s %s", problem, detail)
+                : error_set(ret_error, ERROR_USAGE, "\"%s\" is %s %s", value, problem, detail);
 }
 
-static bool parse_int(const char *text, long *ret_value, struct error *ret_error) {
-    char text_shown[64];
-    char *end = NULL;
-    errno = 0;
-    long value = isdigit((unsigned char)text[0]) ? strtol(text, &end, 10) : -1;
-    if (value < 0 || *end != '\0') {
-        return error_set(ret_error, ERROR_USAGE, "%s is not a whole number",
-                         shown(text, text_shown, sizeof text_shown));
+bool config_parse_integer(const char *text, long *ret_value, struct error *ret_error) {
+    if (text[0] == '\0' || text[strspn(text, "0123456789")] != '\0') {
+        return refuse(text, "not", "a whole number", ret_error);
     }
-    if (errno == ERANGE || value > INT32_MAX) {
-        return error_set(ret_error, ERROR_USAGE, "%s is more than %d", shown(text, text_shown, sizeof text_shown),
-                         INT32_MAX);
+    long long value = strtoll(text, NULL, 10);
+    if (value > INT32_MAX) {
+        return refuse(text, "more than", "2147483647", ret_error);
     }
-    *ret_value = value;
+    *ret_value = (long)value;
     return true;
 }
 
@@ -119,18 +100,24 @@ static bool parse_flag(const char *text, bool *ret_value, struct error *ret_erro
             return true;
         }
     }
-    char text_shown[64];
-    return error_set(ret_error, ERROR_USAGE, "%s is neither true nor false",
-                     shown(text, text_shown, sizeof text_shown));
+    return refuse(text, "neither", "true nor false", ret_error);
+}
+
+static const struct {
+    const char *unit;
+    long ms;
+} units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+
+void config_write_duration(struct buffer *out, long ms) {
+    size_t i = ms == 0 ? 1 : sizeof units / sizeof units[0] - 1;
+    while (i > 0 && ms % units[i].ms != 0) {
+        i--;
+    }
+    buffer_format(out, "%ld%s", ms / units[i].ms, units[i].unit);
 }
 
 bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_error) {
-    static const struct {
-        const char *unit;
-        long ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
     static const long most_ms = 3650L * 86400000;
-    char text_shown[64];
     char *end = NULL;
     errno = 0;
     long value = isdigit((unsigned char)text[0]) ? strtol(text, &end, 10) : -1;
@@ -139,18 +126,15 @@ bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_
             continue;
         }
         if (errno == ERANGE || value > most_ms / units[i].ms) {
-            return error_set(ret_error, ERROR_USAGE, "%s is more than 3650d",
-                             shown(text, text_shown, sizeof text_shown));
+            return refuse(text, "more than", "3650d", ret_error);
         }
         *ret_ms = value * units[i].ms;
         return true;
     }
-    return error_set(ret_error, ERROR_USAGE, "%s is not a duration such as 200ms, 5s, 1m, 24h or 7d",
-                     shown(text, text_shown, sizeof text_shown));
+    return refuse(text, "not", "a duration such as 200ms, 5s, 1m, 24h or 7d", ret_error);
 }
 
 bool config_parse_address(const char *text, char *ret_host, size_t host_size, int *ret_port, struct error *ret_error) {
-    char text_shown[64];
     const char *colon = strrchr(text, ':');
     bool bracketed = text[0] == '[';
     const char *host = bracketed ? text + 1 : text;
@@ -173,8 +157,7 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
             return true;
         }
     }
-    return error_set(ret_error, ERROR_USAGE, "%s is not ADDRESS:PORT such as 127.0.0.1:8080 or [::1]:0",
-                     shown(text, text_shown, sizeof text_shown));
+    return refuse(text, "not", "ADDRESS:PORT such as 127.0.0.1:8080 or [::1]:0", ret_error);
 }
 
 // "logfmt|json": the argument itself says which values there are.
@@ -232,17 +215,15 @@ static void list_add(struct config_list *list, const char *item) {
 // Everything but lists.
 static bool set_scalar(void *config, const struct config_option *option, const char *value, struct error *ret_error) {
     void *field = field_of(config, option);
-    char value_shown[64];
     switch (option->kind) {
     case CONFIG_STRING:
         if (is_choice(option) && !choice_has(option->argument, value)) {
-            return error_set(ret_error, ERROR_USAGE, "%s is none of %s", shown(value, value_shown, sizeof value_shown),
-                             option->argument);
+            return refuse(value, "not one of", option->argument, ret_error);
         }
         *(const char **)field = value;
         return true;
     case CONFIG_INT:
-        return parse_int(value, field, ret_error);
+        return config_parse_integer(value, field, ret_error);
     case CONFIG_FLAG:
         return parse_flag(value, field, ret_error);
     case CONFIG_DURATION:
@@ -280,103 +261,37 @@ static bool set_from_variable(void *config, const struct config_option *option, 
     return set_scalar(config, option, value, ret_error) || error_wrap(ret_error, "%s", source);
 }
 
-static bool set_from_flags(const struct config_program *program, int argc, char **argv, void *config,
-                           struct error *ret_error) {
-    bool *seen = memory_alloc(option_total(program) * sizeof *seen);
-    bool ok = false;
-    for (int i = 1; i < argc; i++) {
-        const char *flag = argv[i];
-        char flag_shown[64];
-        if (strncmp(flag, "--", 2) != 0 || flag[2] == '\0') {
-            error_set(ret_error, ERROR_USAGE, "argument %d (%s) belongs to no flag; see %s --help", i,
-                      shown(flag, flag_shown, sizeof flag_shown), program->name);
-            goto done;
-        }
-        flag += 2;
-        size_t length = strcspn(flag, "=");
-        const struct config_option *option = option_find(program, flag, length);
-        if (!option) {
-            bool is_word = strspn(flag, "abcdefghijklmnopqrstuvwxyz0123456789-") == length && length <= 40;
-            error_set(ret_error, ERROR_USAGE, "unknown flag --%.*s; see %s --help", is_word ? (int)length : 0, flag,
-                      program->name);
-            goto done;
-        }
-        const char *value = flag[length] == '=' ? flag + length + 1 : NULL;
-        if (!value && option->kind == CONFIG_FLAG) {
-            value = "true";
-        }
-        if (!value && i + 1 < argc && strncmp(argv[i + 1], "--", 2) != 0) {
-            value = argv[++i];
-        }
-        if (!value) {
-            error_set(ret_error, ERROR_USAGE, "--%s needs a value: %s", option->flag, option->argument);
-            goto done;
-        }
-        if (option->kind == CONFIG_LIST) {
-            size_t index = 0;
-            while (option_at(program, index) != option) {
-                index++;
-            }
-            // A flag wins over the variable and the default; only flags add up.
-            if (!seen[index]) {
-                list_free(field_of(config, option));
-            }
-            seen[index] = true;
-            list_add(field_of(config, option), value);
-        } else if (!set_scalar(config, option, value, ret_error)) {
-            error_wrap(ret_error, "--%s", option->flag);
-            goto done;
+// seen[i] is true if option i was given earlier on the command line.
+static bool set_from_flag(const struct config_program *program, struct flags *flags, bool *seen, void *config,
+                          struct error *ret_error) {
+    if (!flags->is_flag) {
+        return refuse(flags->value, "not", "a flag or the value of a flag", ret_error);
+    }
+    size_t index = 0;
+    while (strcmp(option_at(program, index)->flag, flags->name) != 0) {
+        if (++index == option_total(program)) {
+            return flags_unknown(flags, ret_error);
         }
     }
-    ok = true;
-done:
-    free(seen);
-    return ok;
-}
-
-enum { HELP_COLUMNS = 100 };
-
-// Text in lines of at most HELP_COLUMNS, each indented by `indent` spaces; the first continues at `column`.
-static void help_wrap(struct buffer *out, const char *text, int column, int indent) {
-    bool first = true;
-    while (*text != '\0') {
-        size_t length = strcspn(text, " \n");
-        if (!first && column + 1 + (int)length > HELP_COLUMNS) {
-            buffer_format(out, "\n%*s", indent, "");
-            column = indent;
-            first = true;
-        }
-        if (!first) {
-            buffer_char(out, ' ');
-            column++;
-        }
-        buffer_append(out, text, length);
-        column += (int)length;
-        first = false;
-        text += length;
-        text += strspn(text, " \n");
+    const struct config_option *option = option_at(program, index);
+    if (option->kind != CONFIG_FLAG && !flags_take_value(flags, option->argument, ret_error)) {
+        return false;
     }
-    buffer_char(out, '\n');
-}
-
-static void help_flag(const struct config_option *option, struct buffer *ret_text) {
-    buffer_format(ret_text, "  --%s", option->flag);
-    if (option->kind != CONFIG_FLAG) {
-        buffer_format(ret_text, " %s", option->argument);
+    if (option->kind != CONFIG_LIST) {
+        return set_scalar(config, option, flags->value ? flags->value : "true", ret_error) ||
+               error_wrap(ret_error, "--%s", option->flag);
     }
+    // The first flag replaces the variable and the default. Further flags add to the list.
+    if (!seen[index]) {
+        list_free(field_of(config, option));
+    }
+    seen[index] = true;
+    list_add(field_of(config, option), flags->value);
+    return true;
 }
 
-static void help_option(struct buffer *out, const struct config_option *option, int indent) {
+static void help_option(struct buffer *out, const struct config_option *option) {
     struct buffer text = {0};
-    help_flag(option, &text);
-    int width = (int)text.length;
-    buffer_append(out, text.bytes, text.length);
-    if (width + 2 > indent) {
-        buffer_char(out, '\n');
-        width = 0;
-    }
-    buffer_format(out, "%*s", indent - width, "");
-    buffer_clear(&text);
     buffer_text(&text, option->help);
     if (option->kind == CONFIG_LIST) {
         buffer_text(&text, " (may be repeated; separated by commas in the variable)");
@@ -393,42 +308,33 @@ static void help_option(struct buffer *out, const struct config_option *option, 
         buffer_format(&text, " or %s", name);
     }
     buffer_char(&text, ']');
-    help_wrap(out, text.bytes, indent, indent);
+    flags_help(out, option->flag, option->kind == CONFIG_FLAG ? NULL : option->argument, text.bytes);
     buffer_free(&text);
 }
 
 static void help_write(const struct config_program *program, struct buffer *out) {
-    enum { WIDEST = 36 };
-    int indent = 0;
-    for (size_t i = 0; i < option_total(program); i++) {
-        struct buffer text = {0};
-        help_flag(option_at(program, i), &text);
-        int width = (int)text.length + 2;
-        if (width > indent && width <= WIDEST) {
-            indent = width;
-        }
-        buffer_free(&text);
-    }
     struct buffer summary = {0};
     buffer_format(&summary, "%s: %s", program->name, program->summary);
-    help_wrap(out, summary.bytes, 0, 0);
+    flags_wrap(out, summary.bytes, 0);
     buffer_free(&summary);
     buffer_format(out, "\nUsage: %s [--flag VALUE | --flag=VALUE]...\n\n", program->name);
     for (size_t i = 0; i < option_total(program); i++) {
-        help_option(out, option_at(program, i), indent);
+        help_option(out, option_at(program, i));
     }
-    buffer_format(out, "%-*sthis text\n%-*sthe version\n\n", indent, "  --help", indent, "  --version");
-    help_wrap(
+    flags_help(out, "help", NULL, "print this help");
+    flags_help(out, "version", NULL, "print the version");
+    buffer_char(out, '\n');
+    flags_wrap(
         out,
         "Each flag can be given by the variable in brackets instead; a flag wins, and an empty variable counts as "
         "not set. Durations are a number and a unit: 200ms, 5s, 1m, 24h, 7d.",
-        0, 0);
+        0);
     buffer_text(out, "\nExit status:\n"
-                     "  0  ended as it was told to\n"
+                     "  0  stopped on request\n"
                      "  1  failed\n"
                      "  2  a flag or a variable is wrong\n"
                      "  3  the database cannot be reached, or refuses the login\n"
-                     "  4  the schema is missing or does not fit: run `rowbell migrate`\n");
+                     "  4  the schema is missing or incompatible: run `rowbell migrate`\n");
     buffer_format(out, "\nExample:\n  %s --database-url postgres://rowbell@127.0.0.1/app --log-format json\n",
                   program->name);
 }
@@ -464,18 +370,20 @@ bool config_parse(const struct config_program *program, int argc, char **argv, v
         *ret_exit = true;
         return true;
     }
-    for (size_t i = 0; i < option_total(program); i++) {
-        if (!set_from_variable(config, option_at(program, i), ret_error)) {
-            goto failed;
-        }
+    bool ok = true;
+    for (size_t i = 0; ok && i < option_total(program); i++) {
+        ok = set_from_variable(config, option_at(program, i), ret_error);
     }
-    if (!set_from_flags(program, argc, argv, config, ret_error)) {
-        goto failed;
+    bool *seen = memory_alloc(option_total(program) * sizeof *seen);
+    struct flags flags = {.next = argv + 1, .end = argv + argc, .program = program->name};
+    while (ok && flags_next(&flags)) {
+        ok = set_from_flag(program, &flags, seen, config, ret_error);
     }
-    return true;
-failed:
-    config_free(program, config);
-    return false;
+    free(seen);
+    if (!ok) {
+        config_free(program, config);
+    }
+    return ok;
 }
 
 void config_free(const struct config_program *program, void *config) {

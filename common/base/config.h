@@ -5,6 +5,7 @@
 //   (the flag may be repeated; a variable is split at commas)
 // A STRING whose argument is words between bars ("logfmt|json") takes only these. INT is 0 to 2147483647.
 #pragma once
+#include "common/base/buffer.h"
 #include "common/base/error.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -51,6 +52,8 @@ struct config_program {
 // *ret_exit. Unknown ROWBELL_* variables are not an error.
 bool config_parse(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
                   struct error *ret_error);
+bool config_parse_integer(const char *text, long *ret_value, struct error *ret_error); // 0 to 2147483647
+void config_write_duration(struct buffer *out, long ms); // in the largest unit that is exact
 bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_error);
 // "127.0.0.1:8080", "[::1]:0", "0.0.0.0:80"; host must be an IP address. *ret_host is at least 64 bytes.
 bool config_parse_address(const char *text, char *ret_host, size_t host_size, int *ret_port, struct error *ret_error);

@@ -1,5 +1,6 @@
 #include "common/rules/settings.h"
-#include "common/base/buffer.h"
+#include "common/base/config.h"
+#include <assert.h>
 #include <json-c/json.h>
 #include <math.h>
 #include <stddef.h>
@@ -9,10 +10,38 @@ const struct setting setting_table[] = {
 #define NO_LIMITS .most = 0
 #define STORED(name, kind, ...)                                                                                        \
     {.key = #name, .type = SETTING_##kind, .offset = offsetof(struct settings, name), __VA_ARGS__},
-#define SETTING(name, kind, option, argument, help, ...) STORED(name, kind, .flag = option, __VA_ARGS__)
+#define SETTING(name, kind, option, argument, help, ...) STORED(name, kind, .flag = (option), __VA_ARGS__)
 #include "common/rules/settings.def"
     {0},
 };
+
+const struct setting *setting_find(const char *key) {
+    const struct setting *setting = setting_table;
+    while (strcmp(setting->key, key) != 0) {
+        setting++;
+        assert(setting->key);
+    }
+    return setting;
+}
+
+static void write_number(const struct setting *setting, const char *prefix, double number, struct buffer *out) {
+    buffer_text(out, prefix);
+    if (setting->type == SETTING_DURATION || setting->type == SETTING_DELAYS) {
+        config_write_duration(out, (long)number);
+    } else {
+        buffer_format(out, "%.10g%s", number, setting->type == SETTING_RATE ? "/s" : "");
+    }
+}
+
+void setting_write_range(const struct setting *setting, const char *prefix, struct buffer *out) {
+    if (setting->most > 0) {
+        write_number(setting, prefix, setting->least, out);
+        write_number(setting, " to ", setting->most, out);
+    }
+    if (setting->fallback > 0) {
+        write_number(setting, ", default ", setting->fallback, out);
+    }
+}
 
 static double most_of(const struct setting *setting) {
     return setting->stored_most > 0 ? setting->stored_most : setting->most;

@@ -1,5 +1,6 @@
 // settings: the settings of a subscription, read from JSON and checked against the table in settings.def. Pure.
 #pragma once
+#include "common/base/buffer.h"
 #include "common/base/error.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -61,4 +62,7 @@ struct setting {
     bool index_only;            // a webhook cannot set it
 };
 
-extern const struct setting setting_table[]; // ends with key NULL
+extern const struct setting setting_table[];         // ends with key NULL
+const struct setting *setting_find(const char *key); // the key must exist
+// Appends the prefix and the range as a user types it, such as "100ms to 20s". Appends nothing if there is no range.
+void setting_write_range(const struct setting *setting, const char *prefix, struct buffer *out);

@@ -13,6 +13,7 @@ enum job_state {
 
 // The names that SQL, logs and the CLI use, in the order of the rows. Each array ends with NULL.
 extern const char *const attempt_class_names[], *const job_state_names[], *const event_state_names[];
+#define JOB_WAITING_STATE_NAMES (job_state_names + JOB_STATE_WAITING) // the states in rowbell.jobs_waiting
 
 const char *attempt_class_name(enum attempt_class class);
 // True if the class means that the receiver is failing, and not only this job.

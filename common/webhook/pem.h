@@ -3,6 +3,8 @@
 #include "common/base/error.h"
 #include <stdbool.h>
 
+enum { PEM_MAX_BYTES = 65536 };
+
 // At least one certificate, and each that the text holds can be read. what names the text in the error.
 bool pem_certificates_check(const char *text, const char *what, struct error *ret_error);
 // A certificate (its chain may follow) and the private key that belongs to it, without a passphrase. The error never

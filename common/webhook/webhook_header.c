@@ -2,26 +2,25 @@
 #include <string.h>
 #include <strings.h>
 
-// Reserved: what frames the message, what says who we are, and what a receiver verifies.
+const char *const webhook_reserved_headers[] = {"accept-encoding",
+                                                "connection",
+                                                "content-encoding",
+                                                "content-length",
+                                                "content-type",
+                                                "expect",
+                                                "host",
+                                                "keep-alive",
+                                                "te",
+                                                "trailer",
+                                                "transfer-encoding",
+                                                "upgrade",
+                                                "user-agent",
+                                                "x-hub-signature-256",
+                                                NULL};
+
 static bool is_reserved(const char *name) {
-    static const char *const names[] = {
-        "accept-encoding",
-        "connection",
-        "content-encoding",
-        "content-length",
-        "content-type",
-        "expect",
-        "host",
-        "keep-alive",
-        "te",
-        "trailer",
-        "transfer-encoding",
-        "upgrade",
-        "user-agent",
-        "x-hub-signature-256",
-    };
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        if (strcasecmp(names[i], name) == 0) {
+    for (const char *const *reserved = webhook_reserved_headers; *reserved; reserved++) {
+        if (strcasecmp(*reserved, name) == 0) {
             return true;
         }
     }

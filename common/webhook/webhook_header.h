@@ -6,6 +6,10 @@
 
 enum { WEBHOOK_HEADERS_MAX = 32, WEBHOOK_HEADER_MAX_BYTES = 2048 };
 
+// Headers that frame the message, identify the sender or carry a signature; ends with NULL. All names that start with
+// `webhook-` or `proxy-` are reserved too.
+extern const char *const webhook_reserved_headers[];
+
 // ERROR_USAGE names the header: not a token (RFC 9110, 5.6.2), reserved, too long, or a value with a line break, a
 // control or a non-ASCII character. The text never holds the value, which may be a credential.
 bool webhook_header_check(const char *name, const char *value, size_t value_length, struct error *ret_error);

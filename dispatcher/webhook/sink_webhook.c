@@ -1,7 +1,7 @@
 #include "dispatcher/webhook/sink_webhook.h"
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
-#include "common/webhook/webhook_endpoint.h"
+#include "common/webhook/webhook_settings.h"
 #include "dispatcher/webhook/outcome.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -30,32 +30,32 @@ struct send {
 
 static bool webhook_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     const struct webhook *webhook = arg;
-    struct webhook_endpoint *endpoint = memory_alloc(sizeof *endpoint);
+    struct webhook_settings *settings = memory_alloc(sizeof *settings);
     bool good =
-        webhook_endpoint_init(endpoint, subscription->settings, subscription->secrets, subscription->secret_count,
+        webhook_settings_init(settings, subscription->settings, subscription->secrets, subscription->secret_count,
                               subscription->seal_id, &webhook->keys, webhook->allow_http, ret_error);
     if (!good) {
-        webhook_endpoint_close(endpoint);
-        free(endpoint);
-        endpoint = NULL;
+        webhook_settings_close(settings);
+        free(settings);
+        settings = NULL;
     }
-    subscription->sink_state = endpoint;
+    subscription->sink_state = settings;
     return good;
 }
 
 static void webhook_forget(void *arg, struct subscription *subscription) {
-    struct webhook_endpoint *endpoint = subscription->sink_state; // sends in flight have their own copies
-    if (endpoint) {
-        webhook_endpoint_close(endpoint);
+    struct webhook_settings *settings = subscription->sink_state; // sends in flight have their own copies
+    if (settings) {
+        webhook_settings_close(settings);
     }
-    free(endpoint);
+    free(settings);
     subscription->sink_state = NULL;
 }
 
 static unsigned webhook_wait_ms(void *arg, const struct subscription *subscription) {
     const struct webhook *webhook = arg;
-    const struct webhook_endpoint *endpoint = subscription->sink_state;
-    return endpoint ? http_client_wait_ms(webhook->client, endpoint->url) : 0;
+    const struct webhook_settings *settings = subscription->sink_state;
+    return settings ? http_client_wait_ms(webhook->client, settings->values.url) : 0;
 }
 
 // ---- sending
@@ -90,24 +90,24 @@ static struct send *send_take(struct webhook *webhook) {
 
 static void webhook_send(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
     struct webhook *webhook = arg;
-    const struct webhook_endpoint *endpoint = delivery->subscription->sink_state;
+    const struct webhook_settings *settings = delivery->subscription->sink_state;
     struct send *send = send_take(webhook);
     send->done = done;
     send->done_arg = done_arg;
 
     struct http_call call = {
-        .url = "", .body = "", .deadline_ms = WEBHOOK_DEADLINE_MS, .connect_ms = WEBHOOK_CONNECT_MS};
+        .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = WEBHOOK_CONNECT_MS};
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
-    if (endpoint) { // else prepare failed, and the empty URL is refused
+    if (settings) { // else prepare failed, and the empty URL is refused
         buffer_clear(&webhook->body);
         webhook_body_write(&webhook->body, &(struct webhook_event){.id = delivery->event_id,
                                                                    .type = delivery->type,
                                                                    .timestamp = delivery->occurred_at,
                                                                    .subject = delivery->subject,
                                                                    .data = delivery->data});
-        call = webhook_endpoint_call(endpoint, delivery->event_id, database_clock_now_s(webhook->clock), &webhook->body,
+        call = webhook_settings_call(settings, delivery->event_id, database_clock_now_s(webhook->clock), &webhook->body,
                                      &webhook->headers, headers);
-        send->statuses = endpoint->statuses;
+        send->statuses = settings->statuses;
     }
     http_client_send(webhook->client, &call, on_answer, send);
 }
@@ -155,7 +155,7 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
                                                 .ca_file = options->ca_file,
                                             });
     *ret_sink = (struct sink){
-        .deadline_ms = WEBHOOK_DEADLINE_MS,
+        .deadline_ms = SETTINGS_DEADLINE_MS,
         .arg = webhook,
         .prepare = webhook_prepare,
         .forget = webhook_forget,

@@ -1,5 +1,5 @@
 // sink_webhook: a delivery as a signed HTTPS POST (Standard Webhooks 1.0), one attempt a send.
-// Its settings: common/webhook/webhook_endpoint.h.
+// Its settings: common/webhook/webhook_settings.h.
 #pragma once
 #include "common/base/error.h"
 #include "common/db/database_clock.h"

@@ -30,115 +30,123 @@ begin
   end if;
 end $$;
 
--- What a webhook's settings may be, url among them: refused here is what the dispatcher would refuse (dispatcher/
--- sink_webhook.h, common/webhook/webhook_header.c). NULL when good, else what is wrong.
+-- Checks the settings of a webhook, including its URL, as the dispatcher does. Returns the problem, or NULL if they are valid.
 create or replace function rowbell.webhook_settings_problem(settings jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  url text := settings ->> 'url';
-  option text;
-  header record;
+  -- generated from common/rules/settings.def and common/webhook
+  rules constant jsonb := '{
+    "url": {"type": "text"},
+    "retry": {"type": "delays", "min": 0, "max": 604800000},
+    "deadline_ms": {"type": "duration", "min": 100, "max": 20000},
+    "max_in_flight": {"type": "integer", "min": 1, "max": 64},
+    "rate": {"type": "rate", "min": 0.0001, "max": 100000},
+    "resume_rate": {"type": "rate", "min": 0.0001, "max": 100000},
+    "headers": {"type": "headers"},
+    "statuses": {"type": "statuses"},
+    "signature": {"type": "text", "choices": ["standard", "timestamp", "body"]},
+    "ca": {"type": "certificates"},
+    "client_certificate": {"type": "certificates"},
+    "client_key": {"type": "sealed"},
+    "allow_http": {"type": "boolean"}}';
+  max_delays       constant int := 50;
+  max_pem_bytes    constant int := 65536;
+  max_statuses     constant int := 50;
+  max_headers      constant int := 32;
+  max_header_bytes constant int := 2048;
+  reserved_headers constant text[] := array[
+    'accept-encoding', 'connection', 'content-encoding', 'content-length', 'content-type', 'expect', 'host',
+    'keep-alive', 'te', 'trailer', 'transfer-encoding', 'upgrade', 'user-agent', 'x-hub-signature-256'];
+  -- end
+  url     constant text := settings ->> 'url';
+  setting record;
+  option  text;
+  header  record;
 begin
-  select k into option from jsonb_object_keys(settings) as k
-   where k <> all (array['url', 'allow_http', 'retry', 'deadline_ms', 'max_in_flight', 'rate', 'resume_rate', 'headers', 'signature',
-                         'statuses', 'ca', 'client_certificate', 'client_key']) limit 1;
-  if found then
-    return format('there is no option %L: options are url, allow_http, retry, deadline_ms, max_in_flight, rate, headers, signature, '
-                  'statuses, ca, client_certificate, client_key; ordered, condition, secret', option);
-  end if;
-
   if jsonb_typeof(settings -> 'url') is distinct from 'string' or rowbell.url_problem(url) is not null then
     return format('%s is not a URL for a webhook: %s', coalesce(quote_literal(left(url, 200)), 'NULL'), rowbell.url_problem(url));
   end if;
-  if jsonb_typeof(settings -> 'allow_http') <> 'boolean' then
-    return 'allow_http must be true or false';
-  end if;
+
+  for setting in select s.key, s.value, jsonb_typeof(s.value) as json_type, s.value #>> '{}' as text, r.*
+                   from jsonb_each(settings) as s
+                  cross join jsonb_to_record(coalesce(rules -> s.key, '{}')) as r (type text, min numeric, max numeric, choices text[]) loop
+    case coalesce(setting.type, 'unknown')
+    when 'unknown' then
+      return format('there is no option %L: options are %s; ordered, condition, secret', setting.key,
+                    (select string_agg(k, ', ' order by k) from jsonb_object_keys(rules) as k));
+    when 'boolean' then
+      if setting.json_type <> 'boolean' then
+        return format('%s must be true or false', setting.key);
+      end if;
+    when 'integer', 'duration', 'rate' then
+      if (case when setting.json_type <> 'number' then true
+               else setting.value::numeric not between setting.min and setting.max
+                    or (setting.type <> 'rate' and setting.value::numeric % 1 <> 0) end) then
+        return format('%s must be %s to %s', setting.key, setting.min, setting.max);
+      end if;
+    when 'delays' then
+      if (case when setting.json_type <> 'array' then true
+               else jsonb_array_length(setting.value) > max_delays
+                    or exists (select from jsonb_array_elements(setting.value) as d
+                                where case when jsonb_typeof(d) <> 'number' then true
+                                           else d::numeric not between setting.min and setting.max or d::numeric % 1 <> 0 end) end) then
+        return format('%s must be an array of at most %s delays, %s to %s ms', setting.key, max_delays, setting.min, setting.max);
+      end if;
+    when 'text' then
+      if setting.json_type <> 'string' or setting.text <> all (setting.choices) then
+        return format('%s must be %s', setting.key, coalesce('one of ' || array_to_string(setting.choices, ', '), 'a text'));
+      end if;
+    when 'certificates' then
+      if setting.json_type <> 'string' or length(setting.text) > max_pem_bytes or setting.text !~ '-----BEGIN CERTIFICATE-----' then
+        return format('%s must be certificates in PEM, at most %s bytes', setting.key, max_pem_bytes);
+      end if;
+    when 'sealed' then
+      if (setting.text ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$') is not true then
+        return format('%s must be sealed: use rowbell subscription set, with ROWBELL_SECRET_KEY set', setting.key);
+      end if;
+    when 'headers', 'statuses' then
+      if setting.json_type <> 'object' then
+        return format('%s must be an object of texts', setting.key);
+      end if;
+    end case;
+  end loop;
+
   if url ~* '^http:' and not coalesce((settings ->> 'allow_http')::boolean, false) then
     return format('%L is not https: allow it for this endpoint with the option allow_http', left(url, 200));
   end if;
 
-  if settings ? 'retry' and not (case
-       when jsonb_typeof(settings -> 'retry') <> 'array' then false
-       else jsonb_array_length(settings -> 'retry') <= 50
-            and not exists (select from jsonb_array_elements(settings -> 'retry') as d
-                             where case when jsonb_typeof(d) = 'number' then d::numeric not between 0 and 604800000 or d::numeric % 1 <> 0
-                                        else true end) end) then
-    return 'retry must be an array of at most 50 delays, 0 to 604800000 ms';
+  if (select count(*) from jsonb_object_keys(settings -> 'headers')) > max_headers then
+    return format('headers: at most %s', max_headers);
   end if;
-  if settings ? 'deadline_ms' and not (case
-       when jsonb_typeof(settings -> 'deadline_ms') <> 'number' then false
-       else (settings ->> 'deadline_ms')::numeric between 100 and 20000 and (settings ->> 'deadline_ms')::numeric % 1 = 0 end) then
-    return 'deadline_ms must be 100 to 20000';
+  -- The rule of common/webhook/webhook_header.c. Errors never quote a value, because it may be a credential.
+  for header in select h.key as name, h.value, h.value #>> '{}' as text from jsonb_each(settings -> 'headers') as h loop
+    if header.name !~ '^[!#$%&''*+.^_`|~0-9A-Za-z-]+$' then
+      return format('headers: %s is not a header name', quote_literal(left(header.name, 60)));
+    elsif lower(header.name) ~ '^(webhook-|proxy-)' or lower(header.name) = any (reserved_headers) then
+      return format('headers: %s is reserved', left(header.name, 60));
+    elsif jsonb_typeof(header.value) <> 'string' then
+      return format('headers: the value of %s must be a text', left(header.name, 60));
+    elsif header.text ~ '[^\t -~]' then
+      return format('headers: %s has a line break, control or non-ASCII character', left(header.name, 60));
+    elsif length(header.name) + length(header.text) > max_header_bytes then
+      return format('headers: %s is longer than %s bytes', left(header.name, 60), max_header_bytes);
+    end if;
+  end loop;
+
+  if (select count(*) from jsonb_object_keys(settings -> 'statuses')) > max_statuses then
+    return format('statuses: at most %s', max_statuses);
   end if;
-  if settings ? 'max_in_flight' and not (case
-       when jsonb_typeof(settings -> 'max_in_flight') <> 'number' then false
-       else (settings ->> 'max_in_flight')::numeric between 1 and 64 and (settings ->> 'max_in_flight')::numeric % 1 = 0 end) then
-    return 'max_in_flight must be 1 to 64';
-  end if;
-  if exists (select from unnest(array['rate', 'resume_rate']) as k
-              where settings ? k
-                and not case when jsonb_typeof(settings -> k) <> 'number' then false
-                             else (settings ->> k)::numeric between 0.0001 and 100000 end) then
-    return 'rate must be 0.0001 to 100000 a second';
-  end if;
-  if settings ? 'signature' and (settings ->> 'signature' in ('standard', 'timestamp', 'body')) is not true then
-    return 'signature must be standard, timestamp or body';
+  select s.key into option from jsonb_each_text(settings -> 'statuses') as s
+   where s.key !~ '^[2-5](xx|[0-9][0-9])$' or (s.value in ('delivered', 'retry', 'reject', 'disable')) is not true limit 1;
+  if found then
+    return format('statuses: %L: map a status (404) or a class (4xx) to delivered, retry, reject or disable', left(option, 60));
   end if;
 
-  if settings ? 'headers' then
-    if jsonb_typeof(settings -> 'headers') <> 'object' then
-      return 'headers must be an object of texts';
-    end if;
-    if (select count(*) from jsonb_object_keys(settings -> 'headers')) > 32 then
-      return 'headers: at most 32';
-    end if;
-    -- The rule of common/webhook/webhook_header.c. A value is never quoted: it may be a credential.
-    for header in select h.key as name, h.value, h.value #>> '{}' as text from jsonb_each(settings -> 'headers') as h loop
-      if header.name !~ '^[!#$%&''*+.^_`|~0-9A-Za-z-]+$' then
-        return format('headers: %s is not a header name', quote_literal(left(header.name, 60)));
-      end if;
-      if lower(header.name) ~ '^(webhook-|proxy-)' or lower(header.name) = any (array[
-           'accept-encoding', 'connection', 'content-encoding', 'content-length', 'content-type', 'expect', 'host', 'keep-alive', 'te',
-           'trailer', 'transfer-encoding', 'upgrade', 'user-agent', 'x-hub-signature-256']) then
-        return format('headers: %s is reserved', left(header.name, 60));
-      end if;
-      if jsonb_typeof(header.value) <> 'string' then
-        return format('headers: the value of %s must be a text', left(header.name, 60));
-      end if;
-      if header.text ~ '[^\t -~]' then
-        return format('headers: %s has a line break, control or non-ASCII character', left(header.name, 60));
-      end if;
-      if length(header.name) + length(header.text) > 2048 then
-        return format('headers: %s is longer than 2048 bytes', left(header.name, 60));
-      end if;
-    end loop;
-  end if;
-
-  if settings ? 'statuses' then
-    if jsonb_typeof(settings -> 'statuses') <> 'object' or (select count(*) from jsonb_object_keys(settings -> 'statuses')) > 50 then
-      return 'statuses must be an object of at most 50, such as {"404": "retry", "4xx": "reject"}';
-    end if;
-    select s.key into option from jsonb_each_text(settings -> 'statuses') as s
-     where s.key !~ '^[2-5](xx|[0-9][0-9])$' or (s.value in ('delivered', 'retry', 'reject', 'disable')) is not true limit 1;
-    if found then
-      return format('statuses: %L: a status (404) or a class of them (4xx) is delivered, retry, reject or disable', left(option, 60));
-    end if;
-  end if;
-
-  if exists (select from unnest(array['ca', 'client_certificate']) as k
-              where settings ? k
-                and (jsonb_typeof(settings -> k) <> 'string' or length(settings ->> k) > 65536
-                     or settings ->> k !~ '-----BEGIN CERTIFICATE-----')) then
-    return 'ca and client_certificate must be certificates in PEM, at most 65536 bytes';
-  end if;
   if (settings ? 'client_certificate') <> (settings ? 'client_key') then
     return 'client_certificate and client_key need each other';
   end if;
-  if settings ? 'client_key' and (settings ->> 'client_key' ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$') is not true then
-    return 'client_key must be sealed: rowbell subscription set does it, with ROWBELL_SECRET_KEY set';
-  end if;
   if url ~* '^http:' and (settings ? 'ca' or settings ? 'client_certificate') then
-    return 'ca and client_certificate mean nothing without https';
+    return 'ca and client_certificate cannot be used without https';
   end if;
   return null;
 end $$;

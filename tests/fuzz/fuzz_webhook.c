@@ -1,18 +1,18 @@
 // The settings of a webhook and, after a line's end, its secrets: what is taken makes a request whose headers are whole
 // and ours alone, and a refusal names no secret.
 #include "common/base/clock.h"
-#include "common/webhook/webhook_endpoint.h"
+#include "common/webhook/webhook_settings.h"
 #include "tests/fuzz/fuzz.h"
 #include <strings.h>
 
-static void check_call(const struct webhook_endpoint *endpoint) {
+static void check_call(const struct webhook_settings *endpoint) {
     static const char *const ours[] = {"content-length:", "transfer-encoding:", "host:", "connection:", "webhook-id:"};
     struct error error;
     struct buffer body = {0}, headers = {0};
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     webhook_body_write(&body, &(struct webhook_event){"id", "type", "1970-01-01T00:00:00Z", "s\"\n\xff", "{}"});
-    struct http_call call = webhook_endpoint_call(endpoint, "id", 1700000000, &body, &headers, list);
-    require(call.url && http_url_check(call.url, endpoint->allow_http, &error));
+    struct http_call call = webhook_settings_call(endpoint, "id", 1700000000, &body, &headers, list);
+    require(call.url && http_url_check(call.url, endpoint->values.allow_http, &error));
     size_t count = 0;
     for (; list[count]; count++) {
         require(count < HTTP_CALL_MAX_HEADERS && strchr(list[count], ':') && !strpbrk(list[count], "\r\n"));
@@ -31,7 +31,7 @@ static void check_call(const struct webhook_endpoint *endpoint) {
 
 FUZZ_TARGET(webhook) {
     static const char known[] = "plain:whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
-    struct webhook_endpoint endpoint;
+    struct webhook_settings endpoint;
     struct error error = {0};
     const struct seal_keys none = {0};
     char copy[sizeof known];
@@ -42,8 +42,8 @@ FUZZ_TARGET(webhook) {
         return 0;
     }
     char *const secrets[] = {length > 0 ? secret : copy, copy};
-    if (webhook_endpoint_init(&endpoint, settings, secrets, 2, "id", &none, false, &error)) {
-        require(endpoint.deadline_ms >= 100 && endpoint.deadline_ms <= WEBHOOK_DEADLINE_MS);
+    if (webhook_settings_init(&endpoint, settings, secrets, 2, "id", &none, false, &error)) {
+        require(endpoint.values.deadline_ms >= 100 && endpoint.values.deadline_ms <= SETTINGS_DEADLINE_MS);
         require(endpoint.header_count <= WEBHOOK_HEADERS_MAX);
         for (int status = 0; status < 700; status += 7) {
             status_policy_find(&endpoint.statuses, status);
@@ -53,7 +53,7 @@ FUZZ_TARGET(webhook) {
         require(error.text[0] != '\0' && !strpbrk(error.text, "\r\n"));
         require(strlen(secret) < 16 || !strstr(error.text, secret));
     }
-    webhook_endpoint_close(&endpoint);
+    webhook_settings_close(&endpoint);
     free(settings);
     free(secret);
     return 0;

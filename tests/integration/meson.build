@@ -143,3 +143,8 @@ test_programs += {'plans-integration': {
   'links': [relay_dependency, dispatcher_dependency, gateway],
   'suites': ['relay', 'dispatcher'],
 }}
+
+test_programs += {'rules-integration': {
+  'sources': files('migrations/test_rules.c'),
+  'links': [cli_dependency],
+}}

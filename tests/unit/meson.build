@@ -61,7 +61,7 @@ test_programs += {'webhook-unit': {
 }}
 
 test_programs += {'docs-unit': {
-  'sources': files('docs/test_operating.c'),
+  'sources': files('docs/test_generated.c'),
 }}
 
 test_programs += {'auth-unit': {

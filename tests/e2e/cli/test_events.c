@@ -283,7 +283,7 @@ START_TEST(test_requeue_goes_in_steps) {
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--state", "waiting", "--json"), 0);
     expect_json("j -> 'requeued' = '3'"); // those whose time had not come
     expect_status(RUN("requeue", "jobs", "--all", "--state", "running"), 2);
-    expect_text(err, "--state running: expected poisoned");
+    expect_text(err, "--state running: expected one of waiting, held, poisoned, cancelled");
 }
 END_TEST
 

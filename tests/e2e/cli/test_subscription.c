@@ -52,7 +52,7 @@ START_TEST(test_subscription_life) {
         sql_text(conn, "select state || (settings ->> 'resume_rate') from rowbell.subscriptions where name = 'orders'"),
         "active0.5");
     expect_status(RUN("subscription", "resume", "orders", "--rate", "0"), 2);
-    expect_text(err, "--rate 0: expected how many a second");
+    expect_text(err, "--rate 0: expected a rate such as 10, 30/m or 100/h");
 
     const char *owner = fixture_has_roles() ? "rowbell_app" : sql_text(conn, "select current_user");
     char text[200];

@@ -45,7 +45,7 @@ static char *expected_text(void) {
     return text;
 }
 
-START_TEST(test_docs_say_what_help_says) {
+START_TEST(generated_page_matches_the_help) {
     char *expected = expected_text();
     if (getenv("ROWBELL_TEST_WRITE_DOCS")) {
         FILE *file = fopen(path, "w");
@@ -78,12 +78,18 @@ START_TEST(test_table_is_sound) {
         for (const struct command *other = commands; other != command; other++) {
             ck_assert_str_ne(other->path, command->path);
         }
+        ck_assert_int_le(command->most, COMMAND_ARGUMENTS_MAX);
+        // The parser takes the first complete path, so a command must not also be a group.
+        size_t length = strlen(command->path);
+        for (const struct command *other = commands; other->path; other++) {
+            ck_assert(strncmp(other->path, command->path, length) != 0 || other->path[length] != ' ');
+        }
     }
 }
 END_TEST
 
 void add_docs_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "docs", 10);
-    tcase_add_test(tcase, test_docs_say_what_help_says);
+    tcase_add_test(tcase, generated_page_matches_the_help);
     tcase_add_test(tcase, test_table_is_sound);
 }

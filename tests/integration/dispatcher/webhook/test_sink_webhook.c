@@ -561,7 +561,7 @@ static const struct {
     {"{\"url\":\"https://example.com\",\"headers\":{\"X\":1}}", NULL, "must be a text"},
     {"{\"url\":\"https://example.com\",\"headers\":[]}", NULL, "headers: must be an object"},
     {"{\"url\":\"https://example.com\",\"statuses\":{\"4\":\"retry\"}}", NULL, "statuses: 4"},
-    {"{\"url\":\"https://example.com\",\"signature\":\"md5\"}", NULL, "none of standard"},
+    {"{\"url\":\"https://example.com\",\"signature\":\"md5\"}", NULL, "must be one of standard"},
     {"{\"url\":\"https://example.com\"}", "sealed:1:0011223344556677:AAAA", "ROWBELL_SECRET_KEY is not set here"},
     {"{\"url\":\"https://example.com\"}", "whsec_" SECRET_1, "stored in a form"},
     {"{\"url\":\"https://example.com\"}", "plain:whsec_AAAA", "24 to 64 bytes"},

@@ -125,11 +125,11 @@ END_TEST
 
 START_TEST(config_errors_name_flag_and_remedy) {
     ck_assert(!parse("--batch-sise", "5"));
-    assert_usage("unknown flag --batch-sise; see rowbell-sample --help");
+    assert_usage("unknown flag --batch-sise: see rowbell-sample --help");
     ck_assert(!parse("--batch-size"));
-    assert_usage("--batch-size needs a value: N");
+    assert_usage("--batch-size needs a value (N): see rowbell-sample --help");
     ck_assert(!parse("--batch-size", "--once"));
-    assert_usage("--batch-size needs a value: N");
+    assert_usage("--batch-size needs a value (N): see rowbell-sample --help");
     ck_assert(!parse("--batch-size=12x"));
     assert_usage("--batch-size: \"12x\" is not a whole number");
     ck_assert(!parse("--batch-size", "-1"));
@@ -145,11 +145,11 @@ START_TEST(config_errors_name_flag_and_remedy) {
     ck_assert(!parse("--once=maybe"));
     assert_usage("--once: \"maybe\" is neither true nor false");
     ck_assert(!parse("--auth", "jw"));
-    assert_usage("--auth: \"jw\" is none of none|jwt");
+    assert_usage("--auth: \"jw\" is not one of none|jwt");
     ck_assert(!parse("--once", "extra"));
-    assert_usage("argument 2 (\"extra\") belongs to no flag; see rowbell-sample --help");
+    assert_usage("\"extra\" is not a flag or the value of a flag");
     ck_assert(!parse("--log-level=trace"));
-    assert_usage("--log-level: \"trace\" is none of debug|info|warn|error");
+    assert_usage("--log-level: \"trace\" is not one of debug|info|warn|error");
 }
 END_TEST
 

@@ -118,7 +118,7 @@ static void teardown(void) {
 START_TEST(process_usage_errors) {
     start_child("--no-such-flag");
     ck_assert_int_eq(wait_status(), 2);
-    ck_assert_str_eq(said, "rowbell-child: unknown flag --no-such-flag; see rowbell-child --help\n");
+    ck_assert_str_eq(said, "rowbell-child: unknown flag --no-such-flag: see rowbell-child --help\n");
     close(child_stderr);
     start_child("--log-format=json");
     ck_assert_int_eq(wait_status(), 2);

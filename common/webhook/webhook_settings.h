@@ -1,0 +1,40 @@
+// webhook_settings: a webhook's checked settings and opened secrets, and the request that is made from them. The
+// dispatcher and `rowbell subscription test` both use it, so they send the same bytes. The keys are in
+// common/rules/settings.def.
+#pragma once
+#include "common/base/buffer.h"
+#include "common/http/http_client.h"
+#include "common/rules/settings.h"
+#include "common/webhook/seal.h"
+#include "common/webhook/status_policy.h"
+#include "common/webhook/webhook_header.h"
+#include "common/webhook/webhook_signature.h"
+
+enum { WEBHOOK_CONNECT_MS = 5000 };
+
+struct webhook_settings {
+    struct settings values;
+    char *headers[WEBHOOK_HEADERS_MAX]; // "name: value"
+    size_t header_count;
+    struct status_policy statuses;
+    struct buffer client_key; // opened
+    struct webhook_signer *signer;
+};
+
+// `secrets` are in their stored form, newest first. allow_http allows http: even if the settings do not. ERROR_USAGE
+// names the bad setting and never contains a secret. Close the settings also after a failure.
+bool webhook_settings_init(struct webhook_settings *settings, const char *json, char *const *secrets, int secret_count,
+                           const char *seal_id, const struct seal_keys *keys, bool allow_http, struct error *ret_error);
+void webhook_settings_close(struct webhook_settings *settings);
+
+// The body of a delivery: {"id","type","timestamp","subject","data"}. subject may be NULL; data is JSON text, taken as
+// it is.
+struct webhook_event {
+    const char *id, *type, *timestamp, *subject, *data;
+};
+void webhook_body_write(struct buffer *body, const struct webhook_event *event);
+
+// Makes the request and signs it with the time now_s. The call's strings are views of settings, body, headers and list.
+struct http_call webhook_settings_call(const struct webhook_settings *settings, const char *event_id, int64_t now_s,
+                                       const struct buffer *body, struct buffer *headers,
+                                       const char *list[HTTP_CALL_MAX_HEADERS + 1]);

@@ -1,0 +1,268 @@
+// Parts of the docs, the SQL and the console are generated from tables (*.def). This test fails if a part is out of
+// date. With ROWBELL_TEST_WRITE_DOCS=1 it updates the part instead.
+#include "common/base/buffer.h"
+#include "common/rules/settings.h"
+#include "common/webhook/pem.h"
+#include "common/webhook/status_policy.h"
+#include "common/webhook/webhook_header.h"
+#include "tests/support/fixture.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct option_row {
+    const char *flag, *fallback, *argument, *help;
+};
+struct metric_row {
+    const char *kind, *name, *labels, *help;
+};
+
+#define OPTION(kind, field, flag, fallback, argument, help) {flag, fallback, argument, help},
+static const struct option_row common_options[] = {
+#include "common/base/config.def"
+    {0}};
+static const struct option_row relay_options[] = {
+#include "relay/config.def"
+    {0}};
+static const struct option_row dispatcher_options[] = {
+#include "dispatcher/config.def"
+    {0}};
+static const struct option_row gateway_options[] = {
+#include "gateway/config.def"
+    {0}};
+#undef OPTION
+
+#define METRIC(kind, id, name, labels, help) {#kind, name, labels, help},
+static const struct metric_row relay_metrics[] = {
+#include "relay/metrics.def"
+    {0}};
+static const struct metric_row dispatcher_metrics[] = {
+#include "dispatcher/metrics.def"
+    {0}};
+static const struct metric_row gateway_metrics[] = {
+#include "gateway/metrics.def"
+    {0}};
+#undef METRIC
+
+static const struct setting_row {
+    const char *key, *type, *help;
+} setting_rows[] = {
+#define STORED(key, type, ...) {#key, #type, NULL},
+#define SETTING(key, type, flag, argument, help, ...) {#key, #type, help},
+#include "common/rules/settings.def"
+    {0}};
+
+struct state_row {
+    const char *name, *colour, *meaning;
+    bool is_fault;
+};
+#define ROW(constant, ...) {.name = __VA_ARGS__},
+static const struct state_row event_states[] = {
+#include "common/rules/event_states.def"
+    {0}};
+static const struct state_row job_states[] = {
+#include "common/rules/job_states.def"
+    {0}};
+static const struct state_row attempt_classes[] = {
+#include "common/rules/attempt_classes.def"
+    {0}};
+#undef ROW
+
+static const struct type_row {
+    const char *type;
+    bool webhook;
+    const char *description;
+} event_types[] = {
+#define ROW(...) {__VA_ARGS__},
+#include "common/rules/event_types.def"
+#undef ROW
+    {0}};
+
+// A bar would end the cell.
+static void add_cell(struct buffer *text, const char *cell) {
+    for (; *cell; cell++) {
+        if (*cell == '|') {
+            buffer_char(text, '\\');
+        }
+        buffer_char(text, *cell);
+    }
+}
+
+static void add_lower_case(struct buffer *text, const char *upper_case) {
+    for (; *upper_case; upper_case++) {
+        buffer_char(text, (char)(*upper_case + ('a' - 'A')));
+    }
+}
+
+static void flags_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| flag | default | |\n|---|---|---|\n");
+    for (const struct option_row *row = rows; row->flag; row++) {
+        buffer_format(text, "| `--%s%s", row->flag, row->argument ? " " : "");
+        add_cell(text, row->argument ? row->argument : "");
+        buffer_text(text, row->fallback && *row->fallback ? "` | `" : "` | ");
+        add_cell(text, row->fallback ? row->fallback : "");
+        buffer_text(text, row->fallback && *row->fallback ? "` | " : "| ");
+        add_cell(text, row->help);
+        buffer_text(text, " |\n");
+    }
+}
+
+static void metrics_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| metric | kind, labels | |\n|---|---|---|\n");
+    for (const struct metric_row *row = rows; row->name; row++) {
+        buffer_format(text, "| `%s` | ", row->name);
+        add_lower_case(text, row->kind);
+        buffer_format(text, "%s%s | ", *row->labels ? "; " : "", row->labels);
+        add_cell(text, row->help);
+        buffer_text(text, " |\n");
+    }
+}
+
+static void settings_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| flag | key | range | |\n|---|---|---|---|\n");
+    for (const struct setting_row *row = rows; row->key; row++) {
+        const struct setting *setting = setting_find(row->key);
+        if (setting->flag) {
+            buffer_format(text, "| `--%s` | `%s` |", setting->flag, row->key);
+            setting_write_range(setting, " ", text);
+            buffer_format(text, " | %s |\n", row->help);
+        }
+    }
+}
+
+static void settings_sql(struct buffer *text, const void *rows) {
+    buffer_text(text, "  rules constant jsonb := '{");
+    for (const struct setting_row *row = rows; row->key; row++) {
+        const struct setting *setting = setting_find(row->key);
+        if (setting->index_only) {
+            continue;
+        }
+        buffer_format(text, "%s\n    \"%s\": {\"type\": \"", row == rows ? "" : ",", row->key);
+        add_lower_case(text, row->type);
+        buffer_char(text, '"');
+        if (setting->most > 0) {
+            buffer_format(text, ", \"min\": %.10g, \"max\": %.10g", setting->least, setting->most);
+        }
+        for (const char *const *choice = setting->choices; choice && *choice; choice++) {
+            buffer_format(text, ", %s\"%s\"%s", choice == setting->choices ? "\"choices\": [" : "", *choice,
+                          choice[1] ? "" : "]");
+        }
+        buffer_char(text, '}');
+    }
+    buffer_format(text,
+                  "}';\n"
+                  "  max_delays       constant int := %d;\n"
+                  "  max_pem_bytes    constant int := %d;\n"
+                  "  max_statuses     constant int := %d;\n"
+                  "  max_headers      constant int := %d;\n"
+                  "  max_header_bytes constant int := %d;\n"
+                  "  reserved_headers constant text[] := array[",
+                  SETTINGS_DELAYS_MOST, PEM_MAX_BYTES, STATUS_POLICY_MAX, WEBHOOK_HEADERS_MAX,
+                  WEBHOOK_HEADER_MAX_BYTES);
+    for (int i = 0; webhook_reserved_headers[i]; i++) {
+        buffer_format(text, "%s'%s'%s", i % 7 == 0 ? "\n    " : " ", webhook_reserved_headers[i],
+                      webhook_reserved_headers[i + 1] ? "," : "];\n");
+    }
+}
+
+static void states_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| name | meaning |\n|---|---|\n");
+    for (const struct state_row *row = rows; row->name; row++) {
+        buffer_format(text, "| `%s` | %s%s |\n", row->name, row->meaning,
+                      row->is_fault ? " It counts as a failure of the receiver." : "");
+    }
+}
+
+static void add_colours(struct buffer *text, const char *constant, const struct state_row *rows) {
+    buffer_format(text, "const %s = {", constant);
+    for (int i = 0; rows[i].name; i++) {
+        buffer_format(text, "%s\"%s\": \"%s\",", i % 6 == 0 ? "\n  " : " ", rows[i].name, rows[i].colour);
+    }
+    buffer_text(text, "\n};\n");
+}
+
+static void states_javascript(struct buffer *text, const void *rows) {
+    add_colours(text, "eventStates", event_states);
+    add_colours(text, "jobStates", job_states);
+    add_colours(text, "attemptClasses", attempt_classes);
+}
+
+static void types_markdown(struct buffer *text, const void *rows) {
+    buffer_text(text, "| type | for webhooks | meaning |\n|---|---|---|\n");
+    for (const struct type_row *row = rows; row->type; row++) {
+        buffer_format(text, "| `%s` | %s | %s. |\n", row->type, row->webhook ? "yes" : "no", row->description);
+    }
+}
+
+static void types_sql(struct buffer *text, const void *rows) {
+    for (const struct type_row *row = rows; row->type; row++) {
+        buffer_format(text, "    ('%s', '%s', %s)%s\n", row->type, row->description, row->webhook ? "true" : "false",
+                      row[1].type ? "," : "");
+    }
+}
+
+#define PAGE(page, name) "docs/" page ".md", "<!-- " name " -->\n", "<!-- end -->\n"
+static const struct part {
+    const char *path, *begin, *end;
+    void (*write)(struct buffer *text, const void *rows);
+    const void *rows;
+} parts[] = {
+    {PAGE("operating", "flags of every process"), flags_markdown, common_options},
+    {PAGE("operating", "flags of rowbell-relay"), flags_markdown, relay_options},
+    {PAGE("operating", "flags of rowbell-dispatcher"), flags_markdown, dispatcher_options},
+    {PAGE("operating", "flags of rowbell-gateway"), flags_markdown, gateway_options},
+    {PAGE("operating", "metrics of rowbell-relay"), metrics_markdown, relay_metrics},
+    {PAGE("operating", "metrics of rowbell-dispatcher"), metrics_markdown, dispatcher_metrics},
+    {PAGE("operating", "metrics of rowbell-gateway"), metrics_markdown, gateway_metrics},
+    {PAGE("reference", "settings"), settings_markdown, setting_rows},
+    {PAGE("reference", "event states"), states_markdown, event_states},
+    {PAGE("reference", "job states"), states_markdown, job_states},
+    {PAGE("reference", "attempt classes"), states_markdown, attempt_classes},
+    {PAGE("reference", "event types"), types_markdown, event_types},
+    {"migrations/functions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
+     setting_rows},
+    {"migrations/functions/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},
+    {"console/console.js", "// generated from common/rules\n", "// end\n", states_javascript, NULL},
+};
+
+static void check_part(const struct part *part) {
+    static char found[262144];
+    char path[4096];
+    snprintf(path, sizeof path, "%s/%s", SOURCE_ROOT, part->path);
+    FILE *file = fopen(path, "r");
+    ck_assert_msg(file, "there is no %s", path);
+    found[fread(found, 1, sizeof found - 1, file)] = '\0';
+    ck_assert(feof(file));
+    fclose(file);
+    const char *begin = strstr(found, part->begin), *end = begin ? strstr(begin, part->end) : NULL;
+    ck_assert_msg(end, "%s has no part %s", path, part->begin);
+
+    struct buffer expected = {0};
+    buffer_append(&expected, found, (size_t)(begin - found) + strlen(part->begin));
+    part->write(&expected, part->rows);
+    buffer_text(&expected, end);
+    if (strcmp(found, expected.bytes) != 0) {
+        ck_assert_msg(getenv("ROWBELL_TEST_WRITE_DOCS"),
+                      "run this test with ROWBELL_TEST_WRITE_DOCS=1: %s is out of date after %s", path, part->begin);
+        file = fopen(path, "w");
+        ck_assert_ptr_nonnull(file);
+        fputs(expected.bytes, file);
+        ck_assert_int_eq(fclose(file), 0);
+    }
+    buffer_free(&expected);
+}
+
+START_TEST(generated_parts_match_their_tables) {
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        check_part(&parts[i]);
+    }
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    tcase_add_test(suite_case(suite, "generated", 10), generated_parts_match_their_tables);
+}
+
+int main(void) {
+    return suite_main("docs", add_tests);
+}
