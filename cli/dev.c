@@ -1,8 +1,8 @@
-// dev: relay, dispatcher and gateway as children of one command, for an application's developer.
+// dev: runs relay, dispatcher and gateway as child processes, for application development.
 //
-// Each child leads a process group of its own, so that Ctrl-C reaches this process alone, which tells each child once.
-// The first signal drains them, a second ends them at once. When one ends by itself the others are stopped: half an
-// installation would only puzzle. A killed parent takes its children along.
+// Each child has its own process group, so Ctrl-C reaches only this process, which signals each child once. The first
+// signal drains them; the second ends them at once. If one child exits, the others are stopped. If this process is
+// killed, the children end too.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -29,7 +29,7 @@ struct child {
     pid_t pid; // 0: not running
 };
 
-// Installed, all programs lie together; in a build directory each in its component's.
+// Installed programs share one directory. In a build directory, each is in its component's folder.
 static bool find_program(const char *name, char ret_path[PATH_MAX], struct error *ret_error) {
     char self[PATH_MAX];
     ssize_t length = readlink("/proc/self/exe", self, sizeof self - 1);
@@ -45,7 +45,7 @@ static bool find_program(const char *name, char ret_path[PATH_MAX], struct error
         access(ret_path, X_OK) == 0) {
         return true;
     }
-    return error_set(ret_error, ERROR_IO, "rowbell-%s is not beside this program (%s)", name, directory);
+    return error_set(ret_error, ERROR_IO, "rowbell-%s is not in this program's directory (%s)", name, directory);
 }
 
 static bool add_argument(void *arg, const char *value) {
@@ -124,7 +124,7 @@ static int running(const struct child children[CHILDREN]) {
     return count;
 }
 
-// Takes leave of those that ended. The first that did so unasked, or badly, is the command's failure.
+// Reaps the children that exited. The first unexpected or failed exit becomes the command's error.
 static void reap(struct child children[CHILDREN], bool stopping, bool *ret_ok, struct error *ret_error) {
     for (int i = 0; i < CHILDREN; i++) {
         int status;
@@ -161,7 +161,7 @@ static bool watch(struct child children[CHILDREN], const sigset_t *signals, bool
 
 bool run_dev(struct cli *cli, struct error *ret_error) {
     struct child children[CHILDREN] = {0};
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // says better what is wrong than three children would
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // one clear error instead of one from each child
         return false;
     }
     cli_disconnect(cli);
@@ -170,7 +170,7 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
             return false;
         }
     }
-    // Not on their command lines, which others can see.
+    // Passed in the environment, because other users can see command lines.
     if (option_given(cli, "database-url")) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
     }

@@ -1,4 +1,4 @@
-// doctor: what is wrong with this installation, and what to do about it. Exit 5 when there is something.
+// doctor: lists the problems of this installation with their remedies. Exits with 5 if there are any.
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
@@ -40,7 +40,7 @@ bool run_doctor(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_doctor_schema, 0, NULL, &schema, ret_error)) {
         return false;
     }
-    // Where something is wrong with the schema, the rest may be unreadable because of it.
+    // If the schema has a problem, the other checks may fail because of it.
     int count = PQntuples(schema);
     bool read = cli_query(cli, &sql_doctor, 1, (const char *const[]){now}, &problems, ret_error);
     if (!read && count == 0) {
@@ -60,5 +60,5 @@ bool run_doctor(struct cli *cli, struct error *ret_error) {
     PQclear(schema);
     PQclear(problems);
     return count == 0 || error_set(ret_error, ERROR_PROBLEMS, "doctor: %d problem%s%s", count, count == 1 ? "" : "s",
-                                   read ? "" : "; the rest cannot be read before");
+                                   read ? "" : "; fix them before the other checks can run");
 }

@@ -1,6 +1,5 @@
-// generate client: TypeScript for an application's pages. `queryKeys` to read with, and `keysByTable`, which says for
-// each published table what of that a change touches. client/rowbell.js takes the latter; docs/stream.md shows both at
-// work.
+// generate client: writes TypeScript for an application. `queryKeys` builds query keys. `keysByTable` maps a change to
+// the keys that it affects, for client/rowbell.js. See docs/stream.md.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -37,7 +36,8 @@ static void append_string(struct buffer *out, const char *text) {
     buffer_json_string(out, text, strlen(text));
 }
 
-// The table as a property. What is no identifier is computed; so is __proto__, which would set the prototype.
+// Writes the table's name as a property. A name that is not an identifier is written as a computed property. So is
+// __proto__, which would otherwise set the prototype.
 static void append_property(struct buffer *out, const char *table) {
     bool plain = is_identifier(table) && strcmp(table, "__proto__") != 0;
     buffer_text(out, plain ? "  " : "  [");

@@ -1,4 +1,4 @@
-// rowbell: the program for people. Its commands: cli/line/commands.c.
+// rowbell: the command line program. Its commands are in cli/line/commands.c.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"

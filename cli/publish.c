@@ -1,4 +1,4 @@
-// publish and unpublish: start and stop capturing a table. The work is rowbell.publish's, in SQL.
+// publish and unpublish: start and stop capturing a table, through the SQL functions of the same names.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -19,7 +19,7 @@ struct relation {
 static bool relation_find(struct cli *cli, struct relation *relation, struct error *ret_error) {
     const char *values[] = {cli->arguments[0], cli->search_path};
     bool ok = cli_query(cli, &sql_relation_find, 2, values, &relation->row, ret_error);
-    // 42601, 42602, 0A000: not the name of anything ("a..b").
+    // 42601, 42602, 0A000: a malformed name, such as "a..b".
     bool no_name = !ok && (strncmp(ret_error->sqlstate, "4260", 4) == 0 || strcmp(ret_error->sqlstate, "0A000") == 0);
     if (!ok && !no_name) {
         return false;
@@ -74,7 +74,7 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
     if (!ok) {
         goto done;
     }
-    // An owner of a table need not be allowed to read our tables: then less is printed.
+    // A table's owner may lack the right to read our tables. The output is shorter then.
     struct error unreadable = {0};
     const char *shown[] = {relation.oid, relation.name};
     if (!cli_query(cli, &sql_published_show, 2, shown, &published, &unreadable)) {

@@ -123,10 +123,10 @@ void new_secret_print(const struct new_secret *secret, const char *from_database
         json_object_object_add(json, "public_key", secret->is_public ? value : NULL);
     } else if (secret->is_public) {
         printf("public key  %s\n", shown);
-        puts("It verifies the signatures (v1a), and may be known to everybody.");
+        puts("It verifies the signatures (v1a), and is not secret.");
     } else if (*shown != 0) {
         printf("secret  %s\n", shown);
-        puts("Keep the secret now: it verifies the signatures, and it is not shown again.");
+        puts("Save the secret now: it verifies the signatures, and it is not shown again.");
     }
 }
 
@@ -169,7 +169,8 @@ bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const ch
 
 // ---- secrets rekey
 
-// A stored secret, sealed under the first key; its end, if it has one, is kept. *ret_changed: it was not so before.
+// Seals a stored secret with the first key and keeps its expiry. *ret_changed is false if it was already sealed that
+// way.
 static bool reseal(const struct seal_keys *keys, struct seal_place place, const char *stored, struct buffer *ret_stored,
                    bool *ret_changed, struct error *ret_error) {
     int64_t end_s;
@@ -212,7 +213,7 @@ static bool reseal_array(const struct seal_keys *keys, struct seal_place place, 
     return true;
 }
 
-// One subscription, in a transaction of its own. A row that changed meanwhile is left to the next look.
+// Rekeys one subscription in its own transaction. A row that changed in the meantime is not updated.
 static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult *rows, int row,
                       struct error *ret_error) {
     const char *id = PQgetvalue(rows, row, 0), *name = PQgetvalue(rows, row, 1);

@@ -1,4 +1,4 @@
-// status: the installation at a glance, once or again every two seconds.
+// status: an overview of the installation, once or every two seconds.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"

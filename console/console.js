@@ -1,6 +1,6 @@
-// The console. All that it knows and does are commands of `rowbell`, run by POST /run; what changes something shows its command
-// line before it runs. A view is an entry of `views`: what to load, and how to draw it. It loads again every three seconds,
-// and is drawn again only where the answer is another. Element ids and data attributes are what the page's tests look at.
+// The console. It reads and writes only by running `rowbell` commands through POST /run. An action shows its command line before it
+// runs. Each entry of `views` says what to load and how to draw it. A view reloads every three seconds and is redrawn only if the data
+// changed. The tests use element ids and data attributes.
 
 const REFRESH_MS = 3000;
 const DOCTOR_MS = 30000;
@@ -36,7 +36,7 @@ const exact = (_, value, context) =>
     ? JSON.rawJSON(context.source)
     : value;
 
-// Throws where there is no output; a command can fail and have one (doctor, subscription test).
+// Throws if there is no output. A failed command can still have output (doctor, subscription test).
 async function run(command, words = [], options = {}, signal = undefined) {
   let response;
   try {
@@ -58,7 +58,7 @@ async function run(command, words = [], options = {}, signal = undefined) {
   return answer;
 }
 
-// For what a view loads: given up when another is looked at.
+// Aborts the requests of a view when the user opens another view.
 let loader = new AbortController();
 const output = async (command, words, options) => (await run(command, words, options, loader.signal)).output;
 
@@ -140,14 +140,14 @@ function commandLine(command, args, options) {
   return `rowbell ${command}${flags.join("")}${args.map((word) => ` ${quoted(String(word))}`).join("")}`;
 }
 
-// { label, says, command, args, options, result(output), dry: say first how many it would be }
+// { label, says, command, args, options, result(output), dry: show the count of a dry run first }
 function action(it) {
   const { command, args = [], options = {} } = it;
   const line = commandLine(command, args, options);
   return make("button", { type: "button", data: { command: line }, onclick: () => confirm({ ...it, args: args.map(String), options, line }) }, it.label);
 }
 
-let dialogs = 0; // an answer that comes after its dialog was closed is not for the next one
+let dialogs = 0; // counts closed dialogs, so that a late answer does not appear in the next one
 element("confirm").addEventListener("close", () => dialogs++);
 
 async function confirm({ label, says, command, args, options, line, result, dry }) {
@@ -185,7 +185,7 @@ async function confirm({ label, says, command, args, options, line, result, dry 
     say("counting");
     try {
       many = (await run(command, args, { ...options, "dry-run": true })).output.requeued;
-      say(`${count(many)} would be put back.`);
+      say(`${count(many)} would be requeued.`);
     } catch (error) {
       many = 0;
       say(error.message);
@@ -196,14 +196,14 @@ async function confirm({ label, says, command, args, options, line, result, dry 
   button.focus();
 }
 
-const requeued = (answer) => `${count(answer.requeued)} put back in line.`;
+const requeued = (answer) => `${count(answer.requeued)} requeued.`;
 const requeueJobs = (label, says, options) =>
   action({ label, says, command: "requeue jobs", options, dry: true, result: requeued });
 const retryJob = (subscription, seq) =>
-  action({ label: "Send now", says: `Event ${seq} goes to ${subscription} at once, also if it was delivered before.`, command: "job retry",
-    args: [subscription, seq], result: (answer) => `It was ${answer.was}, and is in line.` });
+  action({ label: "Send now", says: `Event ${seq} goes to ${subscription} now, even if it was delivered before.`, command: "job retry",
+    args: [subscription, seq], result: (answer) => `It was ${answer.was} and is now queued.` });
 const cancelJob = (subscription, seq) =>
-  action({ label: "Cancel", says: `Event ${seq} will not go to ${subscription}. An ordered subscription goes on without it.`,
+  action({ label: "Cancel", says: `Event ${seq} will not go to ${subscription}. An ordered subscription continues without it.`,
     command: "job cancel", args: [subscription, seq], result: () => "It is cancelled." });
 const jobActions = (name, seq, has) => (name === null || name.startsWith("#") ? null
   : make("span", { className: "actions" }, retryJob(name, seq), has ? cancelJob(name, seq) : null));
@@ -252,15 +252,15 @@ const views = {
       problems.length === 0 ? null : make("div", { className: "problems", id: "problems" }, make("ul", {}, problems.map((it) =>
         make("li", {}, make("p", {}, make("b", {}, `${it.problem}: ${it.subject}`), it.detail ? ` (${it.detail})` : ""), make("p", {}, it.remedy))))),
       make("div", { className: "cards" },
-        card("events pending", count(now.events_pending), now.events_oldest_age_seconds === null ? "none waits" : `the oldest for ${duration(now.events_oldest_age_seconds)}`,
+        card("events pending", count(now.events_pending), now.events_oldest_age_seconds === null ? "none waiting" : `the oldest for ${duration(now.events_oldest_age_seconds)}`,
           "#/events?state=pending", warn(now.events_oldest_age_seconds > 60)),
         card("events retrying", count(now.events_retrying), "in fan-out", "#/events?state=retrying", warn(now.events_retrying)),
-        card("events poisoned", count(now.events_poisoned), "wait for a person", "#/events?state=poisoned", bad(now.events_poisoned)),
+        card("events poisoned", count(now.events_poisoned), "need an operator", "#/events?state=poisoned", bad(now.events_poisoned)),
         card("jobs open", count(now.jobs_open), "ready or running", "#/jobs", ""),
         card("jobs waiting", count(now.jobs_waiting), "for their next attempt", "#/jobs?state=waiting", warn(now.jobs_waiting)),
         card("jobs held", count(now.jobs_held), "paused, or behind another", "#/jobs?state=held", ""),
-        card("jobs poisoned", count(now.jobs_poisoned), "wait for a person", "#/jobs?state=poisoned", bad(now.jobs_poisoned))),
-      section("Subscriptions", table("subscriptions", now.subscriptions, subscriptionColumns, "There is none: rowbell subscription add webhook NAME URL.")),
+        card("jobs poisoned", count(now.jobs_poisoned), "need an operator", "#/jobs?state=poisoned", bad(now.jobs_poisoned))),
+      section("Subscriptions", table("subscriptions", now.subscriptions, subscriptionColumns, "No subscriptions yet. Add one: rowbell subscription add webhook NAME URL.")),
       section("Largest tables", table("tables", now.tables, [
         ["Table", (row) => text(row.table)],
         ["Rows, about", (row) => text(row.rows.toLocaleString("en")), "number"],
@@ -275,7 +275,7 @@ const views = {
     load: (options) => output("event list", [], options),
     draw: (rows, options) => [
       options.state !== "poisoned" ? null : make("div", { className: "actions" },
-        action({ label: "Requeue all poisoned", says: "Every poisoned event goes back in line, with its failures forgotten.", command: "requeue events",
+        action({ label: "Requeue all poisoned", says: "Every poisoned event is queued again, and its failure count is reset.", command: "requeue events",
           options: { all: true }, dry: true, result: requeued })),
       make("section", {}, table("events", rows, [
         ["Event", eventLink],
@@ -292,8 +292,8 @@ const views = {
     load: (_, id) => output("event show", [id]),
     draw: (event) => [
       title(`Event ${words(event.seq)}`, state(event.state), event.state !== "poisoned" ? null : make("div", { className: "actions" },
-        action({ label: "Requeue", says: "It goes back in line, with its failures forgotten.", command: "requeue events", options: { id: words(event.seq) }, dry: true, result: requeued }),
-        action({ label: "Give up", says: "No webhook and no index will get it; the stream does. Ordered subscriptions go on without it.",
+        action({ label: "Requeue", says: "It is queued again, and its failure count is reset.", command: "requeue events", options: { id: words(event.seq) }, dry: true, result: requeued }),
+        action({ label: "Give up", says: "No webhook and no index will get it; the stream does. Ordered subscriptions continue without it.",
           command: "event cancel", args: [words(event.seq)], result: () => "It is cancelled." }))),
       make("section", {}, record([
         ["id", make("code", {}, event.id)], ["type", event.type], ["subject", event.subject], ["scope", event.scope], ["key", event.key], ["op", event.op],
@@ -311,7 +311,7 @@ const views = {
         ["Due", (row) => when(row.run_at)],
         ["Last result", (row) => state(row.last_class)],
         ["", (row) => (row.kind === "sse" || row.state === "removed" ? null : jobActions(row.subscription, words(event.seq), !["delivered", "cancelled"].includes(row.state)))]],
-      event.fanned_out_at ? "Nobody wanted it." : "It is not fanned out.")),
+      event.fanned_out_at ? "No subscription matched it." : "It is not fanned out.")),
       section("Attempts", table("attempts", event.attempts, [
         ["Subscription", (row) => subscriptionLink(row.subscription)], ...attemptColumns,
         ["Answer", (row) => (row.response_head ? make("code", {}, row.response_head) : text(null)), "text"]], "No request was made for it.")),
@@ -323,7 +323,7 @@ const views = {
     load: (options) => output("job list", [], options),
     draw: (rows, { state: only, subscription }) => [
       ["poisoned", "cancelled", "held", "waiting"].includes(only) ? make("div", { className: "actions" },
-        requeueJobs(`Requeue all ${only}`, `Every ${only} job${subscription ? ` of ${subscription}` : ""} goes back in line.`,
+        requeueJobs(`Requeue all ${only}`, `Every ${only} job${subscription ? ` of ${subscription}` : ""} is queued again.`,
           { state: only, ...(subscription ? { subscription } : { all: true }) })) : null,
       make("section", {}, table("jobs", rows, [
         ["Subscription", (row) => subscriptionLink(row.subscription)],
@@ -350,7 +350,7 @@ const views = {
   subscriptions: {
     load: () => output("subscription list"),
     draw: (rows) => [
-      make("section", {}, table("subscriptions", rows, [...subscriptionColumns, ["URL", (row) => text(row.url), "text"]], "There is none: rowbell subscription add webhook NAME URL.")),
+      make("section", {}, table("subscriptions", rows, [...subscriptionColumns, ["URL", (row) => text(row.url), "text"]], "No subscriptions yet. Add one: rowbell subscription add webhook NAME URL.")),
     ],
   },
 
@@ -360,10 +360,10 @@ const views = {
       title(it.name, state(it.state), make("div", { className: "actions" },
         it.kind !== "webhook" ? null : action({ label: "Send a test", says: "A signed test event is sent from the console's machine, and every step explained. Nothing is stored.",
           command: "subscription test", args: [it.name], result: testSteps }),
-        it.poisoned === 0 ? null : requeueJobs("Requeue poisoned", `Every poisoned job of ${it.name} goes back in line.`, { subscription: it.name, state: "poisoned" }),
+        it.poisoned === 0 ? null : requeueJobs("Requeue poisoned", `Every poisoned job of ${it.name} is queued again.`, { subscription: it.name, state: "poisoned" }),
         it.kind === "sse" ? null : it.state === "active"
           ? action({ label: "Pause", says: "Its jobs are held until it is resumed.", command: "subscription pause", args: [it.name], result: () => "It is paused." })
-          : action({ label: "Resume", says: "It is sent to again, held jobs first.", command: "subscription resume", args: [it.name], result: () => "It is active." }))),
+          : action({ label: "Resume", says: "Delivery resumes, held jobs first.", command: "subscription resume", args: [it.name], result: () => "It is active." }))),
       make("section", {}, record([
         ["kind", it.kind], ["types", it.types], ["scope", it.scope], ["owner", it.owner], ["ordered", it.ordered ? "one at a time for each subject" : "no"], ["signs with", it.signs_with],
         ["jobs", make("span", {}, filtered(`${count(it.open)} open`, "jobs", { subscription: it.name }), `, ${count(it.waiting)} waiting, ${count(it.held)} held, ${count(it.poisoned)} poisoned`)],
@@ -416,7 +416,7 @@ function fresh(name, says) {
   element("fresh").textContent = says;
 }
 
-// What has the focus, to be found again among new elements: the nth of those with this command line or link.
+// After a redraw, the focus returns to the nth element with the same command line or link.
 const focusKey = (node) => node.dataset.command ?? node.getAttribute("href");
 function focusTake() {
   const view = element("view");
@@ -446,7 +446,7 @@ async function show() {
   } catch (error) {
     if (mine !== turn) return;
     if (drawn?.where !== where) {
-      element("view").replaceChildren(); // what is there is not what the address says
+      element("view").replaceChildren(); // the old content belongs to another address
       drawn = null;
     }
     element("problem").textContent = error.message;
@@ -463,7 +463,7 @@ function navigate() {
   show();
 }
 
-// Slow answers are asked for less often.
+// A slow view is reloaded less often.
 async function refresh() {
   const began = performance.now();
   for (const time of document.querySelectorAll("#view time")) time.textContent = age(time.dateTime);

@@ -1,12 +1,12 @@
-// console: a web page over the commands of this program.
+// console: a web page for the commands of this program.
 //
-//   page --POST /run {"command": "event list", "options": {"state": "poisoned"}}--> rowbell event list --json
-//   --state=poisoned
+//   POST /run {"command": "event list", "options": {"state": "poisoned"}}
+//     --> rowbell event list --json --state=poisoned
 //
-// There is no second interface to the database: a request runs one command of the table below in a child process, and
-// is answered with its exit status, its document and its error. So the page can do what the command line can, with the
-// same rights, checks and texts, and shows the command lines that it runs. Every request carries a token, in a header
-// that no other site's page can set; the page reads it from the URL's fragment, which is never sent.
+// Each request runs one command from the table below in a child process. The response has its exit status, output and
+// error. The page therefore has the same rights, checks and messages as the command line. Every request carries a token
+// in a header that other sites cannot set. The page reads the token from the URL's fragment, which the browser never
+// sends.
 #include "cli/console/console_child.h"
 #include "cli/console_files.h"
 #include "cli/line/arguments.h"
@@ -27,7 +27,7 @@
 
 enum {
     MAX_CHILDREN = 8,
-    MAX_READERS = 6, // of these: looking, however slow, leaves room to act
+    MAX_READERS = 6, // slow reads must leave room for commands that write
     READER_DEADLINE_MS = 60 * 1000,
     MAX_ARGUMENTS = 64,
     TOKEN_BYTES = 24,
@@ -35,11 +35,11 @@ enum {
     TOKEN_MOST = 512
 };
 
-// What the page may run. Left out: what prints secrets, changes the schema, reads files of this machine or never ends.
+// The commands that the page may run. They never print secrets, change the schema, read local files or run without end.
 static const struct runnable {
     const char *path;
-    const char *options; // those that may be given; name= takes a value
-    bool acts;           // it changes something: not with --read-only
+    const char *options; // allowed options; name= takes a value
+    bool acts;           // it writes, so --read-only forbids it
 } runnables[] = {
     {"status", "", false},
     {"doctor", "", false},
@@ -117,7 +117,7 @@ static void on_end(void *arg, const struct console_outcome *outcome, const struc
     if (!outcome) {
         struct error wrapped = *error;
         if (run->acts) {
-            error_wrap(&wrapped, "a part of it may be done; when it is run again it goes on");
+            error_wrap(&wrapped, "it may be partly done: run it again to continue");
         }
         respond_error(run->exchange, error->code == ERROR_CANCELLED ? 503 : 500, wrapped.text);
         run_end(run);
@@ -201,7 +201,7 @@ static bool option_may(const struct runnable *runnable, const char *name, bool *
     return false;
 }
 
-// A value is always of the same word as its option: getopt would take the next word for it, whatever that is.
+// Always uses --name=value, so that a value cannot be read as another flag.
 static bool add_option(struct command_line *line, const char *name, bool valued, const struct json_value *value) {
     struct buffer word = {0};
     buffer_format(&word, "--%s", name);
@@ -235,7 +235,7 @@ static bool add_options(struct command_line *line, const struct runnable *runnab
     return true;
 }
 
-// The words of a command line from a request: rowbell event list --json --state=poisoned -- ... False: it is none.
+// Builds the command line for a request. Returns false if the request is invalid.
 static bool read_command_line(const struct json_value *request, const struct runnable *runnable,
                               struct command_line *line) {
     const struct json_value *options = json_member(request, "options"), *arguments = json_member(request, "arguments");
@@ -317,7 +317,7 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
     } else if (!read_command_line(root, runnable, &line)) {
         respond_error(exchange, 400,
                       "expected \"arguments\": [text, ...] and \"options\": {name: text, true or a list of "
-                      "texts}, with options that the console gives to this command");
+                      "texts}, with options that the console allows for this command");
     } else {
         run_start(console, exchange, &line, runnable->acts && !dry);
     }
@@ -454,11 +454,11 @@ bool run_console(struct cli *cli, struct error *ret_error) {
     if (!token_file) {
         make_token(console.token);
     }
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // says now what is wrong, and not at each command
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // reports a problem once, at the start
         return false;
     }
     cli_disconnect(cli);
-    // Not on the commands' lines, which others can see.
+    // Passed in the environment, because other users can see command lines.
     if (option_given(cli, "database-url")) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
     }

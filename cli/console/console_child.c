@@ -1,5 +1,5 @@
-// The happy path is: spawn, both pipes to their ends, the exit, on_end. It ends when all three are closed, in whatever
-// order they do so. A child that takes too long or says too much is killed, and its pipes end with it.
+// on_end is called when the process and both pipes are closed, in any order. A child that runs too long or prints too
+// much is killed, which closes its pipes.
 #include "cli/console/console_child.h"
 #include "common/base/memory.h"
 #include <signal.h>
@@ -110,7 +110,8 @@ struct console_child *console_child_start(uv_loop_t *loop, char *const *argument
     const uv_process_options_t options = {.file = "/proc/self/exe",
                                           .args = (char **)arguments,
                                           .exit_cb = on_ended,
-                                          // A group of its own: Ctrl-C is for the console, which ends it.
+                                          // The child has its own process group. Ctrl-C reaches only the console, which
+                                          // then stops the child.
                                           .flags = UV_PROCESS_DETACHED,
                                           .stdio_count = 3,
                                           .stdio = stdio};

@@ -9,12 +9,13 @@ struct console_child;
 struct console_outcome {
     int status;           // the command's exit status
     struct buffer output; // its document, or nothing
-    struct buffer error;  // the line that it ended with, or nothing
+    struct buffer error;  // its error message, if any
 };
 
-// Starts it. arguments: with the program's name; ends with NULL; copied. deadline_ms 0: none. on_end is called once,
-// later, unless this fails; then what the outcome holds is the caller's. error NULL: the command ended by itself; else
-// it was killed, for time or length, or by console_child_stop, and there is no outcome. NULL: it could not be started.
+// Starts the command, or returns NULL. `arguments` includes the program's name, ends with NULL and is copied.
+// deadline_ms 0 means no limit. After a successful start, on_end is called once, later, and the caller owns the
+// outcome's buffers. If `error` is set, the child was killed (time limit, output limit or console_child_stop) and there
+// is no outcome.
 struct console_child *console_child_start(uv_loop_t *loop, char *const *arguments, unsigned deadline_ms,
                                           void (*on_end)(void *arg, const struct console_outcome *outcome,
                                                          const struct error *error),

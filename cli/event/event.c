@@ -1,4 +1,4 @@
-// event: what happened, and where it went.
+// event: lists, shows and cancels events.
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
@@ -23,7 +23,7 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
     bool found =
         db_bool(result, 0, 0) ||
         error_set(ret_error, ERROR_SQL,
-                  "event %s is not poisoned: see rowbell event show; one job is given up by rowbell job cancel", id);
+                  "event %s is not poisoned: see rowbell event show; to cancel one job, use rowbell job cancel", id);
     if (found) {
         output_done(cli->json, FIELDS("event", id, "state", "cancelled"), "event %s is cancelled", id);
     }

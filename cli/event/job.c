@@ -1,4 +1,4 @@
-// job: what is still to be delivered, and one job sent now or given up. Many at once: requeue.c.
+// job: lists jobs and attempts; retries or cancels one job. requeue.c handles many jobs at once.
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
@@ -38,7 +38,7 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
                            cli->arguments[1], cli->arguments[0]);
     if (found) {
         print_job(cli, "was", was,
-                  strcmp(was, "open") == 0        ? "is in line already"
+                  strcmp(was, "open") == 0        ? "is already queued"
                   : strcmp(was, "delivered") == 0 ? "is sent again"
                                                   : "is sent now");
     }

@@ -1,5 +1,5 @@
-// prune: retention by hand, for who runs no dispatcher or cannot wait. The functions are those of the dispatcher's
-// housekeeper, in steps, each a transaction of its own: it may be interrupted, and run beside the housekeeper.
+// prune: deletes expired rows now, with the same functions as the dispatcher's housekeeper. Each step is one
+// transaction, so the command can be interrupted and can run while the housekeeper runs.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -16,7 +16,7 @@
 static const struct pruned {
     const char *flag, *fallback, *what;
     const struct db_statement *statement;
-    bool cursor; // the step has a place to go on from, else it is repeated until it finds nothing
+    bool cursor; // the step returns a position; otherwise it repeats until it deletes nothing
 } pruned_table[] = {
     {"events", "7d", "events", &sql_prune_events, true},
     {"attempts", "30d", "attempts", &sql_prune_attempts, false},

@@ -1,6 +1,5 @@
-// requeue: many events or jobs back in line; replay: events that a subscription never got. In steps, each a transaction
-// of its own: nothing is locked for long, an interrupted run has done what it said, and run again it goes on from
-// there.
+// requeue: queues many events or jobs again. replay: queues events that a subscription never received. Each step is one
+// transaction, so locks are short and an interrupted command can be run again to finish the work.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -51,7 +50,7 @@ static bool is_state(void *arg, const char *value) {
     return option_check_choice("state", value, JOB_WAITING_STATE_NAMES, arg);
 }
 
-// What one call of a requeue function did.
+// Calls a requeue function once.
 static bool requeue_step(struct cli *cli, bool jobs, const char **values, bool dry_run, int64_t *ret_count,
                          struct error *ret_error) {
     PGresult *result = NULL;
@@ -93,7 +92,7 @@ static bool requeue(struct cli *cli, bool jobs, struct error *ret_error) {
     const char *subscription = jobs ? option_value(cli, "subscription") : NULL;
     if (!option_given(cli, "id") && !subscription && !option_given(cli, "since") && !option_given(cli, "until") &&
         !option_given(cli, "all")) {
-        return error_set(ret_error, ERROR_USAGE, "say which: --id, %s--since, --until, or --all",
+        return error_set(ret_error, ERROR_USAGE, "select what to requeue with --id, %s--since, --until, or --all",
                          jobs ? "--subscription, " : "");
     }
     if (jobs && !option_each(cli, "state", ',', is_state, ret_error)) {

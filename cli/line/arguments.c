@@ -145,7 +145,7 @@ void arguments_print_tree(FILE *file, const struct command *table, const char *p
         if (!in_group(command, prefix)) {
             continue;
         }
-        // Commands of one group stand together in the table; its name is printed once, its members below it.
+        // The commands of a group are adjacent in the table. The group's name is printed once, above them.
         const char *space = strchr(command->path, ' ');
         const char *name = command->path;
         int indent = 2;

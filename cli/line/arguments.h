@@ -1,12 +1,13 @@
-// arguments: the command line against the table of commands, by getopt_long; and --help, written from the same table.
+// arguments: matches a command line (common/base/flags.h) against the table of commands, and writes --help from that
+// table.
 #pragma once
 #include "cli/line/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
-// Fills command, arguments, given and json of *cli. --help and --version print to stdout and set *ret_exit. Anything
-// else that is not a whole command is ERROR_USAGE and names what is wrong. Global options may stand before the command.
+// Sets command, arguments, given and json in *cli. --help and --version print to stdout and set *ret_exit. An invalid
+// command line is ERROR_USAGE. Global options may come before the command.
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
                      struct error *ret_error);
 

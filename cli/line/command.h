@@ -1,5 +1,4 @@
-// command: what a subcommand of `rowbell` is, and what its function is given. The table is in cli/line/commands.c; from
-// it come the parser, --help and docs/cli.md.
+// command: a subcommand of `rowbell` and the context that it runs in. The table is in commands.c.
 #pragma once
 #include "common/base/error.h"
 #include <libpq-fe.h>
@@ -43,7 +42,7 @@ struct cli {
     int given_count;
     bool json;
     PGconn *conn;          // owned; NULL until cli_connect
-    bool transaction_sets; // statements bring no settings: their transaction has its own
+    bool transaction_sets; // the open transaction has its own settings, so statements send none
     char *search_path;     // owned; the one of the user
 };
 

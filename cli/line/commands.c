@@ -4,23 +4,22 @@
 
 static const struct command_option migrate_options[] = {
     FLAG("status", NULL, "list the migrations: name, applied at, state"),
-    FLAG("dry-run", NULL, "say what would be applied, and change nothing"),
+    FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
-    FLAG("no-roles", NULL, "create and use no roles: for managed databases"),
+    FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
     FLAG("trust", "ROLE,...", "roles that may run code with the rights of this login: see docs/operating.md"),
     {0},
 };
 
 static const struct command_option publish_options[] = {
-    FLAG("scope", "COLUMN", "the column that says who may see the row's address"),
-    FLAG("soft-delete", "COLUMN", "the column that turns non-null when the row is deleted"),
-    FLAG("watch", "A,B", "only updates that change one of these columns count"),
-    FLAG("key", "A,B", "unique columns that address a row, instead of the primary key"),
-    FLAG("name", "NAME", "the table's name on the wire, instead of its own"),
-    FLAG("no-webhook", NULL, "its events may not leave by webhook"),
-    FLAG("capture", "rows|collection",
-         "an event for each row, or one for each statement, which costs the same whatever it changes"),
-    FLAG("lastval", "true|false", "keep lastval(); default: where a column takes numbers of a sequence"),
+    FLAG("scope", "COLUMN", "the column that decides who may see the row's changes"),
+    FLAG("soft-delete", "COLUMN", "the column that becomes non-null when the row is deleted"),
+    FLAG("watch", "A,B", "capture only updates that change one of these columns"),
+    FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),
+    FLAG("name", "NAME", "the name to use in events, instead of the table's name"),
+    FLAG("no-webhook", NULL, "never send its events to webhooks"),
+    FLAG("capture", "rows|collection", "one event per row, or one per statement at a constant cost"),
+    FLAG("lastval", "true|false", "preserve lastval(); the default is true if a column uses a sequence"),
     {0},
 };
 
@@ -46,195 +45,189 @@ static const struct command_option webhook_options[] = {
 
 static const struct command_option index_options[] = {
     FLAG("target", "TARGET", "postgres (rowbell.search), opensearch, elasticsearch or meilisearch"),
-    FLAG("type", "PATTERN", "tables to index: 'posts.*', '*'; repeat it for more"),
-    FLAG("url", "URL", "of the search engine; not with postgres"),
-    FLAG("columns", "A,B", "columns to index, instead of all; with postgres the first one weighs most"),
-    FLAG("language", "NAME", "postgres: how words are read: simple (default), english, german, ..."),
-    FLAG("index", "NAME", "the engine's index of each table, such as app-{table} ({table})"),
-    FLAG("scope", "SCOPE",
-         "only rows of this scope; without it every scope's, for which the right all_scopes is needed"),
+    FLAG("type", "PATTERN", "tables to index: 'posts.*', '*'; can be repeated"),
+    FLAG("url", "URL", "the search engine's URL; not for postgres"),
+    FLAG("columns", "A,B", "columns to index, instead of all; with postgres the first has the highest weight"),
+    FLAG("language", "NAME", "text search configuration for postgres: simple (default), english, german, ..."),
+    FLAG("index", "NAME", "the name of each table's index in the engine, such as app-{table} ({table})"),
+    FLAG("scope", "SCOPE", "only rows of this scope; omitting it needs the all_scopes right"),
     FLAG("authorization-file", "FILE",
          "its first line is the Authorization header for the engine (- for standard input)"),
     FLAG("max-in-flight", "N", "changes in one batch, 1 to 1000 (200)"),
-    FLAG("allow-http", NULL, "the URL may be http: instead of https:"),
+    FLAG("allow-http", NULL, "allow an http: URL"),
     {0},
 };
 
 static const struct command_option index_rebuild_options[] = {
-    FLAG("no-wait", NULL, "do not wait for its end"),
+    FLAG("no-wait", NULL, "do not wait until the rebuild finishes"),
     {0},
 };
 
 static const struct command_option set_options[] = {
-    FLAG("url", "URL", "where to send them"),
+    FLAG("url", "URL", "the new URL"),
     ROUTING_OPTIONS,
 #define SETTING SETTING_OPTION
 #define STORED(...)
 #include "common/rules/settings.def"
-    FLAG("unset", "FLAG,FLAG", "back to what it is without this flag: scope, rate, header, ordered, ..."),
+    FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, rate, header, ordered, ..."),
     {0},
 };
 
 static const struct command_option rotate_secret_options[] = {
-    FLAG("grace", "24h", "how long the old secret signs beside the new one, 0s to 7d"),
+    FLAG("grace", "24h", "how long the old secret also signs, 0s to 7d"),
     SECRET_OPTIONS,
     {0},
 };
 
 static const struct command_option resume_options[] = {
-    FLAG("rate", "10|30/m", "let go of the held jobs at so many a second, minute (/m) or hour (/h)"),
+    FLAG("rate", "10|30/m", "held jobs to release per second, minute (/m) or hour (/h)"),
     {0},
 };
 
 static const struct command_option test_options[] = {
-    FLAG("allow-egress", "CIDR",
-         "addresses that the dispatchers may reach although they are private; else ROWBELL_ALLOW_EGRESS"),
-    FLAG("ca-file", "FILE", "authorities that the dispatchers were given (PEM)"),
+    FLAG("allow-egress", "CIDR", "private addresses that the dispatchers may reach, instead of ROWBELL_ALLOW_EGRESS"),
+    FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)"),
     {0},
 };
 
 static const struct command_option dry_run_options[] = {
-    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
     {0},
 };
 
 static const struct command_option event_list_options[] = {
     FLAG("type", "TYPE", "only this type, such as posts.update"),
     FLAG("state", "STATE", "only this state", event_state_names),
-    FLAG("limit", "N", "at most so many (50)"),
+    FLAG("limit", "N", "maximum number of rows (50)"),
     {0},
 };
 
 static const struct command_option job_list_options[] = {
     FLAG("state", "STATE", "only this state", job_state_names),
-    FLAG("subscription", "NAME", "only of this subscription"),
-    FLAG("limit", "N", "at most so many (50)"),
+    FLAG("subscription", "NAME", "only this subscription"),
+    FLAG("limit", "N", "maximum number of rows (50)"),
     {0},
 };
 
 static const struct command_option attempt_list_options[] = {
-    FLAG("subscription", "NAME", "only of this subscription"),
+    FLAG("subscription", "NAME", "only this subscription"),
     FLAG("class", "CLASS", "only this class", attempt_class_names),
-    FLAG("limit", "N", "at most so many (50)"),
+    FLAG("limit", "N", "maximum number of rows (50)"),
     {0},
 };
 
 static const struct command_option requeue_events_options[] = {
-    FLAG("id", "ID", "this event (number or UUID); repeat it, or separate them by commas"),
-    FLAG("since", "TIME", "poisoned since then: 2026-11-29T20:00Z, or an age such as 2h"),
-    FLAG("until", "TIME", "poisoned before then"),
+    FLAG("id", "ID", "this event (number or UUID); can be repeated or comma-separated"),
+    FLAG("since", "TIME", "poisoned since this time: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "poisoned before this time"),
     FLAG("all", NULL, "every poisoned event"),
-    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
     {0},
 };
 
 static const struct command_option requeue_jobs_options[] = {
-    FLAG("subscription", "NAME", "of this subscription"),
-    FLAG("id", "ID", "of this event (number or UUID); repeat it, or separate them by commas"),
-    FLAG("since", "TIME", "of events since then: 2026-11-29T20:00Z, or an age such as 2h"),
-    FLAG("until", "TIME", "of events before then"),
+    FLAG("subscription", "NAME", "jobs of this subscription"),
+    FLAG("id", "ID", "jobs of this event (number or UUID); can be repeated or comma-separated"),
+    FLAG("since", "TIME", "jobs of events since this time: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "jobs of events before this time"),
     FLAG("state", "STATE", "jobs in this state (can be repeated)", JOB_WAITING_STATE_NAMES),
     FLAG("all", NULL, "every poisoned or cancelled job"),
-    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
     {0},
 };
 
 static const struct command_option replay_options[] = {
-    FLAG("since", "TIME", "events since then: 2026-11-29T20:00Z, or an age such as 2h"),
-    FLAG("until", "TIME", "events before then"),
-    FLAG("dry-run", NULL, "say how many it would be, and change nothing"),
+    FLAG("since", "TIME", "events since this time: 2026-11-29T20:00Z, or an age such as 2h"),
+    FLAG("until", "TIME", "events before this time"),
+    FLAG("dry-run", NULL, "print the count without changing anything"),
     {0},
 };
 
 static const struct command_option prune_options[] = {
-    FLAG("events", "AGE", "events that were fanned out so long ago, and that no job names (7d)"),
-    FLAG("attempts", "AGE", "attempts that began so long ago (30d)"),
-    FLAG("stream", "AGE", "entries of the stream that were appended so long ago (24h)"),
+    FLAG("events", "AGE", "retention of fanned-out events that have no jobs left (7d)"),
+    FLAG("attempts", "AGE", "retention of attempts (30d)"),
+    FLAG("stream", "AGE", "retention of stream entries (24h)"),
     {0},
 };
 
 static const struct command_option status_options[] = {
-    FLAG("watch", NULL, "again every two seconds, until interrupted"),
+    FLAG("watch", NULL, "refresh every two seconds until interrupted"),
     {0},
 };
 
 static const struct command_option tail_options[] = {
     FLAG("url", "URL", "the gateway's stream (http://127.0.0.1:8080/events)"),
-    FLAG("table", "NAME", "only changes of this table; repeat it for more"),
-    FLAG("header", "'NAME: VALUE'", "a header to send, such as Authorization; repeat it for more"),
-    FLAG("last-event-id", "ID", "go on after this event"),
-    FLAG("count", "N", "end after so many events"),
+    FLAG("table", "NAME", "only changes of this table; can be repeated"),
+    FLAG("header", "'NAME: VALUE'", "a header to send, such as Authorization; can be repeated"),
+    FLAG("last-event-id", "ID", "resume after this event"),
+    FLAG("count", "N", "exit after N events"),
     {0},
 };
 
 static const struct command_option generate_client_options[] = {
-    FLAG("module", "NAME", "where the pages import rowbell.js from, instead of rowbell"),
+    FLAG("module", "NAME", "the module name of rowbell.js in imports (rowbell)"),
     {0},
 };
 
 static const struct command_option console_options[] = {
-    FLAG("listen", "ADDRESS:PORT", "where the page is (127.0.0.1:8070)"),
-    FLAG("token-file", "FILE", "its first line is the token to give, instead of a new one each time"),
-    FLAG("read-only", NULL, "show, and change nothing"),
+    FLAG("listen", "ADDRESS:PORT", "the address of the page (127.0.0.1:8070)"),
+    FLAG("token-file", "FILE", "use the token in the file's first line instead of a random one"),
+    FLAG("read-only", NULL, "forbid commands that change data"),
     {0},
 };
 
 static const struct command_option dev_options[] = {
     FLAG("listen", "ADDRESS:PORT", "where the gateway serves GET /events and its demo page (127.0.0.1:8080)"),
-    FLAG("allow-egress", "CIDR",
-         "addresses that webhooks may be sent to, besides this machine's own; repeat it for more"),
-    FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; repeat it for more"),
+    FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
+    FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; can be repeated"),
     {0},
 };
 
-// Commands of one group stand together.
+// The commands of a group must be adjacent.
 const struct command commands[] = {
     {"migrate", "", 0, 0, "Create the schema, or bring it up to this program's version", migrate_options, run_migrate},
     {"publish", "TABLE", 1, 1, "Capture every change of a table from now on", publish_options, run_publish},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
     {"subscription add webhook", "NAME URL", 2, 2, "Send events to an endpoint; prints its secret once",
      webhook_options, run_subscription_add_webhook},
-    {"subscription add index", "NAME", 1, 1,
-     "Keep the rows of tables searchable; what is there already is indexed at once", index_options,
-     run_subscription_add_index},
+    {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows",
+     index_options, run_subscription_add_index},
     {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
     {"subscription pause", "NAME", 1, 1, "Hold its jobs until it is resumed", NULL, run_subscription_pause},
-    {"subscription set", "NAME", 1, 1, "Change an endpoint; what is not given stays as it is", set_options,
-     run_subscription_set},
+    {"subscription set", "NAME", 1, 1, "Change the given settings of a webhook", set_options, run_subscription_set},
     {"subscription set-owner", "NAME ROLE", 2, 2,
      "Give a subscription to another role, whose members may then change it", NULL, run_subscription_set_owner},
     {"subscription rotate-secret", "NAME", 1, 1, "Sign with a new secret, and with the old one for a while",
      rotate_secret_options, run_subscription_rotate_secret},
     {"subscription test", "NAME", 1, 1, "Send a signed test event from here, and explain every step", test_options,
      run_subscription_test},
-    {"subscription resume", "NAME", 1, 1, "Send again, held jobs first", resume_options, run_subscription_resume},
-    {"subscription enable", "NAME", 1, 1, "The same, for one that was disabled", resume_options,
+    {"subscription resume", "NAME", 1, 1, "Resume a paused subscription, held jobs first", resume_options,
+     run_subscription_resume},
+    {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
     {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", NULL, run_subscription_remove},
-    {"index rebuild", "SUBSCRIPTION", 1, 1, "Build an index anew from its tables, online; shows how far it is",
-     index_rebuild_options, run_index_rebuild},
+    {"index rebuild", "SUBSCRIPTION", 1, 1, "Rebuild an index online and show the progress", index_rebuild_options,
+     run_index_rebuild},
     {"index status", "SUBSCRIPTION", 1, 1, "Show the last walk over each table of an index", NULL, run_index_status},
     {"event list", "", 0, 0, "List the newest events", event_list_options, run_event_list},
     {"event show", "ID", 1, 1, "Show an event, where it went, and every attempt", NULL, run_event_show},
-    {"event cancel", "ID", 1, 1,
-     "Give a poisoned event up: no webhook, no index; ordered subscriptions go on without it", NULL, run_event_cancel},
+    {"event cancel", "ID", 1, 1, "Cancel a poisoned event; webhooks and indexes skip it", NULL, run_event_cancel},
     {"job list", "", 0, 0, "List jobs that are not delivered yet", job_list_options, run_job_list},
-    {"job retry", "SUBSCRIPTION EVENT", 2, 2, "Send an event now, also one that was delivered", NULL, run_job_retry},
-    {"job cancel", "SUBSCRIPTION EVENT", 2, 2, "Give a job up; an ordered subscription goes on without it", NULL,
+    {"job retry", "SUBSCRIPTION EVENT", 2, 2, "Send an event now, even if it was already delivered", NULL,
+     run_job_retry},
+    {"job cancel", "SUBSCRIPTION EVENT", 2, 2, "Cancel a job; an ordered subscription continues without it", NULL,
      run_job_cancel},
-    {"attempt list", "", 0, 0, "List the latest requests that were made", attempt_list_options, run_attempt_list},
-    {"requeue events", "", 0, 0, "Put poisoned events back in line", requeue_events_options, run_requeue_events},
-    {"requeue jobs", "", 0, 0, "Put poisoned and cancelled jobs back in line", requeue_jobs_options, run_requeue_jobs},
-    {"replay", "SUBSCRIPTION", 1, 1, "Send events that it wants and never got, from before it was added",
-     replay_options, run_replay},
+    {"attempt list", "", 0, 0, "List the latest delivery attempts", attempt_list_options, run_attempt_list},
+    {"requeue events", "", 0, 0, "Queue poisoned events again", requeue_events_options, run_requeue_events},
+    {"requeue jobs", "", 0, 0, "Queue poisoned and cancelled jobs again", requeue_jobs_options, run_requeue_jobs},
+    {"replay", "SUBSCRIPTION", 1, 1, "Send matching past events that a subscription never received", replay_options,
+     run_replay},
     {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
      run_secrets_rekey},
-    {"prune", "", 0, 0, "Delete what is older than its retention, as dispatchers do by themselves", prune_options,
-     run_prune},
-    {"status", "", 0, 0, "Show the installation at a glance", status_options, run_status},
-    {"doctor", "", 0, 0, "Say what is wrong with this installation, and what to do; exit 5 if anything is", NULL,
-     run_doctor},
+    {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},
+    {"status", "", 0, 0, "Show an overview of the installation", status_options, run_status},
+    {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if there are any", NULL, run_doctor},
     {"tail", "", 0, 0, "Follow the stream of a gateway as a client does", tail_options, run_tail},
     {"console", "", 0, 0,
      "Show events, jobs and subscriptions as a web page, until Ctrl-C; prints its address, with a token",

@@ -97,7 +97,7 @@ static const char *const *settings_of(const struct cli *cli) {
     return settings + (cli->transaction_sets ? 2 : db_url_named(cli->conn));
 }
 
-// Where no writes are taken PostgreSQL says only that; the answer to the next question says why.
+// PostgreSQL only reports that the transaction is read-only. Another query finds the reason.
 static void explain_read_only(struct cli *cli, struct error *error) {
     struct error why;
     static const char *const settings[] = {db_server_settings_sql, NULL};
@@ -146,7 +146,7 @@ bool cli_script(struct cli *cli, const char *sql, struct error *ret_error) {
 
 // ---- connecting
 
-// SHOW, since the path may name another current_setting() first.
+// Uses SHOW, because the search path may contain another current_setting().
 static bool read_search_path(struct cli *cli, struct error *ret_error) {
     PGresult *result = NULL;
     if (!take_result(cli, PQexec(cli->conn, "show search_path"), &result, ret_error)) {
@@ -184,8 +184,8 @@ static long connect_timeout_ms(const PGconn *conn) {
     return seconds > 0 ? seconds * 1000 : DEFAULT_CONNECT_TIMEOUT_MS;
 }
 
-// PQconnectdb would do, if it left room to ask for verbose errors: only they carry the SQLSTATE of a refusal. False:
-// the time is over.
+// PQconnectdb cannot ask for verbose errors, and only those contain the SQLSTATE of a refused login. Returns false on
+// timeout.
 static bool connect_blocking(struct cli *cli, const char *url) {
     const char *const keys[] = {"dbname", NULL};
     const char *const values[] = {url, NULL};
@@ -238,7 +238,7 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
 }
 
 void cli_disconnect(struct cli *cli) {
-    // A pooler would have to end the server's session of a client that goes in the middle of a transaction.
+    // If a client disconnects inside a transaction, a pooler must close the server connection.
     PGTransactionStatusType status = PQtransactionStatus(cli->conn);
     if (status == PQTRANS_INTRANS || status == PQTRANS_INERROR) {
         PQclear(PQexec(cli->conn, "rollback"));
@@ -249,19 +249,20 @@ void cli_disconnect(struct cli *cli) {
     cli->search_path = NULL;
 }
 
-// What to do about an SQLSTATE that says too little by itself.
+// Remedies for errors whose message is not enough.
 static const struct remedy {
     const char *sqlstate;
     const char *text;
 } remedies[] = {
-    {"42501", "connect as who may: to publish, the owner of the table and a member of rowbell_publish; for the rest, a "
-              "member of rowbell_operator"},
+    {"42501",
+     "use a login with the necessary rights: to publish, the owner of the table and a member of rowbell_publish; for the rest, a "
+     "member of rowbell_operator"},
     {"42883", "the schema is older than this program: run rowbell migrate"},
-    {"55P03", "another transaction holds the lock: let it end and try again"},
+    {"55P03", "another transaction holds the lock: wait until it ends and try again"},
     {"57014", "the statement took too long and was ended"},
 };
 
-// "rowbell.publish: there is..." and "rowbell: there is..." are for those who read SQL.
+// Removes prefixes such as "rowbell.publish: ", which only help callers in SQL.
 static const char *without_prefix(const char *text) {
     size_t name = strspn(text, "abcdefghijklmnopqrstuvwxyz_.");
     return strncmp(text, "rowbell", 7) == 0 && strncmp(text + name, ": ", 2) == 0 ? text + name + 2 : text;

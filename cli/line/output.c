@@ -95,7 +95,7 @@ void output_text(const char *text) {
     buffer_free(&safe);
 }
 
-// "2026-11-29 20:51:20.123456+00" for people without its fraction, for programs as RFC 3339.
+// Formats "2026-11-29 20:51:20.123456+00": without the fraction for text, as RFC 3339 for JSON.
 static void append_time(struct buffer *to, const char *text, bool json) {
     char separator = json ? 'T' : ' ';
     bool in_fraction = false;

@@ -1,9 +1,9 @@
-// output: results for people and for programs.
+// output: prints results as text or JSON.
 //
-// People get aligned columns: a header, one line a row, cut to the terminal's width when stdout is a terminal. Control
-// characters are shown as \xNN, so that nothing stored in the database can drive the terminal. NULL is "-".
-// Programs (--json) get one JSON document: an array for a list, an object for one thing. Names are the SQL columns';
-// int, bool and json columns keep their kind, timestamps are RFC 3339 in UTC, text[] and int[] are arrays.
+// Text has a header and aligned columns, cut to the width of a terminal. Control characters are shown as \xNN, so
+// stored data cannot control the terminal. NULL is "-".
+// JSON (--json) is one document: an array for a list, otherwise an object. Keys are the SQL column names. int, bool and
+// json columns keep their type, timestamps are RFC 3339 in UTC, and text[] and int[] are arrays.
 #pragma once
 #include <json-c/json.h>
 #include <libpq-fe.h>
@@ -16,9 +16,9 @@ json_object *output_json_row(const PGresult *result, int row); // returns owned
 json_object *output_json_rows(const PGresult *result);         // returns owned; an array
 void output_json(json_object *json);                           // takes; one document and a newline
 
-// A list, in the form that was asked for.
+// Prints a list as text or JSON.
 void output_rows(const PGresult *result, bool json);
-// Text from elsewhere, safe for a terminal.
+// Prints untrusted text with control characters escaped.
 void output_text(const char *text);
 
 // Reports a change: as a JSON object of the fields (name, text, name, text, ...), or as one line.

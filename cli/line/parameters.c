@@ -71,7 +71,7 @@ bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct e
     const char *values[] = {is_age ? DB_INT(age_ms) : NULL, is_age ? NULL : text};
     PGresult *result;
     if (!cli_query(cli, &sql_time_parse, 2, values, &result, ret_error)) {
-        // Class 22: what PostgreSQL cannot read as a time.
+        // Class 22: PostgreSQL cannot parse the time.
         if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
             error_set(ret_error, ERROR_USAGE, "--%s %s: expected a time (2026-11-29T20:00Z) or an age (2h)", flag,
                       text);

@@ -1,4 +1,4 @@
-// parameters: what people type on the command line, as parameters of SQL statements.
+// parameters: converts command line values to parameters of SQL statements.
 #pragma once
 #include "cli/line/command.h"
 #include "common/base/buffer.h"
@@ -10,10 +10,9 @@ const char *parameter_array(const struct cli *cli, const char *flag, char separa
 // An event's seq (decimal) or id (UUID)?
 bool parameter_is_event(const char *text);
 bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE names what is neither
-// Like parameter_array, of --id: ERROR_USAGE names what is neither seq nor UUID.
+// Like parameter_array, for --id. ERROR_USAGE if a value is neither a seq nor a UUID.
 bool parameter_events(const struct cli *cli, struct buffer *buffer, const char **ret_array, struct error *ret_error);
 
-// A flag that takes a time ("2026-11-29 20:00", in UTC unless it says so) or an age ("2h": so long before the
-// database's now). *ret_time is owned, NULL when not given; the session must be connected. ERROR_USAGE when it is
-// neither.
+// Reads a flag that takes a time ("2026-11-29 20:00", UTC by default) or an age ("2h", by the database's clock). Needs
+// a connection. *ret_time is owned, or NULL if the flag was not given. An invalid value is ERROR_USAGE.
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error);

@@ -1,11 +1,9 @@
-// migrate: brings a database to this program's schema. The same statements are run here and printed by --print, so both
-// give the same schema.
+// migrate: updates a database to this program's schema. --print writes the same statements instead of running them.
 //
-// Happy path, in one transaction: take the advisory lock, let verify.sql judge what is there, read rowbell.migrations,
-// then run roles, bootstrap, the table migrations that are missing, and all functions with their grants. A failure
-// leaves the database as it was. One that waited for a lock in vain is tried again. Before verify.sql has found
-// nothing, no object of the schema is named in a statement: a view or a function of somebody else would run with the
-// rights of whoever migrates.
+// One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
+// then runs roles, bootstrap, the missing table migrations, and all functions and grants. A failure changes nothing; a
+// lock timeout is retried. No statement names an object of the schema before verify.sql has passed, because another
+// user's view or function would run with the rights of the migrating login.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -39,8 +37,8 @@ static void step_sql(const struct migration_step *step, struct buffer *sql) {
     }
 }
 
-// What a database or a role may have set otherwise, and our files depend on. Names are those of pg_catalog before any
-// statement looks one up.
+// Settings that our files depend on and that a database or role may have changed. The search path is set before any
+// statement resolves a name.
 static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
                                "set local timezone = 'UTC';\n"
                                "set local datestyle = 'ISO';\n"
@@ -61,12 +59,12 @@ static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
                                "set local plpgsql.extra_errors = none;\n"
                                "set local plpgsql.extra_warnings = none;\n";
 
-// Whoever comes to a table while a lock on it is waited for queues up behind it, writers of published tables too.
-// Shorter than the usual deadlock_timeout, so that it is never the other one that PostgreSQL ends.
+// While we wait for a table lock, other sessions queue behind us, including the application's writers. The timeout is
+// shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them.
 static const char lock_timeout[] = "set local lock_timeout = '800ms';\n";
 enum { BUSY_MOST_MS = 60000, BUSY_PAUSE_MS = 1000 };
 
-// What verify.sql asks. `trusted` is a list of roles or NULL.
+// The inputs of verify.sql. `trusted` is a list of roles, or NULL.
 static void append_mode(struct buffer *sql, bool roles, const char *trusted) {
     buffer_format(sql, "set local rowbell.no_roles = '%s';\nset local rowbell.trusted = '", roles ? "off" : "on");
     for (const char *c = trusted ? trusted : ""; *c != 0; c++) {
@@ -80,13 +78,13 @@ static void append_mode(struct buffer *sql, bool roles, const char *trusted) {
 
 static const char after_bootstrap[] = "lock table rowbell.migrations in share row exclusive mode;\n";
 
-// Does the file of this step run, or is its record of functions that are gone deleted?
+// True if the step runs its file, or deletes the record of a removed function file.
 static bool step_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles) {
     if (step->kind == MIGRATION_ROLES) {
         return roles;
     }
     return step->kind == MIGRATION_BOOTSTRAP || migration_plan_runs(plan, step, roles) ||
-           // Rights that somebody took away come back, although the file is applied already.
+           // Restores revoked rights, even if the file was applied before.
            (step->kind == MIGRATION_GRANTS && roles) ||
            (step->state == MIGRATION_UNKNOWN && step->kind == MIGRATION_FUNCTIONS && plan->functions_pending);
 }
@@ -144,7 +142,7 @@ static void database_close(struct database *database) {
 }
 
 static bool read_records(struct cli *cli, struct database *database, struct error *ret_error) {
-    // A login may be allowed to become the owner, and have none of its rights before.
+    // A login may be allowed to SET ROLE to the owner without inheriting its rights.
     bool become = database->owned_by_role && !database->missing_grant;
     if ((become && !cli_script(cli, "set local role rowbell_owner", ret_error)) ||
         !cli_query(cli, &sql_migration_records, 0, NULL, &database->records_result, ret_error) ||
@@ -177,7 +175,7 @@ static bool read_records(struct cli *cli, struct database *database, struct erro
     return true;
 }
 
-// From the catalog alone: verify.sql comes next.
+// Reads only the catalog, because verify.sql has not run yet.
 static bool read_schema(struct cli *cli, struct database *database, struct error *ret_error) {
     PGresult *schema;
     if (!cli_query(cli, &sql_migration_schema, 0, NULL, &schema, ret_error)) {
@@ -219,7 +217,7 @@ static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     return ok;
 }
 
-// Any login can take the lock, so who has it is named.
+// Any login can take the lock, so the message names the holder.
 static bool wait_for_lock(struct cli *cli, struct error *ret_error) {
     PGresult *holder;
     if (!cli_query(cli, &sql_migration_lock_holder, 0, NULL, &holder, ret_error)) {
@@ -245,7 +243,7 @@ static bool take_lock(struct cli *cli, struct error *ret_error) {
 }
 
 static bool begin(struct cli *cli, bool changes, struct error *ret_error) {
-    // Each statement sees what was committed before it: the one that waited for the lock, what the other migration did.
+    // READ COMMITTED: after waiting for the lock, we must see the other migration's changes.
     return cli_script(cli,
                       changes ? "begin isolation level read committed read write"
                               : "begin isolation level repeatable read read only",
@@ -285,7 +283,7 @@ static void print_status(const struct migration_plan *plan, bool json) {
     }
 }
 
-// The names of what runs, to stdout; returns how many.
+// Prints the names of the steps that run. Returns their count.
 static int print_steps(const struct migration_plan *plan, bool roles, bool json, const char *verb) {
     json_object *names = json_object_new_array();
     int count = 0;
@@ -333,7 +331,7 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     return ok;
 }
 
-// psql's if keeps what is applied already from running twice.
+// A psql conditional skips a migration that is already applied.
 static void print_sql(const struct migration_plan *plan, bool roles, const char *trusted) {
     printf("-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
            "\\set ON_ERROR_STOP on\n"

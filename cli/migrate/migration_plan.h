@@ -1,5 +1,5 @@
-// migration_plan: which of the compiled-in migrations a database still needs. Pure: the files and the rows of
-// rowbell.migrations in, steps or an error out.
+// migration_plan: decides which compiled-in migrations a database needs, from the files and the rows of
+// rowbell.migrations. Pure.
 #pragma once
 #include "common/base/embedded_file.h"
 #include "common/base/error.h"
@@ -35,17 +35,17 @@ struct migration_plan {
     size_t count;
     int version;          // this program's
     int database_version; // 0: none
-    // Functions are replaced all together, and grants whenever they were: a new function starts open to everyone.
+    // All functions are replaced together. Grants then run too, because PUBLIC can execute a new function.
     bool functions_pending;
     bool grants_pending;
 };
 
 const char *migration_state_name(enum migration_state state); // static
-// Never fails: --status shows also what migration_plan_check refuses. `records` must outlive the plan.
+// Never fails, so --status can show a plan that migration_plan_check rejects. `records` must outlive the plan.
 void migration_plan_init(struct migration_plan *plan, const struct embedded_file *files, size_t file_count,
                          const struct migration_record *records, size_t record_count);
 void migration_plan_close(struct migration_plan *plan);
-// ERROR_SCHEMA: the database is newer than this program, or an applied table migration is not what it was.
+// ERROR_SCHEMA: the database is newer than this program, or an applied table migration was edited.
 bool migration_plan_check(const struct migration_plan *plan, struct error *ret_error);
-// Does this step run, given roles or not?
+// True if this step runs.
 bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles);

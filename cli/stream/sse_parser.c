@@ -74,7 +74,7 @@ static void line_end(struct sse_parser *parser) {
     if (value < line + length && *value == ' ') {
         value++;
     }
-    // A comment has an empty name, and so fits none.
+    // A comment has an empty name, so it matches no field.
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         if (strlen(fields[i].name) == name_length && memcmp(fields[i].name, line, name_length) == 0) {
             fields[i].read(parser, value, (size_t)(line + length - value));

@@ -18,7 +18,7 @@ struct sse_event {
 struct sse_parser {
     void (*on_event)(void *arg, const struct sse_event *event); // views; called from inside sse_parser_feed
     void *arg;
-    long retry_ms;            // what the stream asked for last; -1: nothing
+    long retry_ms;            // the last `retry:` value, or -1
     struct buffer last_id;    // what a reconnect sends as Last-Event-ID, after a blank line
     struct buffer pending_id; // of the block that is being read
     struct buffer type, data, line;

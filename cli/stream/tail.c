@@ -1,8 +1,7 @@
-// tail: follows a gateway's stream as any client does, and reconnects with Last-Event-ID.
+// tail: follows a gateway's stream like any client.
 //
-// Happy path: GET, 200, events until the gateway closes, wait as long as it asked (`retry:`), GET again from the last
-// id. Failure: the first connection must succeed, else the URL is wrong and the command ends; later ones are retried
-// for ever. An answer that says "you may not" (4xx) always ends it.
+// When the gateway closes the stream, tail waits for the `retry:` time and reconnects with Last-Event-ID. The first
+// connection must succeed; later ones are retried without limit. A 4xx refusal ends the command.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/output.h"
@@ -28,7 +27,7 @@ struct tail {
     struct curl_slist *headers;
     struct buffer url;
     struct sse_parser parser;
-    struct buffer refusal; // the first line of a body that is no stream
+    struct buffer refusal; // the first line of a body that is not a stream
     int64_t wanted;        // 0: for ever
     int64_t seen;
     bool opened; // a stream was open once
@@ -94,7 +93,7 @@ static bool is_event_stream(const struct tail *tail) {
     return status_of(tail) == 200 && type && strncasecmp(type, "text/event-stream", 17) == 0;
 }
 
-// Less than was given ends the transfer.
+// Returning a shorter length aborts the transfer.
 static size_t on_bytes(char *bytes, size_t size, size_t count, void *arg) {
     struct tail *tail = arg;
     size_t length = size * count;
@@ -139,7 +138,7 @@ static CURLcode follow(struct tail *tail) {
     return curl_easy_perform(tail->curl);
 }
 
-// After a connection has ended: true to try again, else the error says why not.
+// Called after a connection ends. Returns true to reconnect, or false with the reason.
 static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_error) {
     long status = status_of(tail);
     const char *url = option_value(tail->cli, "url") ? option_value(tail->cli, "url") : buffer_cstr(&tail->url);
@@ -188,7 +187,7 @@ static bool tail_set_up(struct tail *tail, struct error *ret_error) {
         return false;
     }
     if (last_id && strpbrk(last_id, "\r\n")) {
-        return error_set(ret_error, ERROR_USAGE, "--last-event-id: a line break cannot be in an id");
+        return error_set(ret_error, ERROR_USAGE, "--last-event-id: an id cannot contain a line break");
     }
     sse_parser_init(&tail->parser, on_event, tail);
     if (last_id) {

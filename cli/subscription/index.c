@@ -32,7 +32,7 @@ static bool wrong_authorization(const char *path, struct error *ret_error) {
                      path, AUTHORIZATION_MAX_BYTES);
 }
 
-// The first line of a file, or of standard input for "-": never an argument, which other users of the machine can see.
+// Reads the first line of a file, or of standard input for "-". An argument would be visible to other users.
 static bool read_authorization(struct cli *cli, struct buffer *ret_text, struct error *ret_error) {
     const char *path = option_value(cli, "authorization-file");
     if (!path) {
@@ -102,7 +102,7 @@ bool run_subscription_add_index(struct cli *cli, struct error *ret_error) {
     PGresult *added = NULL;
     bool ok = read_options(cli, options, ret_error) && read_authorization(cli, &authorization, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_script(cli, "begin", ret_error);
-    // What is sealed is sealed for the index, once it is there.
+    // The index must exist before its authorization can be sealed for it.
     if (ok && authorization.length > 0 && keys.count == 0) {
         json_object_object_add(options, "authorization", json_object_new_string(authorization.bytes));
     }
@@ -163,7 +163,7 @@ static void print_progress(const PGresult *rows, bool terminal) {
             expected > done ? expected : done, ready, PQntuples(rows), terminal ? "" : "\n");
 }
 
-// Waits until the walk of each table serves its event. Interrupting it leaves the rebuild running.
+// Waits until every table is rebuilt. If the command is interrupted, the rebuild continues.
 static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_error) {
     bool terminal = isatty(STDERR_FILENO), ok = true, ready = false;
     struct buffer names = {0}, events = {0};
@@ -179,7 +179,7 @@ static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_
         for (int row = 0; row < PQntuples(rows); row++) {
             ready = ready && db_bool(rows, row, 3);
             if (db_bool(rows, row, 4)) {
-                ok = error_set(ret_error, ERROR_SQL, "the rebuild was given up: see rowbell job list --subscription %s",
+                ok = error_set(ret_error, ERROR_SQL, "the rebuild failed: see rowbell job list --subscription %s",
                                cli->arguments[0]);
             }
         }

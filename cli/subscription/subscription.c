@@ -1,4 +1,4 @@
-// subscription: who gets which events.
+// subscription: the commands that apply to all kinds of subscriptions.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"

@@ -1,9 +1,8 @@
-// subscription test: a signed test event to an endpoint, step by step, with what a failed step means.
+// subscription test: sends a signed test event and explains each step.
 //
 //   settings --> dns --> egress --> connect --> tls --> http
 //
-// It is sent from here, by the code that the dispatchers use: what differs is this machine's view of names and
-// addresses, and its --allow-egress. Nothing is stored.
+// It uses the dispatcher's code, but this machine's DNS, network and --allow-egress. Nothing is stored.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -34,7 +33,7 @@ struct test {
     struct http_target target;
     bool https;
     bool passed; // the last step
-    bool done;   // an answer of the resolver or of the client is there
+    bool done;   // the resolver or the client has answered
     uint64_t began_ns;
 };
 
@@ -42,7 +41,7 @@ static double ms_since(uint64_t began_ns) {
     return (double)(clock_ns() - began_ns) / 1e6;
 }
 
-// Tells one step; *text is a line. Returns passed.
+// Reports one step in one line. Returns `passed`.
 static bool step(struct test *test, bool passed, const char *name, const char *format, ...)
     __attribute__((format(printf, 4, 5)));
 static bool step(struct test *test, bool passed, const char *name, const char *format, ...) {
@@ -72,7 +71,7 @@ static bool step(struct test *test, bool passed, const char *name, const char *f
 static bool read_settings(struct test *test, const PGresult *row) {
     struct error error = {0};
     if (strcmp(PQgetvalue(row, 0, 0), "webhook") != 0) {
-        return step(test, false, "settings", "it is no webhook but of kind %s", PQgetvalue(row, 0, 0));
+        return step(test, false, "settings", "it is not a webhook: its kind is %s", PQgetvalue(row, 0, 0));
     }
     if (!db_bool(row, 0, 5)) {
         return step(test, false, "settings",
@@ -125,7 +124,7 @@ static void list_addresses(struct test *test, const struct resolver_answer *answ
     }
     step(test, true, "dns", "%s is %s (%.0f ms)", test->target.host, buffer_cstr(&all), ms_since(test->began_ns));
     step(test, allowed > 0, "egress", "%s%s", buffer_cstr(&judged),
-         allowed > 0 ? "" : "; if it is yours and meant, give --allow-egress, here and to every dispatcher");
+         allowed > 0 ? "" : "; to allow this address, give --allow-egress, here and to every dispatcher");
     buffer_free(&all);
     buffer_free(&judged);
 }
@@ -163,7 +162,7 @@ static const struct advice {
     {401, 403, "; does it verify with this secret? rowbell subscription rotate-secret makes a new one"},
     {404, 404, "; is the path right?"},
     {410, 410, "; that disables a subscription"},
-    {413, 413, "; it takes smaller bodies only"},
+    {413, 413, "; the body is too large for the receiver"},
     {429, 429, "; a dispatcher would wait as Retry-After says"},
     {500, 599, "; a dispatcher would try again later"},
 };
@@ -182,7 +181,7 @@ static void explain_answer(struct test *test, const struct http_outcome *http) {
     bool good = fate == STATUS_DELIVERED || (fate == STATUS_USUAL && http->status >= 200 && http->status <= 299);
     step(test, good, "http", "%d after %.0f ms%s%s%s", http->status, http->first_byte_ms,
          fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "", good ? "" : advice_for(http->status),
-         http->delivery_control ? "; it sent webhook-delivery, by which it steers us" : "");
+         http->delivery_control ? "; it sent webhook-delivery, which controls further deliveries" : "");
     if (http->response_head && *http->response_head != 0) {
         step(test, good, "answer", "%.300s", http->response_head);
     }
@@ -196,14 +195,15 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         return;
     }
     if (http->connect_ms < 0) {
-        step(test, false, "connect", "%s; does it run, and may this machine reach it?", http->error);
+        step(test, false, "connect", "%s; is the receiver running and reachable from this machine?", http->error);
         return;
     }
     step(test, true, "connect", "%s in %.0f ms", http->peer, http->connect_ms);
     if (test->https && http->tls_ms < 0) {
         step(test, false, "tls", "%s%s", http->error,
-             test->settings.values.ca ? ""
-                                      : "; if its authority is your own, give it: rowbell subscription set --ca FILE");
+             test->settings.values.ca
+                 ? ""
+                 : "; for a private certificate authority, use rowbell subscription set --ca FILE");
         return;
     }
     if (test->https) {
@@ -261,7 +261,7 @@ static bool add_range(void *arg, const char *value) {
     return true;
 }
 
-// Of --allow-egress, else of ROWBELL_ALLOW_EGRESS, which the dispatchers read.
+// Reads --allow-egress, or else ROWBELL_ALLOW_EGRESS as the dispatchers do.
 static bool read_egress(struct test *test, struct error *ret_error) {
     struct ranges ranges = {0};
     const char *variable = getenv("ROWBELL_ALLOW_EGRESS");
@@ -290,7 +290,7 @@ static bool verdict(struct test *test, struct error *ret_error) {
         json_object_object_add(json, "steps", test->steps);
         output_json(json);
     }
-    return test->passed || error_set(ret_error, ERROR_SQL, "%s did not take the test event", test->cli->arguments[0]);
+    return test->passed || error_set(ret_error, ERROR_SQL, "%s did not accept the test event", test->cli->arguments[0]);
 }
 
 bool run_subscription_test(struct cli *cli, struct error *ret_error) {

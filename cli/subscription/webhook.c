@@ -1,4 +1,4 @@
-// webhook: endpoints with everything that can be set: add, set, rotate-secret.
+// webhook: the commands `subscription add webhook`, `set` and `rotate-secret`.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -44,7 +44,7 @@ static const char *text_of(json_object *json) {
     return json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE);
 }
 
-// invalid_parameter_value: what was typed is wrong, not what is stored.
+// invalid_parameter_value means that the user's input is wrong.
 static bool as_usage(struct error *error) {
     if (strcmp(error->sqlstate, "22023") == 0) {
         error->code = ERROR_USAGE;
@@ -64,14 +64,14 @@ static void print_added(const PGresult *added, const struct new_secret *secret, 
     if (!as_json) {
         printf("subscription %s was added\n", PQgetvalue(added, 0, 1));
     }
-    // With a secret of our own, the one that the database made is gone already.
+    // Our own secret has replaced the one that the database generated.
     new_secret_print(secret, secret->text.length > 0 ? "" : PQgetvalue(added, 0, 2), json);
     if (as_json) {
         output_json(json);
     }
 }
 
-// Seals the client's key for this webhook, which is there, beside the certificate in `changes`.
+// Seals the client key for an existing webhook and adds it to `changes`.
 static bool seal_client_key(struct cli *cli, const struct seal_keys *keys, const struct buffer *client_key,
                             json_object *changes, struct error *ret_error) {
     struct secret_place place;
@@ -85,7 +85,7 @@ static bool seal_client_key(struct cli *cli, const struct seal_keys *keys, const
     return true;
 }
 
-// What is sealed is sealed for a webhook that is there: it comes in the same transaction as the webhook, after it.
+// A value can only be sealed for an existing webhook. This runs after add_webhook, in the same transaction.
 static bool store_sealed(struct cli *cli, const struct seal_keys *keys, const struct new_secret *secret,
                          json_object *certificate, const struct buffer *client_key, struct error *ret_error) {
     if (keys->count > 0 && secret->text.length > 0 &&
@@ -263,7 +263,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
         output_json(json);
     } else if (ok) {
         printf("subscription %s signs with a new secret%s%s\n", cli->arguments[0],
-               grace_ms > 0 ? "; the old one signs beside it until " : ", and with the old one no more",
+               grace_ms > 0 ? "; the old one also signs until " : "; the old one no longer signs",
                grace_ms > 0 ? PQgetvalue(result, 0, 1) : "");
         new_secret_print(&secret, PQgetvalue(result, 0, 0), NULL);
     }

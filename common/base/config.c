@@ -21,10 +21,10 @@ static const struct config_option common_options[] = {
 };
 enum { COMMON_COUNT = sizeof common_options / sizeof common_options[0] };
 
-// Variables that other programs set too, so that one line in a compose file serves all of them.
+// These variables also work without the ROWBELL_ prefix, so they can be shared with other programs.
 static const char *const plain_variables[] = {"database-url", "direct-database-url", "redis-url"};
 
-// The program's own options first, then those that all have: also the order of --help.
+// The program's own options come first, then the common ones. --help uses this order.
 static const struct config_option *option_at(const struct config_program *program, size_t index) {
     return index < program->option_count ? &program->options[index] : &common_options[index - program->option_count];
 }
@@ -147,7 +147,7 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
     if (colon && length > 0 && length < sizeof copy && length < host_size) {
         memcpy(copy, host, length);
         copy[length] = '\0';
-        // Digits and an end: "+80", " 80" and "80x" are mistakes.
+        // Digits only: "+80", " 80" and "80x" are invalid.
         char *end = NULL;
         long port = isdigit((unsigned char)colon[1]) && strlen(colon + 1) <= 5 ? strtol(colon + 1, &end, 10) : -1;
         if (port >= 0 && port <= 65535 && *end == '\0' &&
@@ -160,7 +160,7 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
     return refuse(text, "not", "ADDRESS:PORT such as 127.0.0.1:8080 or [::1]:0", ret_error);
 }
 
-// "logfmt|json": the argument itself says which values there are.
+// An argument such as "logfmt|json" lists the allowed values.
 static bool is_choice(const struct config_option *option) {
     return option->kind == CONFIG_STRING && strchr(option->argument, '|') &&
            strspn(option->argument, "abcdefghijklmnopqrstuvwxyz|-") == strlen(option->argument);

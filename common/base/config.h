@@ -1,9 +1,11 @@
-// config: one table a process gives the parser, --help and the docs. The table is a `config.def` of OPTION lines; see
-// common/base/config.def for its columns. Kinds and the C type of their field:
-//   STRING const char * (view of argv, the environment or the default) | INT long | FLAG bool (a flag without argument)
-//   DURATION long, milliseconds ("200ms", "5s", "1m", "24h", "7d"; a bare number is refused) | LIST struct config_list
-//   (the flag may be repeated; a variable is split at commas)
-// A STRING whose argument is words between bars ("logfmt|json") takes only these. INT is 0 to 2147483647.
+// config: reads a daemon's flags and environment variables. Each daemon has a table, `config.def`, from which the
+// parser, --help and the docs are made. common/base/config.def explains the columns.
+//
+//   STRING    const char *, a view. An argument such as "logfmt|json" lists the allowed values
+//   INT       long, 0 to 2147483647
+//   FLAG      bool; needs no value
+//   DURATION  long, in milliseconds. The unit is required: 200ms, 5s, 1m, 24h, 7d
+//   LIST      struct config_list. The flag can be repeated; a variable is split at commas
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"

@@ -4,7 +4,7 @@
 #include <openssl/x509.h>
 #include <string.h>
 
-// A key with a passphrase is no use to a daemon; without this OpenSSL would ask the terminal.
+// A daemon cannot enter a passphrase. Without this callback, OpenSSL would ask on the terminal.
 static int no_passphrase(char *buffer, int size, int writing, void *arg) {
     return -1;
 }
@@ -17,7 +17,7 @@ bool pem_certificates_check(const char *text, const char *what, struct error *re
         X509_free(certificate);
         count++;
     }
-    // The loop ends with "no start line" where the text does.
+    // OpenSSL reports the end of the text as "no start line".
     bool ended = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE;
     ERR_clear_error();
     BIO_free(bio);

@@ -5,7 +5,7 @@
 
 enum { PEM_MAX_BYTES = 65536 };
 
-// At least one certificate, and each that the text holds can be read. what names the text in the error.
+// Checks that the text has at least one certificate and that all can be parsed. `what` names the text in the error.
 bool pem_certificates_check(const char *text, const char *what, struct error *ret_error);
 // A certificate (its chain may follow) and the private key that belongs to it, without a passphrase. The error never
 // holds the key.

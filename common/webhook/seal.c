@@ -79,8 +79,8 @@ void seal_keys_close(struct seal_keys *keys) {
 
 // ---- AES-256-GCM
 
-// What is authenticated besides the text: the head of the form and its place, each with its NUL, so that no two are
-// alike.
+// The additional authenticated data: the form's prefix and its place. Each part includes its NUL, so the encoding is
+// unambiguous.
 static void place_append(struct buffer *head, struct seal_place place) {
     buffer_char(head, '\0');
     buffer_append(head, place.id, strlen(place.id) + 1);
@@ -195,7 +195,7 @@ bool seal_open(const struct seal_keys *keys, struct seal_place place, const char
     if (decoded < NONCE_BYTES + TAG_BYTES || decoded > SEALED_MAX_BYTES) {
         return error_set(ret_error, ERROR_USAGE, "secret: its sealed form is damaged");
     }
-    // One text for one form: the unused bits of its end are zero, and nothing stands around it.
+    // Accepts only canonical base64: unused bits are zero, and there is no whitespace.
     char again[SEALED_MAX_BYTES / 3 * 4 + 5];
     if (EVP_EncodeBlock((unsigned char *)again, bytes, (int)decoded) != (int)length ||
         memcmp(again, base64, length) != 0) {

@@ -1,16 +1,14 @@
-// seal: secrets as they lie in the database (rowbell.subscriptions: secrets, and settings.client_key). Pure but for
-// OpenSSL.
+// seal: encrypts the secrets in rowbell.subscriptions (secrets and settings.client_key). No I/O.
 //
-// A sealed form opens in its own place only: the place (seal_place) is authenticated with it, so that a form that is
-// copied to another subscription, or put to another use, gives nothing.
+//   stored = ["until=" seconds ";"] form        Unix time at which the secret stops signing
+//   form   = "plain:" text | ("sealed:2:" | "sealed:1:") key id ":" base64(nonce[12] ciphertext tag[16])
 //
-//   stored   = ["until=" seconds ";"] form        seconds since 1970: from then on it does not sign any more
-//   form     = "plain:" text | ("sealed:2:" | "sealed:1:") key id ":" base64(nonce[12] ciphertext tag[16])
+// The cipher is AES-256-GCM, with a key from ROWBELL_SECRET_KEY. The key id is part of a hash of the key. It selects
+// one of several keys, or names a missing one.
 //
-// Sealed with AES-256-GCM under a key of ROWBELL_SECRET_KEY; what stands before the base64 is authenticated too, and
-// with sealed:2 the place after it. sealed:1, of earlier versions, has no place: it is opened until `rowbell secrets
-// rekey` seals it again, and the SQL functions take it from nobody. The key id is taken from a hash of the key, so that
-// the right one of several is found and a missing one can be named.
+// The prefix before the base64 is authenticated. sealed:2 also authenticates the place (seal_place), so a form cannot
+// be opened for another subscription or purpose. The older sealed:1 has no place. It can still be opened, but the SQL
+// functions reject it as input, and `rowbell secrets rekey` replaces it.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
@@ -28,23 +26,21 @@ struct seal_keys {
     int count; // 0: nothing can be sealed, and only plain: opened
 };
 
-// ROWBELL_SECRET_KEY: the base64 of 32 bytes, or several of them with commas between: the first seals, all open. NULL
-// or
-// "" is no key. ERROR_USAGE never holds the key.
+// Parses ROWBELL_SECRET_KEY: one or more base64 keys of 32 bytes, separated by commas. The first key seals; all keys
+// open. NULL or "" means no key. ERROR_USAGE never contains a key.
 bool seal_keys_init(struct seal_keys *keys, const char *text, struct error *ret_error);
 void seal_keys_close(struct seal_keys *keys); // wipes them
 
-// The form of a stored secret (a view), and when it ends in seconds since 1970; INT64_MAX: never. A broken "until="
-// gives the text as it is, which is no form.
+// Returns the form of a stored secret (a view) and its expiry in Unix time, or INT64_MAX. If "until=" is malformed, it
+// returns the whole text, which seal_open rejects.
 const char *seal_split(const char *stored, int64_t *ret_end_s);
 
-// What a secret of a subscription is for.
+// The purpose of a secret.
 #define SEAL_SIGNING "signing"
 #define SEAL_AUTHORIZATION "authorization"
 #define SEAL_CLIENT_KEY "client_key"
 
-// Where a form may be opened: the seal_id of a subscription (rowbell.subscriptions), and what for. Views; both are
-// required.
+// Where a form can be opened: a subscription's seal_id (a view) and a purpose. Both are required.
 struct seal_place {
     const char *id;
     const char *purpose;
@@ -52,9 +48,9 @@ struct seal_place {
 
 // Appends the text sealed under the first key for this place. At least one key, at most SEAL_TEXT_MAX_BYTES of text.
 void seal_text(const struct seal_keys *keys, struct seal_place place, const char *text, struct buffer *ret_form);
-// Appends the text of a form. ERROR_KEY: which key is missing here. ERROR_USAGE: it is no form, was changed, or was
-// sealed for another place. Never with the secret.
+// Appends the plain text of a form. ERROR_KEY names a missing key. ERROR_USAGE: the form is malformed, was changed, or
+// was sealed for another place. Errors never contain the secret.
 bool seal_open(const struct seal_keys *keys, struct seal_place place, const char *form, struct buffer *ret_text,
                struct error *ret_error);
-// Is it sealed under the first key, and for a place?
+// True if the form is sealed:2 with the first key.
 bool seal_is_current(const struct seal_keys *keys, const char *form);

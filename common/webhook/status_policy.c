@@ -49,7 +49,7 @@ bool status_policy_read(struct status_policy *policy, struct json_object *object
         if (fate == STATUS_USUAL ||
             !read_range(key, &policy->rules[policy->count].from, &policy->rules[policy->count].to)) {
             return error_set(ret_error, ERROR_USAGE,
-                             "statuses: %.60s: a status (404) or a class of them (4xx) is delivered, retry, reject or "
+                             "statuses: %.60s: map a status (404) or a class (4xx) to delivered, retry, reject or "
                              "disable",
                              key);
         }

@@ -1,6 +1,5 @@
-// status_policy: what a subscription makes of a receiver's statuses where it differs from the usual (outcome.c). Pure.
-// Setting `statuses`: {"404": "retry", "4xx": "reject", "409": "delivered", "410": "reject"}; a status wins over its
-// class.
+// status_policy: a webhook's exceptions to the default meaning of HTTP statuses. Pure.
+// The setting `statuses` looks like {"404": "retry", "4xx": "reject"}. An exact status overrides its class.
 #pragma once
 #include "common/base/error.h"
 #include <json-c/json.h>
@@ -18,6 +17,6 @@ struct status_policy {
     } rules[STATUS_POLICY_MAX];
 };
 
-// `object` is a JSON object (view). ERROR_USAGE names the entry that is none.
+// `object` is a JSON object (view). ERROR_USAGE names the invalid entry.
 bool status_policy_read(struct status_policy *policy, struct json_object *object, struct error *ret_error);
 enum status_fate status_policy_find(const struct status_policy *policy, int status); // policy may be NULL

@@ -1,4 +1,4 @@
-// webhook_header: which headers a subscription may add to its requests. Asked when one is stored and when it is sent.
+// webhook_header: checks a custom header of a webhook, both when it is stored and before it is sent.
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>

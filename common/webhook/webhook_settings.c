@@ -60,7 +60,7 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
                          const struct seal_keys *keys, struct error *ret_error) {
     const char *style = settings->values.signature ? settings->values.signature : "standard";
     if (count < 1) {
-        return error_set(ret_error, ERROR_USAGE, "secret: the subscription has none to sign with");
+        return error_set(ret_error, ERROR_USAGE, "secret: the subscription has no signing secret");
     }
     struct buffer *opened = memory_alloc((size_t)count * sizeof *opened);
     const char **secrets = memory_alloc((size_t)count * sizeof *secrets);
@@ -72,7 +72,7 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
         secrets[i] = buffer_cstr(&opened[i]);
     }
     if (good && ends_s[0] != INT64_MAX) {
-        good = error_set(ret_error, ERROR_USAGE, "secret: the newest one ends, and no other would sign then");
+        good = error_set(ret_error, ERROR_USAGE, "secret: the newest secret must not expire");
     }
     if (good) {
         settings->signer = webhook_signer_new(style, secrets, count, ret_error);

@@ -35,8 +35,8 @@ enum { SIGNS_ID = 1, SIGNS_TIMESTAMP = 2 }; // besides the body
 struct style {
     const char *name;
     const char *header;
-    const char *opening; // what stands before the timestamp, which a comma ends; NULL: no timestamp
-    char separator;      // between signatures; 0: there is room for one
+    const char *opening; // the prefix of the timestamp; NULL: no timestamp
+    char separator;      // between signatures; 0: only one signature
     unsigned signs;
 };
 
@@ -54,7 +54,7 @@ static size_t sign_ed25519(const struct key *key, const struct buffer *content, 
 static void write_base64(struct buffer *value, const unsigned char *bytes, size_t length);
 static void write_hex(struct buffer *value, const unsigned char *bytes, size_t length);
 
-// How a secret signs within a style: the first row whose prefix the secret has.
+// The first row whose prefix matches the secret selects the algorithm.
 static const struct scheme {
     const char *style;
     const char *secret_prefix; // is not part of what `read` gets
@@ -73,7 +73,7 @@ struct webhook_signer {
     const struct style *style;
     struct key keys[MAX_SECRETS];
     size_t key_count;
-    struct buffer content; // kept between signatures for its memory
+    struct buffer content; // reused between signatures
 };
 
 // ---- secrets
@@ -217,11 +217,11 @@ struct webhook_signer *webhook_signer_new(const char *style, const char *const *
     struct webhook_signer *signer = memory_alloc(sizeof *signer);
     signer->style = style_find(style);
     if (!signer->style) {
-        error_set(ret_error, ERROR_USAGE, "signature: %.40s is none of standard, timestamp, body", style);
+        error_set(ret_error, ERROR_USAGE, "signature: %.40s is not one of standard, timestamp, body", style);
         goto fail;
     }
     if (secret_count < 1 || secret_count > MAX_SECRETS) {
-        error_set(ret_error, ERROR_USAGE, "secret: %d of them; 1 to %d can sign", secret_count, MAX_SECRETS);
+        error_set(ret_error, ERROR_USAGE, "secret: there are %d, but only 1 to %d can sign", secret_count, MAX_SECRETS);
         goto fail;
     }
     int count = signer->style->separator ? secret_count : 1;

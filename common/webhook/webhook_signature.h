@@ -1,13 +1,11 @@
-// webhook_signature: the header by which a receiver knows that a request is ours and unchanged. Pure but for OpenSSL.
+// webhook_signature: the header that proves to a receiver that a request is ours and unchanged. No I/O.
 //
-// Styles (a subscription's setting `signature`; one table in webhook_signature.c):
-//   standard   webhook-signature: "v1,<base64>" (HMAC-SHA256, secret whsec_...) and "v1a,<base64>" (Ed25519, whsk_...)
-//   over
-//              "{id}.{timestamp}.{body}"; space-separated, one for each secret. Standard Webhooks 1.0.
+// The setting `signature` selects the style:
+//   standard   webhook-signature: "v1,<base64>" (HMAC-SHA256, whsec_...) or "v1a,<base64>" (Ed25519, whsk_...)
+//              over "{id}.{timestamp}.{body}". One per secret, separated by spaces. Standard Webhooks 1.0.
 //   timestamp  webhook-signature: "t=<timestamp>,v1=<hex>[,v1=<hex>]", HMAC-SHA256 over "{timestamp}.{body}"
-//   body       x-hub-signature-256: "sha256=<hex>", HMAC-SHA256 over the body; it has room for one, so the newest
-//   secret signs
-// In the last two the secret is used as it is written, prefix included.
+//   body       x-hub-signature-256: "sha256=<hex>", HMAC-SHA256 over the body, with the newest secret only
+// The last two styles use the secret as written, including its prefix.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
@@ -21,7 +19,7 @@ struct webhook_signer;
 // secret.
 struct webhook_signer *webhook_signer_new(const char *style, const char *const *secrets, int secret_count,
                                           struct error *ret_error);
-// From end_s on (seconds since 1970, as timestamp_s below) the secret of this index signs no more. Not for the newest.
+// The secret at this index stops signing at end_s (Unix time). The newest secret cannot expire.
 void webhook_signer_end(struct webhook_signer *signer, int index, int64_t end_s);
 void webhook_signer_free(struct webhook_signer *signer);                // NULL is allowed
 const char *webhook_signer_header(const struct webhook_signer *signer); // lower case; static

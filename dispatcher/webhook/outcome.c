@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <time.h>
 
-// The first row that holds the status wins.
+// The first row that contains the status applies.
 static const struct status_rule {
     int from, to;
     enum verdict verdict;
@@ -20,9 +20,8 @@ static const struct status_rule {
     {429, 429, VERDICT_RETRY, CLASS_HTTP_4XX, false, true},
     {400, 499, VERDICT_REJECTED, CLASS_HTTP_4XX, false, false},
     {503, 503, VERDICT_RETRY, CLASS_HTTP_5XX, false, true},
-    {500, 999, VERDICT_RETRY, CLASS_HTTP_5XX, false,
-     false},                                              // 600 and up is nobody's, so the sender's fault least of all
-    {0, 199, VERDICT_RETRY, CLASS_CONNECT, false, false}, // no final answer
+    {500, 999, VERDICT_RETRY, CLASS_HTTP_5XX, false, false}, // 600 and above are undefined
+    {0, 199, VERDICT_RETRY, CLASS_CONNECT, false, false},    // no final answer
 };
 
 static const struct failure_rule {
@@ -51,8 +50,8 @@ static bool parse_seconds(const char *text, uint64_t *ret_ms) {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wformat-nonliteral" // the formats are the rows below
 
-// strptime takes far more than the format says (any spaces, short numbers, a wrong weekday). Written again from the
-// time that was read, the text must come out the same.
+// strptime is lenient about spaces, short numbers and the weekday. So the parsed time is formatted again and must equal
+// the input.
 static bool parse_date(const char *text, time_t *ret_time) {
     static const char *const formats[] = {
         "%a, %d %b %Y %H:%M:%S GMT", // IMF-fixdate
@@ -92,7 +91,7 @@ uint64_t retry_after_ms(const char *text, const char *date, int64_t now_s) {
     return ms < RETRY_AFTER_MAX_MS ? ms : RETRY_AFTER_MAX_MS;
 }
 
-// What a subscription says of a status, in the terms of the table. Its Retry-After counts as it does usually.
+// Applies a webhook's own policy to the default rule. Retry-After keeps its default meaning.
 static struct status_rule rule_of_fate(struct status_rule rule, enum status_fate fate) {
     if (fate == STATUS_USUAL) {
         return rule;
@@ -126,7 +125,7 @@ static void judge_status(struct attempt_outcome *outcome, const struct http_outc
     }
     outcome->pause_endpoint = rule->pauses_endpoint && outcome->after_ms > 0;
 
-    // Standard Webhooks, "webhook-delivery": the receiver steers by a header, whatever its status.
+    // The receiver can control delivery with the header webhook-delivery, with any status.
     const char *control = http->delivery_control ? http->delivery_control : "";
     if (strcasecmp(control, "disable") == 0) {
         outcome->disable_subscription = true;

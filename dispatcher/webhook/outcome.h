@@ -1,4 +1,4 @@
-// outcome: what an answer of a webhook receiver means for the job. Pure: a table by status and one by failure.
+// outcome: decides what a receiver's answer means for the job, with one table for statuses and one for failures. Pure.
 #pragma once
 #include "common/http/http_client.h"
 #include "common/webhook/status_policy.h"
@@ -7,14 +7,14 @@
 
 enum { RETRY_AFTER_MAX_MS = 24 * 60 * 60 * 1000 };
 
-// The outcome's strings are views of `http`; `error` is NULL where an answer came.
-// now_s is the database's time, in seconds since 1970: a Retry-After date is judged by it when the answer has no Date.
+// The outcome's strings are views of `http`. `error` is NULL if there was an answer. now_s is the database's Unix time,
+// used for a Retry-After date if the answer has no Date header.
 struct attempt_outcome outcome_of_answer(const struct http_outcome *http, int64_t now_s);
-// The same by a subscription's own policy; NULL: the usual one. Statuses it does not name are judged as usual.
+// The same, with a webhook's own policy, which may be NULL. Other statuses keep their default meaning.
 struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const struct status_policy *policy,
                                          int64_t now_s);
 
-// Retry-After: delay seconds, or one of the three HTTP dates (RFC 9110, 10.2.3 and 5.6.7), nothing around them. In
-// milliseconds, at most RETRY_AFTER_MAX_MS; 0 for what is malformed or past. A date is as far away as it is from the
-// answer's own `date` header, so that the receiver's clock may be wrong; without a good one (NULL): from now_s.
+// Parses Retry-After: seconds or an HTTP date (RFC 9110, 10.2.3 and 5.6.7). Returns milliseconds, at most
+// RETRY_AFTER_MAX_MS, or 0 if it is malformed or in the past. A date is compared with the answer's `date` header,
+// because the receiver's clock may be wrong. If that header is NULL or invalid, now_s is used.
 uint64_t retry_after_ms(const char *text, const char *date, int64_t now_s);

@@ -22,7 +22,7 @@ struct send {
     struct webhook *webhook;
     sink_done *done;
     void *done_arg;
-    struct status_policy statuses; // the endpoint may go while a send is in flight
+    struct status_policy statuses; // a copy: the settings may be freed during the send
     struct send *next_free;
 };
 

@@ -1,5 +1,4 @@
-// sink_webhook: a delivery as a signed HTTPS POST (Standard Webhooks 1.0), one attempt a send.
-// Its settings: common/webhook/webhook_settings.h.
+// sink_webhook: sends a delivery as a signed HTTPS POST (Standard Webhooks 1.0). Each send is one attempt.
 #pragma once
 #include "common/base/error.h"
 #include "common/db/database_clock.h"
@@ -10,7 +9,7 @@
 
 struct sink_webhook_options {
     const struct egress_policy *egress; // keeps
-    const struct database_clock *clock; // keeps: signatures, ends of secrets and dates are by its time
+    const struct database_clock *clock; // keeps; the time for signatures, secret expiry and Retry-After
     bool allow_http;                    // for all subscriptions
     long max_connections;               // open at once, idle ones included; 0: the client's default
     const char *ca_file;                // PEM; NULL: the system's

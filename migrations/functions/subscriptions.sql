@@ -9,7 +9,7 @@ begin
     raise exception 'rowbell: a subscription needs at least one type' using errcode = 'invalid_parameter_value',
       hint = 'Types are patterns such as posts.update, posts.*, *.delete or *.';
   end if;
-  -- Whoever declares or publishes a type has each of them looked at.
+  -- Declaring or publishing a type checks every pattern, so their number is limited.
   if cardinality(types) > 1000 then
     raise exception 'rowbell: a subscription has at most 1000 types, not %', cardinality(types) using errcode = 'program_limit_exceeded',
       hint = 'Patterns such as posts.* stand for many types.';
@@ -151,7 +151,7 @@ begin
   return null;
 end $$;
 
--- A secret as it is stored, for a style of signature. NULL when good, else what is wrong; the secret is never quoted.
+-- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case
@@ -168,11 +168,10 @@ language sql volatile set search_path = pg_catalog, pg_temp
 return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())
                                  || uuid_send(gen_random_uuid())), 'base64');
 
--- Adds an endpoint, which belongs to the caller. The secret is shown once, here; NULL when the options brought it. scope: only events of
--- this scope; all_scopes: of every scope (rowbell.subscription_scope says who must give which). options: allow_http (boolean), retry
--- (array of ms), deadline_ms, max_in_flight, rate (a second), headers (object), signature (standard, timestamp, body), statuses (object:
--- status or 4xx to delivered, retry, reject or disable), ca (PEM), ordered (boolean), condition (jsonpath on the event's data), secret
--- (plain:...). What is sealed comes once the subscription is there to be sealed for: rotate_secret, and set_webhook (client_key).
+-- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied it. `scope`
+-- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference.md,
+-- and ordered (boolean), condition (a jsonpath on the event's data) and secret (plain:...). Sealed values need an existing
+-- subscription: pass them to rotate_secret or set_webhook (client_key) afterwards.
 drop function if exists rowbell.add_webhook(text, text, text[], text, jsonb);   -- had no all_scopes
 create or replace function rowbell.add_webhook(name text, url text, types text[], scope text default null,
                                               options jsonb default '{}', all_scopes boolean default false)
@@ -234,9 +233,9 @@ exception
       using errcode = 'invalid_parameter_value';
 end $$;
 
--- Changes an endpoint of the caller's: the options of add_webhook but secret, and url, types (array), scope, all_scopes (true: of every
--- scope). NULL takes a setting back to what it is without it. Deliveries that begin after the commit follow it. False: the caller has
--- no webhook of this name.
+-- Changes one of the caller's webhooks. Takes the options of add_webhook except secret, and url, types (array), scope and all_scopes. A
+-- null value restores the default. The change applies to deliveries that begin after the commit. Returns false if the caller has no
+-- such webhook.
 create or replace function rowbell.set_webhook(name text, changes jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -282,7 +281,7 @@ begin
   end if;
   problem := coalesce(problem, rowbell.given_form_problem(changes ->> 'client_key'), rowbell.webhook_settings_problem(new_settings),
                       rowbell.redirect_problem(found_row.settings, new_settings, changes));
-  -- The secrets were made for the style of before.
+  -- The existing secrets may have been made for another signature style.
   if problem is null and coalesce(new_settings ->> 'signature', 'standard') = 'standard' then
     select rowbell.secret_problem(form, 'standard') into problem
       from unnest(found_row.secrets) as stored, regexp_replace(stored, '^until=[0-9]+;', '') as form
@@ -300,9 +299,9 @@ begin
   return to_jsonb(true);
 end $$;
 
--- A new secret signs from now on, the old ones beside it until the grace ends (0 to 7 days), and then no more. Returns the new one,
--- which is shown once, here; NULL when the caller brought it (secret: plain:..., or sealed:2:... for this subscription). An index has one
--- authorization, which the caller brings; the old one is of no more use.
+-- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new secret, which is
+-- never shown again, or NULL if the caller supplied it (plain:..., or sealed:2:... for this subscription). For an index, the caller
+-- supplies the authorization, which replaces the old one at once.
 create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -349,13 +348,13 @@ begin
       raise exception 'rowbell.rotate_secret: %', problem using errcode = 'invalid_parameter_value';
     end if;
   end if;
-  -- A second rotation never lengthens the life of a secret whose end is set.
+  -- A second rotation never extends a secret's expiry.
   select array_agg(format('until=%s;%s', least(new_end_s, o.end_s), o.form) order by o.place) into kept
     from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form, (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
             from unnest(found_row.secrets) with ordinality as u (stored, place)) as o
    where grace_s > 0 and (o.end_s is null or o.end_s > extract(epoch from clock_timestamp()));
   if cardinality(kept) > 7 then
-    raise exception 'rowbell.rotate_secret: % has 8 secrets that sign still', quote_literal(name)
+    raise exception 'rowbell.rotate_secret: % has 8 secrets that still sign', quote_literal(name)
       using errcode = 'object_not_in_prerequisite_state', hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
   end if;
   update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || coalesce(kept, '{}')
@@ -371,8 +370,8 @@ begin atomic
     from regexp_replace(stored, '^until=[0-9]+;', '') as o (form);
 end;
 
--- The secrets of a webhook, newest first, for who may not read the column: the sealed ones, which are of no use without
--- ROWBELL_SECRET_KEY. form NULL: not for you. It gives nobody more, so it asks nobody's name.
+-- The secrets of a webhook, newest first, for roles that cannot read the column. `form` is NULL unless the secret is sealed; a sealed
+-- form is useless without ROWBELL_SECRET_KEY. All callers get the same result, so the caller is not identified.
 create or replace function rowbell.subscription_sealed_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -384,9 +383,9 @@ begin atomic
    order by u.place;
 end;
 
--- The secrets of a webhook as they are stored, newest first: all for who may read the column, else as above. It runs with the rights of
--- who calls it, and the column is read with these rights: PostgreSQL decides, by current_user, which SET ROLE and the functions in
--- between do change. (session_user they do not: a superuser who runs somebody's definer function would lend it their eyes.)
+-- The stored secrets of a webhook, newest first. A role that cannot read the column gets only the sealed ones. The function runs with
+-- the caller's rights, so PostgreSQL checks current_user. Checking session_user would be unsafe: another role's definer function could
+-- then read the secrets whenever a superuser called it.
 create or replace function rowbell.subscription_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
 language plpgsql stable security invoker set search_path = pg_catalog, pg_temp as $$
 begin
@@ -402,7 +401,7 @@ begin
   end if;
 end $$;
 
--- Removes a subscription of the caller's and its jobs. False: there is none of this name.
+-- Removes one of the caller's subscriptions and its jobs. Returns false if there is no such subscription.
 create or replace function rowbell.remove_subscription(name text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -425,11 +424,11 @@ begin
     raise exception 'rowbell.remove_subscription: % feeds the stream', quote_literal(found_row.name)
       using errcode = 'object_in_use', hint = 'Pause it instead.';
   end if;
-  -- A walk has its row before it writes a document, for which PostgreSQL locks the subscription; so this has it first, too.
+  -- A walk locks its own row first and the subscription later. The same order here avoids a deadlock.
   delete from rowbell.index_walks w where w.subscription_id = found_row.id;
   delete from rowbell.subscriptions s where s.id = found_row.id;
-  -- What is being sent goes when its attempt ends, or with the orphans: the dispatcher, which ends it with jobs of others, would wait for
-  -- this transaction.
+  -- Running jobs are deleted when their attempt ends, or later as orphans. Deleting them here would block the dispatcher, which
+  -- finishes them in one batch with other subscriptions' jobs.
   delete from rowbell.jobs j
    where j.ctid = any (array(select k.ctid from rowbell.jobs k
                               where k.subscription_id = found_row.id and (k.lease_until is null or k.lease_until < now()) for update skip locked));
@@ -437,9 +436,9 @@ begin
   return to_jsonb(true);
 end $$;
 
--- active | paused, of a subscription of the caller's. A paused subscription's jobs are held, visible in jobs_waiting. When it is active
--- again the dispatcher that owns it lets them go, at settings.resume_rate a second if there is one; a stream has no owner, and its jobs
--- go at once. False: there is none of this name.
+-- Sets one of the caller's subscriptions to active or paused. While it is paused, its jobs are held in jobs_waiting. When it is active
+-- again, its dispatcher releases them, at settings.resume_rate per second if that is set. A stream's jobs are released here at once.
+-- Returns false if there is no such subscription.
 create or replace function rowbell.set_subscription_state(name text, state text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -466,7 +465,7 @@ begin
   end if;
   update rowbell.subscriptions s set state = new_state where s.id = changed.id;
   if new_state = 'active' then
-    -- The days without a success begin anew.
+    -- Restarts the period after which a failing subscription is disabled.
     update rowbell.subscription_state h set failing_since = null, not_before = null where h.subscription_id = changed.id;
     if changed.kind = 'sse' then
       with released as (
@@ -481,7 +480,7 @@ begin
   return to_jsonb(true);
 end $$;
 
--- Moves the jobs that nobody runs now out of the way of claims.
+-- Holds the jobs that are not running, so that claims do not scan them.
 create or replace function rowbell.hold_jobs(subscription int) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic

@@ -83,7 +83,7 @@ test('a job is sent again from the page, after its command line was shown', asyn
     assert.equal(await page.locator('#confirm-command').innerText(), `rowbell job retry partner ${seq}`);
     assert.equal(received.length, 0);
     await page.locator('#confirm-run').click();
-    await has('#confirm-result', 'It was poisoned, and is in line.');
+    await has('#confirm-result', 'It was poisoned and is now queued.');
     await page.locator('#confirm-close').click();
     await page.goto(`${url}#/events/${seq}`);
     await page.waitForFunction(() => [...document.querySelectorAll('#fanout tr')].some((it) => /partner[\s\S]*delivered/.test(it.innerText)), null, TIME);
@@ -94,10 +94,10 @@ test('a job is sent again from the page, after its command line was shown', asyn
 test('all that is poisoned is counted before it is put back', async () => {
     await page.goto(`${url}#/jobs?state=poisoned`);
     await page.getByRole('button', { name: 'Requeue all poisoned' }).click();
-    await has('#confirm-result', '1 would be put back.');
+    await has('#confirm-result', '1 would be requeued.');
     assert.equal(await page.locator('#confirm-command').innerText(), 'rowbell requeue jobs --state=poisoned --all');
     await page.locator('#confirm-run').click();
-    await has('#confirm-result', '1 put back in line.');
+    await has('#confirm-result', '1 requeued.');
     await page.locator('#confirm-close').click();
     await has('#jobs', 'There is no such job.');
     await page.goto(`${url}#/attempts?subscription=partner`);

@@ -150,7 +150,7 @@ START_TEST(test_job_retry_and_cancel) {
                               "rowbell.subscriptions s on s.id = w.subscription_id where s.name = 'a'"),
                      "waiting 1 2");
     expect_status(RUN("job", "retry", "a", "3"), 0);
-    expect_text(out, "is in line already");
+    expect_text(out, "is already queued");
     expect_status(RUN("job", "retry", "b", "3"), 1);
     expect_text(err, "event 3 never went to b");
     expect_status(RUN("job", "retry", "nope", "3"), 1);
@@ -211,7 +211,7 @@ END_TEST
 START_TEST(test_requeue_events) {
     make_events();
     expect_status(RUN("requeue", "events"), 2);
-    expect_text(err, "say which: --id, --since, --until, or --all");
+    expect_text(err, "select what to requeue with --id, --since, --until, or --all");
     expect_status(RUN("requeue", "events", "--all", "--dry-run"), 0);
     ck_assert_str_eq(out, "1 events would be requeued\n");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events where poisoned_at is not null"), 1);

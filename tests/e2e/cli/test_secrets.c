@@ -33,7 +33,7 @@ START_TEST(test_secrets_are_sealed_at_once_where_the_key_is) {
     ck_assert_ptr_null(strstr(stored_secrets("w"), secret));
 
     expect_status(RUN("subscription", "rotate-secret", "w", "--grace", "1h"), 0);
-    expect_text(out, "the old one signs beside it until ");
+    expect_text(out, "the old one also signs until ");
     expect_text(out, "secret  whsec_");
     ck_assert_str_eq(sql_text(conn, "select secrets[1] like 'sealed:2:%' and secrets[2] like 'until=%;sealed:2:%' from "
                                     "rowbell.subscriptions where name = 'w'"),

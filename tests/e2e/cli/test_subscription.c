@@ -139,8 +139,8 @@ START_TEST(test_subscription_test) {
     ck_assert_uint_eq(strlen(received_header(&received, "webhook-id")), 36);
 
     expect_status(RUN("subscription", "test", "w"), 1); // nothing is sent
-    expect_text(out, "egress    FAILED  127.0.0.1 denied: loopback; if it is yours and meant, give --allow-egress");
-    expect_text(err, "w did not take the test event");
+    expect_text(out, "egress    FAILED  127.0.0.1 denied: loopback; to allow this address, give --allow-egress");
+    expect_text(err, "w did not accept the test event");
     setenv("ROWBELL_ALLOW_EGRESS", "10.0.0.0/8,127.0.0.0/8", 1);
     receiver_answer(receiver, 401, NULL, 0);
     expect_status(RUN("subscription", "test", "w", "--json"), 1);

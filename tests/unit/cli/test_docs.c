@@ -1,4 +1,4 @@
-// docs/cli.md is what the table of commands says. ROWBELL_TEST_WRITE_DOCS=1 regenerates it.
+// docs/cli.md is generated from the table of commands. ROWBELL_TEST_WRITE_DOCS=1 updates it.
 #include "cli/line/arguments.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
@@ -16,8 +16,8 @@ static const char introduction[] =
     "- Results go to stdout, everything else to stderr. An error is one line that says what to do about it.\n"
     "- `--json` writes one document: an array for a list, an object for one thing. `status --watch` and `tail` write "
     "one\n"
-    "  object a line. Times are RFC 3339 in UTC; a field without a value is `null`.\n"
-    "- Flags may stand anywhere after the command. `--` ends them.\n"
+    "  object per line. Times are RFC 3339 in UTC; a field without a value is `null`.\n"
+    "- Flags can come anywhere after the command. `--` ends them. Write `--flag=VALUE` if a value starts with `--`.\n"
     "\n"
     "| status | meaning |\n"
     "|---|---|\n"
@@ -26,6 +26,7 @@ static const char introduction[] =
     "| 2 | wrong usage: a flag, a value, a URL |\n"
     "| 3 | the database or the gateway cannot be reached, or refused the login |\n"
     "| 4 | the schema is missing, newer than this program, or was changed |\n"
+    "| 5 | `doctor` found problems |\n"
     "\n"
     "```text\n";
 

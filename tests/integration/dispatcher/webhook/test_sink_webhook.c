@@ -245,7 +245,7 @@ START_TEST(an_old_secret_stops_at_its_end) {
     rotated[0] = future;
     struct error error;
     ck_assert(!prepare(&error, "{\"url\":\"%s\",\"allow_http\":true}", receiver_url(receiver)));
-    ck_assert_msg(strstr(error.text, "the newest one ends"), "%s", error.text);
+    ck_assert_msg(strstr(error.text, "the newest secret must not expire"), "%s", error.text);
     stop();
 }
 END_TEST
@@ -591,7 +591,7 @@ START_TEST(a_subscription_without_secrets_is_refused) {
     subscription.secret_count = 0;
     struct error error;
     ck_assert(!prepare(&error, "{\"url\":\"http://example.com\"}"));
-    ck_assert_msg(strstr(error.text, "none to sign with"), "%s", error.text);
+    ck_assert_msg(strstr(error.text, "has no signing secret"), "%s", error.text);
     stop();
 }
 END_TEST

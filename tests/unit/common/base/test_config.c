@@ -292,7 +292,7 @@ START_TEST(config_help_comes_from_the_table) {
         "  --once                       one pass, then the end [ROWBELL_ONCE]\n",
         "  --redis-url URL              Redis [ROWBELL_REDIS_URL or REDIS_URL]\n",
         "[ROWBELL_DIRECT_DATABASE_URL or DIRECT_DATABASE_URL]",
-        "  --log-level debug|info|warn|error\n                               the least level",
+        "  --log-level debug|info|warn|error\n                               the lowest level",
         "\nExit status:\n  0  ",
         "\n  4  the schema",
         "\nExample:\n  rowbell-sample --database-url postgres://",

@@ -93,7 +93,7 @@ static const struct {
     {"standard", "whsk_6Xb/dCcHpPea21PS1N9VY/NZW723CEc77N4rJCubMbfVKIDij2HKpMKkioLlX0dRqSKJp4AJ6p9lMicMFs6Kvw==",
      "does not belong"}, // the last byte of the public part is another
     {"body", "", "empty"},
-    {"md5", WHSEC_1, "none of standard, timestamp, body"},
+    {"md5", WHSEC_1, "not one of standard, timestamp, body"},
 };
 
 START_TEST(bad_secrets_are_refused_and_not_shown) {
