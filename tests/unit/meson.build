@@ -56,6 +56,12 @@ test_programs += {'webhook-unit': {
     'dispatcher/webhook/main.c',
     'dispatcher/webhook/test_outcome.c',
     'common/webhook/test_webhook_signature.c',
+    'common/webhook/test_status_policy.c',
+    'common/webhook/test_webhook_header.c',
+    'common/webhook/test_pem.c',
+    'common/base/test_plain_text.c',
+    'dispatcher/store/test_event_id.c',
+    '../../dispatcher/store/event_id.c',
     '../../dispatcher/webhook/outcome.c',
   ),
 }}

@@ -4,6 +4,11 @@
 static void add_tests(Suite *suite) {
     outcome_tests(suite);
     webhook_signature_tests(suite);
+    status_policy_tests(suite);
+    webhook_header_tests(suite);
+    pem_tests(suite);
+    plain_text_tests(suite);
+    event_id_tests(suite);
 }
 
 int main(void) {
