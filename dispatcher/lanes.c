@@ -29,7 +29,7 @@ static bool lane_find(const char *text, size_t length, enum lane_kind *ret_lane)
 static bool read_lane(struct lanes *lanes, const char *word, int length, struct error *error) {
     enum lane_kind lane;
     if (!lane_find(word, (size_t)length, &lane)) {
-        return error_set(error, ERROR_USAGE, "--lanes: %.*s is no lane; lanes are webhook, index and sse", length,
+        return error_set(error, ERROR_USAGE, "--lanes: %.*s is not a lane; lanes are webhook, index and sse", length,
                          word);
     }
     lanes->wanted[lane] = true;

@@ -13,18 +13,24 @@ enum {
     SEND_MARGIN_MS = 1000, // must be left of the lease after the longest request
 };
 
+// Compares event ids too, because after a failover a seq can belong to another event.
 static struct job *find(struct job *list, const struct claimed_job *claimed) {
-    while (list &&
-           (list->claim.event_seq != claimed->event_seq || list->claim.subscription_id != claimed->subscription_id)) {
-        list = list->next;
+    for (struct job *job = list; job && claimed->event_id; job = job->next) {
+        const struct claimed_job *own = &job->claim;
+        if (own->event_seq == claimed->event_seq && own->subscription_id == claimed->subscription_id && own->event_id &&
+            strcmp(own->event_id, claimed->event_id) == 0) {
+            return job;
+        }
     }
-    return list;
+    return NULL;
 }
 
 // The lane can claim a job that it is still sending, if it lost the lease while it had no session. It does not send
 // the job again: the end of the open attempt is written under the new lease.
 static bool adopt(struct lane *lane, const struct queue *queue, const struct claimed_job *claimed) {
-    if (claimed->lost == 0) {
+    const struct job *oldest = lane->jobs.first[JOB_SENDING];
+    bool outlived_session = oldest && oldest->end.started_ms <= lane->down_ms;
+    if (claimed->lost == 0 && !outlived_session) { // the usual case needs no search
         return false;
     }
     struct job *job = find(lane->jobs.first[JOB_SENDING], claimed);

@@ -4,7 +4,7 @@
 #include <stdbool.h>
 
 static const double half_life_ms = 60000;
-enum { LEVEL_MOST = 16 * 1000 }; // the most slots of an endpoint, all at the greatest weight
+enum { LEVEL_MOST = 16 * 1000 }; // the most slots of a receiver, all at the greatest weight
 
 void slot_use_begin(struct slot_use *use, uint64_t started_ms) {
     use->running++;
@@ -21,7 +21,7 @@ void slot_use_end(struct slot_use *use, uint64_t started_ms, uint64_t now_ms) {
     double kept = exp2(-(double)(now_ms - use->decayed_ms) / half_life_ms);
     use->decayed_ms = now_ms;
     use->aged = use->aged && use->running > 0 && seconds * 1000 > FAIR_SHARE_SLOW_MS;
-    // At least a millisecond: an endpoint that has answered is known from then on.
+    // At least a millisecond: a receiver that has answered is known from then on.
     use->held_s = fmax(use->held_s * kept + seconds, 0.001);
     use->held_s2 = use->held_s2 * kept + seconds * seconds;
 }
@@ -32,7 +32,7 @@ double slot_use_held_ms(const struct slot_use *use, uint64_t now_ms) {
         return ended_ms;
     }
     // The sums of the ages and of their squares are small, so they come out right although the parts wrap around. New
-    // requests beside old ones do not make an endpoint look quick.
+    // requests beside old ones do not make a receiver look quick.
     uint64_t running = (uint64_t)use->running, ages = running * now_ms - use->started_sum;
     uint64_t ages2 = running * now_ms * now_ms - 2 * now_ms * use->started_sum + use->started_sum2;
     double age_ms = ages > 0 ? (double)ages2 / (double)ages : 0;
@@ -75,7 +75,7 @@ static int grant_at(const struct slot_want *want, int level) {
     return more > 0 ? least(more, want->wants) : 0;
 }
 
-// How many slots those of the classes would get.
+// How many slots the wants of these classes would get.
 static int sum_at(const struct slot_want *wants, size_t count, unsigned classes, const int levels[SLOT_CLASSES]) {
     int sum = 0;
     for (size_t i = 0; i < count; i++) {
@@ -86,13 +86,13 @@ static int sum_at(const struct slot_want *wants, size_t count, unsigned classes,
     return sum;
 }
 
-// Gives the classes the highest level that their room lets them have; none comes above its own.
+// Lowers the levels of these classes until their slots fit into the room.
 static void level_find(const struct slot_want *wants, size_t count, unsigned classes, int room,
                        int levels[SLOT_CLASSES]) {
     if (sum_at(wants, count, classes, levels) <= room) {
         return;
     }
-    int lowest = 0, highest = 1; // what fits, what does not
+    int lowest = 0, highest = 1; // lowest fits; highest does not
     for (bool found = false; highest - lowest > 1 || !found;) {
         int middle = found ? (lowest + highest) / 2 : highest, tried[SLOT_CLASSES];
         for (int i = 0; i < SLOT_CLASSES; i++) {
@@ -113,8 +113,8 @@ static void level_find(const struct slot_want *wants, size_t count, unsigned cla
     }
 }
 
-// Room for all whose class is slow, or unknown, or any, in this order. First slots have more room than others: it is
-// how a healthy newcomer becomes known, and how one is served while some that were quick are slow all at once.
+// Free slots for the slow class, for the unknown class, and for all. A subscription's first slot has more room. So a
+// new receiver can become known, and a healthy one is served when many others become slow at once.
 enum { ROOM_SLOW, ROOM_UNKNOWN, ROOM_UNKNOWN_FIRST, ROOM_ALL, ROOM_ALL_FIRST, ROOMS };
 
 static void rooms_of(const struct slot_pool *pool, int room, int rooms[ROOMS]) {
@@ -171,7 +171,7 @@ void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants,
         wants[i].granted = grant_at(&wants[i], levels[wants[i].class]);
         rooms_take(rooms, wants[i].class, wants[i].granted);
     }
-    // What is left over goes to those that the next level would give one more: first to who has nothing.
+    // Remaining slots go to wants that the next level would serve, first to those without a slot.
     for (int held = 0; held < 2; held++) {
         for (size_t i = 0; i < count && rooms[ROOM_ALL_FIRST] > 0; i++) {
             struct slot_want *want = &wants[i];

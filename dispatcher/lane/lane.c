@@ -105,6 +105,7 @@ void lane_on_up(struct lane *lane) {
 
 void lane_on_down(struct lane *lane) {
     move(lane, DOWN);
+    lane->down_ms = lane->now_ms;
     shard_set_init(&lane->shards);
     metric_set(METRIC_SHARDS_OWNED, lane->options.name, NULL, 0);
 }

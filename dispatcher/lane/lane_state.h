@@ -73,7 +73,7 @@ struct lane {
     uint64_t now_ms;  // of the input that is being handled
     uint64_t tick_ms; // lane_on_tick has nothing to do before this
     uint64_t poll_ms; // the next poll
-    uint64_t last_claim_ms, last_end_ms, stop_ms;
+    uint64_t last_claim_ms, last_end_ms, down_ms, stop_ms;
 };
 
 static inline bool lane_takes_work(const struct lane *lane) {

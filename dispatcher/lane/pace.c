@@ -48,8 +48,8 @@ void pace_take(struct pace *pace, uint64_t now_ms, int count) {
         pace->left = pace->left > count ? pace->left - count : 0;
         return;
     }
-    pace->next_ms =
-        (double)now_ms + pace->interval_ms; // what came late is not caught up with: a window would hold too many
+    // Lost time is not made up, because some window would then hold too many.
+    pace->next_ms = (double)now_ms + pace->interval_ms;
     pace->left = pace->group > count ? pace->group - count : 0;
 }
 
@@ -61,7 +61,7 @@ void pace_ramp_begin(struct pace_ramp *ramp, uint64_t now_ms) {
     *ramp = (struct pace_ramp){.began_ms = now_ms};
 }
 
-// Allowed since the begin: the integral of ramp_first * 2^t, and one at once.
+// Allowed since the start: the integral of ramp_first * 2^t, and one at once.
 static double ramp_total(double seconds) {
     return 1 + ramp_first * (exp2(seconds) - 1);
 }

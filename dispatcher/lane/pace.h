@@ -1,8 +1,8 @@
-// pace: how many may go now, when so many a second may go. Pure: no clock of its own.
+// pace: a rate limit: how many jobs may start now. Pure.
 //
 // A pace is a cadence: groups of equal size, equally far apart, so that no window of one second (of one interval, for
 // less than one a second) ever holds more than the rate. Slow rates go one by one; quick ones in groups about 20 ms
-// apart, since nobody polls a thousand times a second.
+// apart, to save rounds.
 #pragma once
 #include <stdbool.h>
 #include <stdint.h>
@@ -17,7 +17,7 @@ struct pace {
 
 // next_ms is kept where the rate is unchanged.
 void pace_set(struct pace *pace, double rate, uint64_t now_ms);
-// Somebody else sent the last one idle_ms ago.
+// Another process sent the last job idle_ms ago.
 void pace_continue(struct pace *pace, uint64_t now_ms, uint64_t idle_ms);
 int pace_allows(const struct pace *pace, uint64_t now_ms); // INT_MAX without a limit
 void pace_take(struct pace *pace, uint64_t now_ms, int count);

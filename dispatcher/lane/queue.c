@@ -6,11 +6,12 @@
 #include <sys/param.h>
 
 enum {
-    FULL_CLAIM_MS = 200,     // between claims that start from 0
-    FULL_CLAIM_SHARE = 20,   // they take at most 1/20 of the time
-    IDLE_STALE_MS = 1000,    // the time of the last success is written only once a second
-    FAILING_MS = 5000,       // a receiver that has failed for longer is probed first
-    SLOT_BYTES = 256 * 1024, // event data for each slot, on average
+    FULL_CLAIM_MS = 200,        // between claims that start from 0
+    FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
+    FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
+    IDLE_STALE_MS = 1000,       // the time of the last success is written only once a second
+    FAILING_MS = 5000,          // a receiver that has failed for longer is probed first
+    SLOT_BYTES = 256 * 1024,    // event data for each slot, on average
 };
 
 // ---- the table
@@ -136,6 +137,11 @@ uint64_t queue_table_busy_shards(const struct queue_table *table) {
     return busy;
 }
 
+bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms) {
+    return queue->in_flight + queue->foreign_leases < queue->version->window_most &&
+           pace_allows(&queue->pace, now_ms) > 0;
+}
+
 void queue_pause(struct queue *queue, uint64_t until_ms) {
     queue->quiet_until_ms = MAX(queue->quiet_until_ms, until_ms);
 }
@@ -148,6 +154,7 @@ bool queue_waits_for_name(struct queue *queue, uint64_t now_ms) {
 }
 
 struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms) {
+    queue->accepted++;
     queue->in_flight++;
     queue->bytes += bytes;
     slot_use_begin(&queue->use, now_ms);
@@ -249,7 +256,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                                       .ordered = queue->version->subscription.ordered,
                                       .lowest = lowest,
                                       .highest = highest};
-    queue->found = 0;
+    queue->found = queue->accepted = 0;
     queue->highest_found = 0;
     queue->lowest_arrival = INT64_MAX;
     queue->may_have_jobs = false;
@@ -264,7 +271,8 @@ void queue_claim_found(struct queue *queue, int64_t event_seq) {
 void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
     bool filled = queue->found >= queue->claim.slots;
     if (queue->claim.lowest == 0) {
-        queue->full_claim_ms = now_ms + MAX((now_ms - claimed_ms) * FULL_CLAIM_SHARE, FULL_CLAIM_MS);
+        uint64_t wait_ms = MAX((now_ms - claimed_ms) * FULL_CLAIM_SHARE, FULL_CLAIM_MS);
+        queue->full_claim_ms = now_ms + MIN(wait_ms, FULL_CLAIM_MOST_MS);
         queue->claim_from = 0;
     }
     if (queue->found > 0) {
@@ -272,8 +280,8 @@ void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now
     }
     queue->unchecked_below = !filled && queue->claim.lowest > 0;
     queue->may_have_jobs = queue->may_have_jobs || filled;
-    pace_take(&queue->pace, claimed_ms, queue->found);
-    health_sent(&queue->health, queue->found);
+    pace_take(&queue->pace, claimed_ms, queue->accepted);
+    health_sent(&queue->health, queue->accepted);
 }
 
 // ---- held jobs

@@ -4,7 +4,8 @@
 //
 // A claim from seq 0 walks over delivered rows that are not vacuumed yet. So claims start at claim_from, above the jobs
 // that were claimed before. This is only an optimization: a job that comes back lowers claim_from (NOTIFY carries the
-// lowest seq), and five times a second a claim starts from 0, as long as that takes under 5 % of the time.
+// lowest seq), and five times a second a claim starts from 0. If that is slow, it is done less often, down to once in
+// 10 s.
 #pragma once
 #include "dispatcher/lane/fair_share.h"
 #include "dispatcher/lane/health.h"
@@ -38,6 +39,7 @@ struct queue {
     bool unchecked_below;   // the last claim found too few jobs, and did not start from 0
     struct job_claim claim; // the latest
     int found;              // jobs that it brought
+    int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found;
     int64_t lowest_arrival; // of the jobs that became ready since it was made
 
@@ -86,6 +88,7 @@ static inline bool queue_is_served(const struct queue *queue, uint64_t shards) {
 }
 
 void queue_wake(struct queue *queue, int64_t lowest); // it may have jobs from this seq on; INT64_MAX if unknown
+bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms); // max_in_flight and rate allow one more job
 void queue_pause(struct queue *queue, uint64_t until_ms);
 // True while the sink resolves its host. The queue is then paused briefly, so the look-up holds no slot.
 bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);

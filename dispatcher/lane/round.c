@@ -61,8 +61,8 @@ static size_t take_renewals(struct lane *lane, struct job_ref *ret_refs) {
 static size_t claim_suspect(struct lane *lane) {
     struct quarantine *quarantine = &lane->quarantine;
     struct queue *queue = queue_find(&lane->queues, quarantine->suspect.subscription_id);
-    if (!queue || !queue_is_served(queue, lane_claimable(lane))) {
-        quarantine->state = QUARANTINE_NONE;
+    if (!queue || !queue_is_served(queue, lane_claimable(lane)) || !queue_is_within_limits(queue, lane->now_ms)) {
+        quarantine->state = QUARANTINE_NONE; // a later claim finds the suspect again
         return 0;
     }
     quarantine->state = QUARANTINE_CLAIMING;

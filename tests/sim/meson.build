@@ -1,3 +1,9 @@
+test_programs += {'sim_lane-unit': {
+  'sources': files('sim.c', 'lane/database.c', 'lane/fleet.c', 'lane/test_lane.c'),
+  'links': [dispatcher_dependency],
+  'suites': ['sim', 'dispatcher'],
+}}
+
 test_programs += {'sim_relay-unit': {
   'sources': files('sim.c', 'relay/node.c', 'relay/outbox.c', 'relay/test_relay.c'),
   'links': [relay_dependency],

@@ -1,4 +1,4 @@
--- Active subscriptions with jobs that are held still: a resume, or a relay whose snapshot was older than it.
+-- Active subscriptions that still have held jobs: after a resume, or from a relay whose snapshot was older than the resume.
 -- Parameters: none. Rows: id of each. Locks: none. Index: jobs_waiting_held, one probe for each subscription with held jobs.
 with recursive held as (
   (select k.subscription_id as id from rowbell.jobs_waiting k

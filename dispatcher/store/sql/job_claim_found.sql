@@ -1,10 +1,8 @@
--- Not a statement: how job_claim and job_claim_ordered go on, from `found` (subscription_id, place of the subscription in the arrays,
--- event_seq, at, lease_token, expired: somebody's lease ran out): the rows that fit are claimed, lost attempts are noted, and events
--- are read.
--- Rows fit as far as the sum of their events' bytes goes: the first job of each subscription before any second one, in the arrays'
--- order. The first of all fits whatever its size, so that each can go when it is its turn; any other one that alone is over the sum
--- stands in nobody's way. Bytes are those stored (nothing is read for them); the longest text of them is some 100 times as long.
--- Each event is read once; large data is a pointer here, and read for jobs that fit only.
+-- The second half of job_claim and job_claim_ordered. It claims the rows of `found` that fit, records lost attempts, and reads the events.
+-- `found` has subscription_id, place (of the subscription in the arrays), event_seq, at, lease_token, and expired (an earlier lease ran out).
+-- Rows fit while the sum of their events' bytes stays within $7. Each subscription's first job comes before any second job.
+-- The very first job always fits, so a large event is delivered when its subscription is first. Other oversized jobs are skipped.
+-- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 sized as materialized (
   select f.*, row_number() over (partition by f.subscription_id order by f.event_seq) as nth, e.*
     from found f

@@ -1,4 +1,4 @@
--- Ends attempts that delivered, of which there is no more to say: no error, no pause, no subject that waits for its end.
+-- Ends attempts in the usual case: delivered, with no error, no pause and no ordered subject.
 -- Parameters: $1 to $13 of job_finish. Rows, locks and indexes: those of job_finish.
 with ended as (
   select e.*, 'delivered' as fate, 0::bigint as delay_ms, 'delivered' as class, null::text as error, 0::bigint as pause_ms,

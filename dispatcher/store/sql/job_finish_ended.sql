@@ -1,6 +1,6 @@
--- Not a statement: how job_finish and job_finish_delivered go on, from `ended`: delivered jobs go, others move to jobs_waiting;
--- each leaves a row in attempts and the health of its subscription. A job whose lease token is no longer the caller's is left
--- alone (and is not among the rows). $1 to $3 are the arrays of the jobs' keys and tokens, as in `ended`.
+-- The second half of job_finish and job_finish_delivered. For the rows of `ended`, it deletes delivered jobs, moves the others to
+-- jobs_waiting, records the attempts, and updates each subscription's health. A job with another lease token is left alone
+-- and is not returned. $1 to $3 are the arrays of keys and tokens, as in `ended`.
 gone as (
   delete from rowbell.jobs j
    where j.ctid = any(array(
@@ -40,9 +40,8 @@ logged as (
          d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms, d.status, d.class, d.peer, d.response_head
     from done d
 ),
--- Success moves last_success_at once a second at the most: this row is hot, and ON CONFLICT would lock it. Failures with more
--- than the longest retry between them are not one outage. A row that a transaction of the subscription's owner holds is left as it is:
--- nobody's deliveries wait for it.
+-- A success updates last_success_at at most once a second, because this row is hot and ON CONFLICT would lock it. Failures
+-- further apart than the longest retry are separate outages. A row that another transaction has locked is skipped.
 news as materialized (
   select d.subscription_id,
          case when max(d.pause_ms) > 0 then now() + max(d.pause_ms) * interval '1 millisecond' end as not_before,

@@ -1,4 +1,4 @@
--- Puts the ready jobs of subscriptions that are not active out of the way, visibly: state held.
+-- Moves the ready jobs of inactive subscriptions to jobs_waiting, as held.
 -- Parameters: $1 int[] subscriptions. Rows: 1: how many were moved. Locks: jobs rows, SKIP LOCKED.
 -- Index: jobs_pkey, TID scan.
 with moved as (

@@ -1,6 +1,6 @@
 -- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may. Those of a subscription that is not
 -- active stay, for job_hold.
--- Parameters: $1 int the most to move (a parameter, since a statement without any is never planned anew).
+-- Parameters: $1 int the most to move (a parameter, since a statement without any is never planned again).
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
 -- next one is due (NULL: none waits). Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with moved as (
@@ -23,7 +23,7 @@ ready as (
 )
 select (select count(*) from moved),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
-       -- Their owners may be others.
+       -- Another process may own their shards.
        (select count(rowbell.notify('rowbell_jobs', n.kind || ' ' || n.shard || ' ' || n.lowest))
           from (select s.kind, s.id % 64 as shard, min(m.event_seq) as lowest
                   from moved m join rowbell.subscriptions s on s.id = m.subscription_id group by 1, 2) n),

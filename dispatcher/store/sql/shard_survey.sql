@@ -1,6 +1,6 @@
--- Who is here and which shards are held, by the lock table alone: a session that is gone holds nothing. Any login may take
--- any advisory lock: who may not do a dispatcher's work is not counted as one, or shards would be left for it. A shard that
--- such a login holds is held; rowbell doctor names it.
+-- Counts dispatchers and held shards from the lock table. Any login can take an advisory lock. So only sessions with a
+-- dispatcher's rights count as dispatchers; otherwise shards would be left for them. A shard that another login holds counts
+-- as held, and `rowbell doctor` reports it.
 -- Parameters: $1 int the lane's offset. Rows: 1: dispatchers present, bit mask of the 64 shards that somebody holds. Locks: none.
 -- Index: none; pg_locks is memory.
 select count(*) filter (where l.objid::int = $1::int + 64 and exists (

@@ -1,5 +1,5 @@
--- The receiver said that it wants no more. An alert says so.
--- One that a transaction of its owner holds is left, until its receiver says so again: nobody's deliveries wait for it.
+-- Disables subscriptions whose receiver asked for that, and records an alert for each.
+-- A row that another transaction has locked is skipped until the receiver asks again, so other deliveries never wait for it.
 -- Parameters: $1 int[] subscriptions. Rows: name of each that was active. Locks: subscriptions rows, SKIP LOCKED.
 -- Index: subscriptions_pkey.
 with gone as (

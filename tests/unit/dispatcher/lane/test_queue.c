@@ -224,7 +224,7 @@ START_TEST(a_failing_endpoint_is_probed_and_returns_slowly) {
     for (uint64_t ms = 0; ms < 3000; ms += 5) {
         int count = slots(&table, now + ms);
         struct queue *queue = queue_find(&table, 1);
-        queue->found = count;
+        queue->found = queue->accepted = count;
         queue_claim_answered(queue, now + ms, now + ms);
         ends(&table, count, &delivered, now + ms);
         sent[ms / 1000] += count;

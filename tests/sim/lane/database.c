@@ -1,0 +1,251 @@
+#include "tests/sim/lane/database.h"
+#include "tests/sim/sim.h"
+#include <string.h>
+
+struct database database;
+
+int database_index(int subscription_id) {
+    int index = 0;
+    while (database.subscriptions[index].id != subscription_id) {
+        index++;
+    }
+    return index;
+}
+
+struct row *database_row(struct job_ref job) {
+    return &database.subscriptions[database_index(job.subscription_id)].rows[job.event_seq];
+}
+
+// ---- sessions
+
+static struct session **place_of(const struct session *session) {
+    for (int i = 0; i < MOST_SESSIONS; i++) {
+        if (database.sessions[i] == session) {
+            return &database.sessions[i];
+        }
+    }
+    return NULL;
+}
+
+void database_connect(struct session *session) {
+    *place_of(NULL) = session;
+}
+
+bool database_is_connected(const struct session *session) {
+    return place_of(session) != NULL;
+}
+
+void database_disconnect(const struct session *session) {
+    if (database_is_connected(session)) {
+        *place_of(session) = NULL;
+    }
+}
+
+static bool is_present(int64_t owner) {
+    for (int i = 0; i < MOST_SESSIONS; i++) {
+        if (database.sessions[i] && database.sessions[i]->owner == owner) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void survey(struct store_answer *answer) {
+    for (int i = 0; i < MOST_SESSIONS; i++) {
+        if (database.sessions[i]) {
+            answer->dispatchers++;
+            answer->shards |= database.sessions[i]->shards;
+        }
+    }
+}
+
+// ---- rounds
+
+static bool is_leased(const struct row *row) {
+    return row->state == ROW_READY && row->token && row->lease_until_ms >= sim_now();
+}
+
+// The job's row, if the caller still has its token.
+static struct row *own_row(struct job_ref job) {
+    struct row *row = database_row(job);
+    return row->state == ROW_READY && row->token == job.token ? row : NULL;
+}
+
+static void finish(const struct job_end *end, struct reply *reply) {
+    struct row *row = own_row(end->ref);
+    if (!row) {
+        return;
+    }
+    sim_require(end->fate != JOB_POISONED || row->lost_alone >= 3, "a job was poisoned without cause");
+    *row = (struct row){.state = end->fate == JOB_DELIVERED ? ROW_DELIVERED
+                                 : end->fate == JOB_WAITING ? ROW_WAITING
+                                                            : ROW_POISONED,
+                        .run_at_ms = sim_now() + end->delay_ms,
+                        .attempts = end->attempt,
+                        .uncounted = row->uncounted};
+    database.subscriptions[database_index(end->ref.subscription_id)].last_end_ms = sim_now();
+    reply->ended[reply->answer.round.ended_count++] = (struct job_ref){end->ref.subscription_id, end->ref.event_seq, 0};
+}
+
+static void claim_jobs(const struct job_claim *claim, int64_t token, struct reply *reply) {
+    struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
+    int slots = subscription->paused ? 0 : claim->slots;
+    for (int64_t seq = claim->lowest; seq < SEQS && seq <= claim->highest && slots > 0; seq++) {
+        struct row *row = &subscription->rows[seq];
+        if (row->state != ROW_READY || is_leased(row)) {
+            continue;
+        }
+        slots--;
+        row->attempts++;
+        row->uncounted += row->token != 0;
+        row->lost += row->token != 0;
+        row->lost_alone += row->token % 2 == 1;
+        row->token = token;
+        row->lease_until_ms = sim_now() + claim->lease_ms;
+        reply->claimed[reply->answer.round.claimed_count++] = (struct claimed_job){.subscription_id = subscription->id,
+                                                                                   .event_seq = seq,
+                                                                                   .attempt = row->attempts,
+                                                                                   .uncounted = row->uncounted,
+                                                                                   .lost = row->lost,
+                                                                                   .lost_alone = row->lost_alone,
+                                                                                   .event_id = "id"};
+    }
+}
+
+static void run_round(const struct job_round *round, struct reply *reply) {
+    for (size_t i = 0; i < round->end_count; i++) {
+        finish(round->ends[i], reply);
+    }
+    for (size_t i = 0; i < round->return_count; i++) {
+        struct row *row = own_row(round->returns[i]);
+        if (row) {
+            row->token = 0;
+            row->attempts--;
+        }
+    }
+    for (size_t i = 0; i < round->renewal_count; i++) {
+        struct row *row = own_row(round->renewals[i]);
+        if (row) {
+            row->lease_until_ms = sim_now() + round->lease_ms;
+            reply->renewed[reply->answer.round.renewed_count++] = round->renewals[i];
+        }
+    }
+    for (size_t i = 0; i < round->claim_count; i++) {
+        claim_jobs(&round->claims[i], round->token, reply);
+    }
+}
+
+// ---- the other statements
+
+static const struct store_item *find_item(const struct store_item *items, size_t count, int id, int64_t owner) {
+    for (size_t i = 0; i < count; i++) {
+        if (items[i].subscription_id == id && items[i].owner == owner) {
+            return &items[i];
+        }
+    }
+    return NULL;
+}
+
+// GROUP BY subscription and owner.
+static void count_item(struct reply *reply, int id, int64_t owner) {
+    const struct store_item *item = find_item(reply->items, reply->answer.item_count, id, owner);
+    if (item) {
+        reply->items[item - reply->items].count++;
+    } else {
+        reply->items[reply->answer.item_count++] =
+            (struct store_item){.subscription_id = id, .count = 1, .owner = owner, .present = is_present(owner)};
+    }
+}
+
+static void load(const struct model_subscription *subscription, const struct store_request *request,
+                 struct reply *reply) {
+    const struct store_item *known = find_item(request->items, request->item_count, subscription->id, 0);
+    if (known && strcmp(known->version, subscription->version) == 0) {
+        return;
+    }
+    size_t at = reply->answer.change_count++;
+    reply->changes[at] = (struct subscription_change){
+        .id = subscription->id,
+        .name = "model",
+        .state = subscription->paused ? "paused" : "active",
+        .settings = subscription->settings,
+        .secrets = "[]",
+        .version = memcpy(reply->versions[at], subscription->version, sizeof subscription->version),
+        .failing_ms = -1,
+        .idle_ms = subscription->last_end_ms ? (int64_t)(sim_now() - subscription->last_end_ms) : -1};
+}
+
+static void promote(const struct model_subscription *subscription, struct row *row, struct reply *reply) {
+    int64_t due_ms = (int64_t)(row->run_at_ms - sim_now());
+    if (due_ms <= 0 && !subscription->paused) {
+        row->state = ROW_READY;
+        count_item(reply, subscription->id, 0);
+        database.notify(subscription->id, row - subscription->rows);
+    } else if (due_ms > 0 && (reply->answer.next_due_ms < 0 || due_ms < reply->answer.next_due_ms)) {
+        reply->answer.next_due_ms = due_ms;
+    }
+}
+
+static void visit_rows(const struct session *session, struct model_subscription *subscription,
+                       const struct store_request *request, struct reply *reply) {
+    enum store_operation operation = request->operation;
+    int id = subscription->id;
+    bool named = find_item(request->items, request->item_count, id, 0);
+    for (struct row *row = subscription->rows; row < subscription->rows + SEQS; row++) {
+        int64_t owner = row->token >> JOB_TOKEN_BITS;
+        bool releasable = row->state == ROW_HELD && !subscription->paused;
+        if (operation == STORE_PROMOTE && row->state == ROW_WAITING) {
+            promote(subscription, row, reply);
+        } else if (operation == STORE_COUNT_LEASES && named && is_leased(row) && owner != session->owner) {
+            count_item(reply, id, owner);
+        } else if (operation == STORE_CUT_LEASES && is_leased(row) &&
+                   find_item(request->items, request->item_count, id, owner)) {
+            row->lease_until_ms = 0;
+            database.on_cut(row->token);
+        } else if (operation == STORE_HOLD && named && subscription->paused &&
+                   (row->state == ROW_WAITING || (row->state == ROW_READY && !is_leased(row)))) {
+            *row = (struct row){.state = ROW_HELD, .attempts = row->attempts, .uncounted = row->uncounted};
+        } else if (operation == STORE_FIND_HELD && releasable) {
+            count_item(reply, id, 0);
+        } else if (operation == STORE_RELEASE_HELD && named && releasable) {
+            row->state = ROW_READY;
+            count_item(reply, id, 0);
+        }
+    }
+}
+
+void database_execute(struct session *session, const struct store_request *request, struct reply *ret_reply) {
+    struct store_answer *answer = &ret_reply->answer;
+    *answer = (struct store_answer){
+        .operation = request->operation,
+        .items = ret_reply->items,
+        .changes = ret_reply->changes,
+        .next_due_ms = -1,
+        .round = {.ended = ret_reply->ended, .renewed = ret_reply->renewed, .claimed = ret_reply->claimed}};
+    switch (request->operation) {
+    case STORE_ROUND:
+        run_round(&request->round, ret_reply);
+        break;
+    case STORE_SURVEY:
+        survey(answer);
+        break;
+    case STORE_TAKE_SHARDS:
+        survey(answer);
+        answer->shards = request->shards & ~answer->shards;
+        session->shards |= answer->shards;
+        break;
+    case STORE_RELEASE_SHARDS:
+        answer->shards = request->shards & session->shards;
+        session->shards &= ~answer->shards;
+        break;
+    case STORE_LOAD:
+        for (int i = 0; i < SUBSCRIPTIONS; i++) {
+            load(&database.subscriptions[i], request, ret_reply);
+        }
+        break;
+    default:
+        for (int i = 0; i < SUBSCRIPTIONS; i++) {
+            visit_rows(session, &database.subscriptions[i], request, ret_reply);
+        }
+    }
+}

@@ -1,0 +1,52 @@
+// database: a model of what dispatcher/store/sql does: job rows, leases, and advisory locks that belong to sessions.
+// It leaves out ordered subscriptions and the limit on bytes. Its clock is sim_now().
+#pragma once
+#include "dispatcher/lane/job_store.h"
+
+enum { SUBSCRIPTIONS = 3, SEQS = 16, MOST_SESSIONS = 16 };
+
+struct row {
+    enum { ROW_UNWRITTEN, ROW_READY, ROW_WAITING, ROW_HELD, ROW_POISONED, ROW_DELIVERED } state;
+    uint64_t lease_until_ms, run_at_ms;
+    int64_t token; // 0: no lease
+    int attempts, uncounted, lost, lost_alone;
+};
+
+struct model_subscription {
+    int id, max_in_flight;
+    int rate; // a second; 0: no limit
+    bool paused;
+    char settings[120];
+    char version[2];
+    uint64_t last_end_ms;
+    struct row rows[SEQS]; // by seq
+};
+
+struct session {
+    int64_t owner;
+    uint64_t shards;
+};
+
+extern struct database {
+    struct model_subscription subscriptions[SUBSCRIPTIONS];
+    struct session *sessions[MOST_SESSIONS]; // NULL: a free place
+    void (*notify)(int subscription_id, int64_t lowest);
+    void (*on_cut)(int64_t token);
+} database;
+
+// An answer, with the memory that it points to.
+struct reply {
+    struct store_answer answer;
+    struct store_item items[SUBSCRIPTIONS * 4];
+    struct subscription_change changes[SUBSCRIPTIONS];
+    char versions[SUBSCRIPTIONS][2];
+    struct job_ref ended[SUBSCRIPTIONS * SEQS], renewed[SUBSCRIPTIONS * SEQS];
+    struct claimed_job claimed[SUBSCRIPTIONS * 4];
+};
+
+int database_index(int subscription_id); // in database.subscriptions
+struct row *database_row(struct job_ref job);
+void database_connect(struct session *session);
+void database_disconnect(const struct session *session); // releases its locks; may be called twice
+bool database_is_connected(const struct session *session);
+void database_execute(struct session *session, const struct store_request *request, struct reply *ret_reply);

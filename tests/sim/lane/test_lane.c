@@ -1,0 +1,332 @@
+// Lanes under faults (G4, G7, G9): the receivers, the faults and the invariants.
+//
+// A lease is revoked when another process cuts it, or when a failover forgets it. Its holder cannot know that, so its
+// request may overlap with that of another process. The limits apply to all other requests.
+#include "common/base/metrics.h"
+#include "dispatcher/metrics.h"
+#include "tests/sim/lane/fleet.h"
+#include "tests/sim/sim.h"
+#include "tests/support/fixture.h"
+#include <stdio.h>
+#include <string.h>
+#include <utlist.h>
+
+enum { LOAD_MS = 20000, ABSENT_MS = 5000 };
+
+// An HTTP request in flight.
+struct request {
+    struct request *prev, *next;
+    struct process *process;
+    struct job *job;
+    struct job_ref ref;
+    bool revoked;
+};
+
+static struct world {
+    struct request *requests;
+    struct {
+        uint64_t down_until_ms;
+        uint64_t next_allowed_ms; // by its rate
+        bool accepted[SEQS];
+    } receivers[SUBSCRIPTIONS];
+    double slow_share;
+    const struct row *deadly; // sending this job kills the process
+    uint64_t writer_ends_ms;  // the next job commits only then
+} world;
+
+// ---- receivers
+
+static void respond(void *arg) {
+    struct request *request = arg;
+    struct process *process = request->process;
+    DL_DELETE(world.requests, request);
+    if (!process->lane) {
+        return;
+    }
+    if (database_row(request->ref) == world.deadly) {
+        process_kill(process, 500);
+        return;
+    }
+    int index = database_index(request->ref.subscription_id);
+    struct attempt_outcome outcome = {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_5XX, .status = 503};
+    if (sim_now() >= world.receivers[index].down_until_ms && (sim_now() > LOAD_MS || sim_chance(0.85))) {
+        outcome = (struct attempt_outcome){.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED, .status = 200};
+        world.receivers[index].accepted[request->ref.event_seq] = true;
+    }
+    sim_trace("process %d gets %d for job %d/%d", process->id, outcome.status, index, (int)request->ref.event_seq);
+    process->unwritten[index][request->ref.event_seq] = true;
+    lane_on_outcome(request->job, &outcome, process_now(process));
+    process_tick(process);
+}
+
+static void check_limits(const struct request *request) {
+    int index = database_index(request->ref.subscription_id), in_flight = 1;
+    const struct model_subscription *subscription = &database.subscriptions[index];
+    for (const struct request *other = world.requests; other; other = other->next) {
+        if (other->process->lane && other->ref.subscription_id == subscription->id) {
+            bool known = !other->revoked || other->process == request->process;
+            in_flight += known;
+            sim_require(other->ref.event_seq != request->ref.event_seq || !known, "a job has two holders");
+        }
+    }
+    sim_require(in_flight <= subscription->max_in_flight, "max_in_flight is exceeded");
+    sim_require(lane_in_flight(request->process->lane) <= CONCURRENCY, "the concurrency is exceeded");
+    sim_require(!request->process->stopping, "a request began after the stop");
+    if (subscription->rate) { // a rate spaces claims; a late answer can delay one request towards the next
+        sim_require(request->process->round_began_ms >= world.receivers[index].next_allowed_ms, "the rate is exceeded");
+        world.receivers[index].next_allowed_ms = request->process->round_began_ms + 1000 / (uint64_t)subscription->rate;
+    }
+}
+
+static void receive(void *arg, const struct delivery *delivery, sink_done *done, void *job) {
+    struct process *process = arg;
+    struct request *request = sim_alloc(sizeof *request);
+    *request = (struct request){
+        .process = process, .job = job, .ref = {delivery->subscription->id, delivery->event_seq, process->round_token}};
+    sim_trace("process %d sends job %d/%d, attempt %d", process->id, database_index(delivery->subscription->id),
+              (int)delivery->event_seq, delivery->attempt);
+    check_limits(request);
+    DL_APPEND(world.requests, request);
+    bool slow = sim_now() < LOAD_MS && sim_chance(world.slow_share);
+    sim_after(slow ? sim_between(DEADLINE_MS / 2, DEADLINE_MS) : sim_between(1, 300), respond, request);
+}
+
+static void on_cut(int64_t token) {
+    const struct process *holder = fleet.by_id[token >> JOB_TOKEN_BITS];
+    sim_trace("a lease of process %d is cut", holder->id);
+    sim_require(holder->first_loss_ms && sim_now() >= holder->first_loss_ms + ABSENT_MS, "a lease was cut too early");
+    for (struct request *request = world.requests; request; request = request->next) {
+        request->revoked = request->revoked || request->ref.token == token;
+    }
+}
+
+// ---- load
+
+static void commit_job(void *arg) {
+    const struct job_ref *job = arg;
+    if (world.writer_ends_ms > sim_now()) {
+        sim_after(world.writer_ends_ms - sim_now(), commit_job, arg);
+        world.writer_ends_ms = 0;
+        return;
+    }
+    database_row(*job)->state = ROW_READY;
+    fleet_notify(job->subscription_id, job->event_seq);
+}
+
+static void start(void) {
+    world = (struct world){.slow_share = 0.5 * random_next(sim_random())};
+    fleet = (struct fleet){.send = receive};
+    database = (struct database){.notify = fleet_notify, .on_cut = on_cut};
+    for (int i = 0; i < SUBSCRIPTIONS; i++) {
+        struct model_subscription *subscription = &database.subscriptions[i];
+        subscription->id = 64 * i + (int)sim_between(1, 64);
+        subscription->max_in_flight = (int)sim_between(1, 4);
+        subscription->rate = i == 0 ? 2 : 0;
+        subscription->version[0] = 'A';
+        snprintf(subscription->settings, sizeof subscription->settings,
+                 "{\"max_in_flight\": %d, \"retry\": [300], \"retry_forever\": true%s}", subscription->max_in_flight,
+                 subscription->rate ? ", \"rate\": 2" : "");
+        uint64_t at_ms = 0;
+        for (int seq = 0; seq < SEQS; seq++) {
+            struct job_ref *job = sim_alloc(sizeof *job);
+            *job = (struct job_ref){subscription->id, seq, 0};
+            at_ms += sim_chance(0.3) ? sim_between(0, LOAD_MS / 3) : 0; // in bursts
+            sim_after(at_ms, commit_job, job);
+        }
+    }
+    for (uint64_t count = sim_between(1, PROCESSES); count > 0; count--) {
+        process_start(NULL);
+    }
+}
+
+// ---- faults
+
+static struct process *victim(uint32_t choice) {
+    return fleet.running[choice % PROCESSES];
+}
+
+static void kill_process(uint32_t choice) {
+    if (victim(choice)) {
+        process_kill(victim(choice), choice % 4000);
+    }
+}
+
+static void stop_process(uint32_t choice) {
+    struct process *process = victim(choice);
+    if (process && !process->stopping) {
+        process->stopping = true;
+        lane_on_stop(process->lane, process_now(process));
+        process_tick(process);
+    }
+}
+
+static void add_process(uint32_t choice) {
+    process_start(NULL);
+}
+
+static void end_session(uint32_t choice) {
+    if (victim(choice)) {
+        process_break_connection(victim(choice), 0, choice % 500, choice % 8000);
+    }
+}
+
+// The process repeats its ends on a new session while the old one may still run them.
+static void lose_answers(uint32_t choice) {
+    if (victim(choice)) {
+        process_break_connection(victim(choice), choice % 10000, choice % 1999, 100);
+    }
+}
+
+static void delay_answer(uint32_t choice) {
+    if (victim(choice)) {
+        victim(choice)->delay_next_ms = choice % 10000;
+    }
+}
+
+static void fail_statements(uint32_t choice) {
+    static const char *const sqlstates[] = {"40P01", "57014", "53100", "22021"};
+    if (victim(choice)) {
+        victim(choice)->fail_next = sqlstates[choice % 4];
+    }
+}
+
+static void lose_notifications(uint32_t choice) {
+    fleet.deaf_until_ms = sim_now() + choice % 20000;
+}
+
+static void open_writer(uint32_t choice) {
+    world.writer_ends_ms = sim_now() + choice % 10000;
+}
+
+static void fail_receiver(uint32_t choice) {
+    world.receivers[choice % SUBSCRIPTIONS].down_until_ms = sim_now() + choice % 5000;
+}
+
+static void make_job_deadly(uint32_t choice) {
+    if (!world.deadly) {
+        world.deadly = &database.subscriptions[choice % SUBSCRIPTIONS].rows[choice % SEQS];
+    }
+}
+
+static void toggle_pause(void *arg) {
+    struct model_subscription *subscription = arg;
+    subscription->paused = !subscription->paused;
+    subscription->version[0]++;
+}
+
+static void pause_subscription(uint32_t choice) {
+    toggle_pause(&database.subscriptions[choice % SUBSCRIPTIONS]);
+    sim_after(choice % 5000, toggle_pause, &database.subscriptions[choice % SUBSCRIPTIONS]);
+}
+
+// The job rows go back to what the standby has. The relay enqueues newer jobs again.
+static void promote_standby(void *arg) {
+    const struct database *standby = arg;
+    sim_trace("the standby takes over");
+    for (int i = 0; i < SUBSCRIPTIONS; i++) {
+        for (int seq = 0; seq < SEQS; seq++) {
+            struct row *row = &database.subscriptions[i].rows[seq], old = standby->subscriptions[i].rows[seq];
+            *row = old.state == ROW_UNWRITTEN && row->state != ROW_UNWRITTEN ? (struct row){.state = ROW_READY} : old;
+        }
+        world.receivers[i].next_allowed_ms = 0;
+    }
+    for (struct request *request = world.requests; request; request = request->next) {
+        request->revoked = request->revoked || database_row(request->ref)->token != request->ref.token;
+    }
+    memset(database.sessions, 0, sizeof database.sessions);
+    for (uint32_t i = 0; i < PROCESSES; i++) {
+        if (victim(i)) {
+            process_break_connection(victim(i), 0, sim_between(0, 500), sim_between(100, 3000));
+        }
+    }
+}
+
+static void fail_over(uint32_t choice) {
+    sim_after(choice % 1000, promote_standby, memcpy(sim_alloc(sizeof database), &database, sizeof database));
+}
+
+static const struct sim_fault faults[] = {
+    {"SIGKILL", kill_process},
+    {"SIGTERM", stop_process},
+    {"one more process", add_process},
+    {"a session ends", end_session},
+    {"answers are lost, and requests run twice", lose_answers},
+    {"an answer is late", delay_answer},
+    {"statements fail", fail_statements},
+    {"NOTIFY is lost", lose_notifications},
+    {"a job commits late, below claimed ones", open_writer},
+    {"a receiver is down", fail_receiver},
+    {"a job kills its process", make_job_deadly},
+    {"a subscription is paused", pause_subscription},
+    {"a failover loses the tail", fail_over},
+    {0},
+};
+
+// ---- invariants
+
+static void check(void) {
+    for (const struct request *request = world.requests; request; request = request->next) {
+        const struct row *row = database_row(request->ref);
+        if (request->process->lane && !request->revoked) {
+            sim_require(row->state == ROW_READY && row->token == request->ref.token, "a job was taken from its holder");
+            sim_require(row->lease_until_ms >= sim_now(), "a request outlived its lease");
+        }
+    }
+}
+
+static bool drained(void) {
+    for (int i = 0; i < SUBSCRIPTIONS; i++) {
+        for (int seq = SEQS - 1; seq >= 0; seq--) {
+            const struct row *row = &database.subscriptions[i].rows[seq];
+            sim_require(row->state != ROW_DELIVERED || world.receivers[i].accepted[seq],
+                        "a job ended without arriving");
+            if (row->state != ROW_DELIVERED && row->state != ROW_POISONED) {
+                return false;
+            }
+        }
+    }
+    for (int i = 0; i < PROCESSES; i++) {
+        const struct process *process = fleet.running[i];
+        if (process && !lane_is_drained(process->lane, process_now(process))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void finish(void) {
+    for (int i = 0; i < PROCESSES; i++) {
+        struct process *process = fleet.running[i];
+        if (process) {
+            sim_require(!memchr(process->unwritten, true, sizeof process->unwritten), "the end of an attempt was lost");
+            lane_free(process->lane);
+        }
+    }
+}
+
+START_TEST(lanes_deliver_every_job) {
+    static const struct metric metrics[] = {
+#define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
+#include "dispatcher/metrics.def"
+#undef METRIC
+    };
+    metrics_init(metrics, METRIC_COUNT);
+    static const struct sim_world lanes = {.name = "lanes_deliver_every_job",
+                                           .load_ms = LOAD_MS,
+                                           .drain_ms = 180000,
+                                           .faults = faults,
+                                           .start = start,
+                                           .check = check,
+                                           .drained = drained,
+                                           .finish = finish};
+    ck_assert(sim_run(&lanes));
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    tcase_add_test(suite_case(suite, "lane", 600), lanes_deliver_every_job);
+}
+
+int main(void) {
+    return suite_main("sim", add_tests);
+}
