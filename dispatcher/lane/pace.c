@@ -44,12 +44,12 @@ void pace_take(struct pace *pace, uint64_t now_ms, int count) {
     if (pace->rate == 0 || count <= 0) {
         return;
     }
-    if ((double)now_ms < pace->next_ms) {
-        pace->left = pace->left > count ? pace->left - count : 0;
+    if ((double)now_ms < pace->next_ms && count <= pace->left) {
+        pace->left -= count;
         return;
     }
     // Lost time is not made up, because some window would then hold too many.
-    pace->next_ms = (double)now_ms + pace->interval_ms;
+    pace->next_ms = fmax(pace->next_ms, (double)now_ms + pace->interval_ms);
     pace->left = pace->group > count ? pace->group - count : 0;
 }
 

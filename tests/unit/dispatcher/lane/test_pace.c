@@ -104,10 +104,21 @@ START_TEST(a_ramp_doubles_each_second) {
 }
 END_TEST
 
+START_TEST(a_reload_during_a_claim_does_not_shorten_the_interval) {
+    struct pace pace = {0};
+    pace_set(&pace, 2, 1000);
+    ck_assert_int_eq(pace_allows(&pace, 1000), 1);
+    pace_continue(&pace, 1005, 400);
+    pace_take(&pace, 1000, 1);
+    ck_assert_uint_eq(pace_next_ms(&pace), 1500);
+}
+END_TEST
+
 void add_pace_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "pace", 10);
     tcase_add_test(tcase, no_second_holds_more_than_the_rate);
     tcase_add_test(tcase, one_a_minute_is_one_a_minute);
     tcase_add_test(tcase, what_is_left_of_a_group_may_go_later);
     tcase_add_test(tcase, a_ramp_doubles_each_second);
+    tcase_add_test(tcase, a_reload_during_a_claim_does_not_shorten_the_interval);
 }
