@@ -64,7 +64,9 @@ static void append_queries(struct buffer *out, const char *table, json_object *k
     append_property(out, table);
     buffer_text(out, "{\n    all: [");
     append_string(out, table);
-    buffer_text(out, "],\n    list: (...filter: unknown[]) => [");
+    buffer_text(out, "],\n    lists: () => [");
+    append_string(out, table);
+    buffer_text(out, ", \"list\"] as const,\n    list: (...filter: unknown[]) => [");
     append_string(out, table);
     buffer_text(out, ", \"list\", ...filter] as const,\n");
     if (json_object_array_length(key) > 0) {

@@ -1,9 +1,9 @@
-/** A query key as caches such as TanStack Query have it: compared by value, matched by its beginning. */
+/** A query key as in TanStack Query: compared by value and matched by prefix. */
 export type QueryKey = readonly unknown[];
 
 /**
  * Which queries read a table. A function gets the key of the row that changed, or "" for the whole collection, and must
- * then return what covers every row. `rowbell generate client` writes such a map.
+ * then return keys that cover every row. `rowbell generate client` writes such a map.
  */
 export type KeysByTable = Readonly<Record<string, readonly QueryKey[] | ((key: string) => readonly QueryKey[])>>;
 
@@ -12,7 +12,7 @@ export interface Change {
   readonly table: string;
   /** The primary key as a URL path renders it (see rowKey). Empty: the whole collection changed. */
   readonly key: string;
-  /** A hint. Fetch again whatever it is, and take a 404 as gone. */
+  /** A hint. Always refetch, and treat a 404 as a deleted row. */
   readonly op: "create" | "update" | "delete";
 }
 
@@ -42,10 +42,12 @@ export interface Options {
   onChange?(change: Change, lastEventId: string): void;
   /** Called at once for every reset. */
   onReset?(reason: ResetReason, lastEventId: string): void;
-  /** Called once, when the position is known: what is read from now on is covered by the stream. */
+  /** Called once, when the position is known: the stream covers all later changes. */
   onReady?(): void;
   onState?(state: State): void;
-  /** Called for everything that is heard, heartbeats included. */
+  /** Called when the state becomes "unauthorized", and when the reason changes. Retries continue until close(). */
+  onError?(error: RowbellError): void;
+  /** Called for every message, heartbeats included. */
   onPosition?(lastEventId: string): void;
   /** Sends cookies to another origin. */
   withCredentials?: boolean;
@@ -57,16 +59,25 @@ export interface Options {
   share?: string | false;
   /** How long changes are collected before `invalidate` is called. Default 250. */
   coalesceMs?: number;
-  /** Over how long the reads after a reset are spread. Default 5000. */
+  /** The maximum random delay before `invalidateAll`. Default 5000. */
   spreadMs?: number;
-  /** A connection that is silent for so long is opened again; more than two heartbeats of the gateway. Default 60000. */
+  /** Reconnect after this much silence. Keep it above two gateway heartbeats. Default 60000. */
   silenceMs?: number;
 }
 
-export type State = "connecting" | "open";
+/** "unauthorized" lasts until a connection opens. Outages are "connecting". */
+export type State = "connecting" | "open" | "unauthorized";
+
+export interface RowbellError extends Error {
+  /** The URL function failed (see `cause`), the gateway answered 401 or 403, or CORS blocked the response. */
+  readonly reason: "ticket" | "unauthenticated" | "forbidden" | "cors";
+}
+
+/** An absolute or relative URL, or a function that returns one for each connection, for example with a new ticket. */
+export type StreamUrl = string | (() => string | Promise<string>);
 
 export interface Connection {
-  /** Resolves when the position is known: what is read from then on is covered by the stream. */
+  /** Resolves when the stream covers all later changes. Rejects with a RowbellError if access is refused before that. */
   readonly ready: Promise<void>;
   readonly state: State;
   /** The last position; "" before the first. */
@@ -75,14 +86,10 @@ export interface Connection {
 }
 
 /**
- * Follows the stream at `url` until close(). A function is called for each connection, for a fresh ticket say; when it
- * throws or rejects, that counts as a failed connection.
+ * Follows the stream at `url` until close(). On a server it does nothing, and `ready` is already resolved. To connect
+ * outside a browser, pass a `host` that has EventSource.
  */
-export function connect(
-  url: string | (() => string | Promise<string>),
-  options?: Options,
-  host?: typeof globalThis,
-): Connection;
+export function connect(url: StreamUrl, options?: Options, host?: typeof globalThis): Connection;
 
 /** The key of a row as the stream writes it: each part percent-encoded (RFC 3986), joined by "/". */
 export function rowKey(...parts: (string | number | bigint | boolean)[]): string;

@@ -3,20 +3,27 @@
 //  EventSource --> this tab, if it leads --> BroadcastChannel --> the other tabs
 //                          \-> changes wait 250 ms, one call of invalidate() for all of them
 //
-// One tab of an origin leads: the one that holds a Web Lock. It has the connection and tells the others all that comes,
-// each time with the position before and after. A tab whose own position is not the one before has missed something (it
-// slept, say) and counts that as a reset. When the leader ends, the browser gives the lock to the next tab, which goes
-// on from its own last position. A leader that stands still (a frozen tab keeps its lock) is asked, and then replaced.
+// The tab that holds a Web Lock is the leader. It owns the connection and forwards each event to the other tabs, with
+// the positions before and after it. A tab that is not at the earlier position has missed an event and resets. When the
+// leader closes, the next tab gets the lock and resumes from its own position. A frozen tab keeps its lock, so the other
+// tabs query a silent leader and replace it if it does not answer.
 //
-// EventSource comes back by itself only after 200 and a closed connection. After anything else it is closed for ever,
-// and a half-open connection it never notices. So the last position is kept here, a closed one is opened again, and a
-// silent one (the gateway pings, ?ping=1) as well.
+// EventSource reconnects only after status 200, and never detects a half-open connection. So this module stores the last
+// position and reopens connections that are closed or silent (the gateway sends pings with ?ping=1).
 
-const FLOOR_MS = 500; // between two tries, whatever happens
-const BACKOFF_MS = 1000; // doubles with each try, up to
-const BACKOFF_MOST_MS = 30000;
-const ANSWER_MS = 3000; // a leader that has not answered by then stands still
-const KEYS_MOST = 100; // with more changed rows of a table in one call: the whole collection
+const FLOOR_MS = 500; // the minimum delay between two attempts
+const BACKOFF_MS = 1000; // doubles with each attempt
+const BACKOFF_MAX_MS = 30000;
+const ANSWER_MS = 3000; // a leader that does not answer in this time is frozen
+const KEYS_MAX = 100; // more changed rows than this invalidate the whole table
+const CLOSED = 2; // EventSource.CLOSED
+
+const REFUSALS = {
+  ticket: "the URL function failed",
+  unauthenticated: "the gateway answered 401",
+  forbidden: "the gateway answered 403",
+  cors: "CORS blocked the response; check the gateway's --cors-origin",
+};
 
 // A row's key as the stream writes it: each part percent-encoded (RFC 3986), joined by "/".
 export const rowKey = (...parts) =>
@@ -27,10 +34,16 @@ export const rowKey = (...parts) =>
     .join("/");
 
 // The options are described in rowbell.d.ts. `host` has the browser's globals; tests pass their own.
-export function connect(url, options = {}, host = globalThis) {
+export function connect(url, options = {}, host = globalThis.location && globalThis) {
+  // On a server, do nothing. The state is the browser's first state, so that hydration matches.
+  if (!host?.EventSource) return { ready: Promise.resolve(), state: "connecting", lastEventId: "", close() {} };
+
+  // The base is fixed now, because a router may change the page's URL before a reconnect.
+  const base = host.document?.baseURI ?? host.location?.href;
+  if (typeof url !== "function") url = new URL(url, base).href; // an invalid URL throws before anything has started
+
   const {
     tables = [],
-    keysByTable = {},
     withCredentials = false,
     share = typeof url === "string" && url,
     coalesceMs = 250,
@@ -44,31 +57,35 @@ export function connect(url, options = {}, host = globalThis) {
 
   let id = ""; // the last position, "" before the first
   let told = ""; // the position that the other tabs know
-  let uncovered = false; // a connection ended before its position was known: nobody can say what was missed
+  let uncovered = false; // a connection ended before its position was known, so events may be missing
   let state = "connecting";
   let leading = false;
   let closed = false;
   let source;
-  let attempt = 0; // what began before the newest attempt no longer counts
+  let attempt = 0; // results of earlier attempts are ignored
   let tries = 0;
   let retryTimer, watchTimer, flushTimer, resetTimer;
   let heardAt = Date.now();
   let asked = false;
   let candidacy; // the AbortController of our request for the lock
   let release; // gives the lock back
-  let becomeReady;
-  const ready = new Promise((resolve) => (becomeReady = resolve));
+  let probe; // the AbortController of the request that diagnoses a failed connection
+  let refusal; // in the state "unauthorized": a key of REFUSALS
+  let becomeReady, failReady;
+  const ready = new Promise((...settle) => ([becomeReady, failReady] = settle));
+  ready.catch(() => {}); // the application does not have to await it
 
-  // ---- what the application is told ----
+  // ---- calls to the application ----
 
   const pending = new Map(); // table -> the keys that changed
 
   const flush = () => {
-    const found = new Map(); // by their text: each query once
+    const { keysByTable = {} } = options;
+    const found = new Map(); // keyed by JSON text, to remove duplicates
     for (const [table, keys] of pending) {
       const queries = Object.hasOwn(keysByTable, table) ? keysByTable[table] : [];
       // "" is the whole collection, which covers each row.
-      for (const key of keys.has("") || keys.size > KEYS_MOST ? [""] : keys) {
+      for (const key of keys.has("") || keys.size > KEYS_MAX ? [""] : keys) {
         for (const query of typeof queries === "function" ? queries(key) : queries) {
           found.set(JSON.stringify(query), query);
         }
@@ -78,13 +95,14 @@ export function connect(url, options = {}, host = globalThis) {
     if (found.size) options.invalidate?.([...found.values()]);
   };
 
-  // The application's own functions come last: what they throw loses nothing.
+  // The application's callbacks run last, so an exception in one loses no event.
   const handle = (type, data) => {
+    if (closed) return;
     if (type === "change") {
       if (!pending.size) flushTimer = setTimeout(flush, coalesceMs);
       pending.set(data.table, (pending.get(data.table) ?? new Set()).add(data.key));
     } else if (type === "reset") {
-      // A reset often reaches everybody at once; their reads must not.
+      // A reset often reaches all clients at once, so their refetches are spread out.
       resetTimer ??= setTimeout(() => {
         resetTimer = undefined;
         options.invalidateAll?.(data.reason);
@@ -101,15 +119,20 @@ export function connect(url, options = {}, host = globalThis) {
   };
 
   const post = (type, data) => {
-    channel?.postMessage({ type, data, state, before: told, id });
+    if (!closed) channel?.postMessage({ type, data, state, refusal, before: told, id });
     if (type !== "ask") told = id;
   };
 
-  const setState = (now) => {
-    if (now === state) return;
+  const setState = (now, reason, cause) => {
+    const before = state;
+    if (now === before && reason === refusal) return;
     state = now;
-    options.onState?.(state);
+    refusal = reason;
     if (leading) post("state");
+    const error = reason && Object.assign(new Error("rowbell: " + REFUSALS[reason], { cause }), { reason });
+    if (error) failReady(error);
+    if (now !== before) options.onState?.(now);
+    if (error) options.onError?.(error);
   };
 
   const heard = () => {
@@ -121,6 +144,7 @@ export function connect(url, options = {}, host = globalThis) {
 
   const disconnect = () => {
     attempt++;
+    probe?.abort();
     clearTimeout(retryTimer);
     retryTimer = undefined;
     source?.close();
@@ -130,8 +154,20 @@ export function connect(url, options = {}, host = globalThis) {
   const reopen = () => {
     disconnect();
     uncovered ||= !id;
-    setState("connecting");
-    retryTimer = setTimeout(open, FLOOR_MS + Math.random() * Math.min(BACKOFF_MOST_MS, BACKOFF_MS * 2 ** tries++));
+    retryTimer = setTimeout(open, FLOOR_MS + Math.random() * Math.min(BACKOFF_MAX_MS, BACKOFF_MS * 2 ** tries++));
+    if (!refusal) setState("connecting");
+  };
+
+  // EventSource hides the status, so a HEAD request asks for it. Outages are not reported.
+  const diagnose = async (target) => {
+    const { signal } = (probe = new AbortController());
+    const credentials = withCredentials ? "include" : "same-origin";
+    const head = (mode) => host.fetch?.(target.href, { method: "HEAD", mode, credentials, signal }).catch(() => {});
+    const response = await head("cors");
+    let reason = { 401: "unauthenticated", 403: "forbidden" }[response?.status];
+    // If the stream has worked before, a response without CORS headers is more likely a proxy's error page.
+    if (!response && !id && target.origin !== host.location?.origin && (await head("no-cors"))) reason = "cors";
+    if (reason && !signal.aborted) setState("unauthorized", reason);
   };
 
   const tell = (type, data) => {
@@ -140,17 +176,18 @@ export function connect(url, options = {}, host = globalThis) {
   };
 
   const listen = (address) => {
-    const target = new URL(address, host.location?.href);
+    const target = new URL(address, base);
     for (const table of tables) target.searchParams.append("table", table);
     target.searchParams.set("ping", "1");
     if (id) target.searchParams.set("last_event_id", id);
     const mine = (source = new host.EventSource(target.href, { withCredentials }));
     let opened = false;
+    let admitted = false; // opened at least once
 
     mine.onopen = () => {
       if (mine !== source) return;
       heard();
-      opened = true;
+      opened = admitted = true;
       tries = 0;
       setState("open");
       post("state");
@@ -158,9 +195,15 @@ export function connect(url, options = {}, host = globalThis) {
     mine.onerror = () => {
       if (mine !== source) return;
       heard();
-      // One reconnect is the browser's, after the time that the gateway asked for. If that fails, it would try the same
-      // URL for ever, without backing off.
-      if (!opened || mine.readyState === 2) return reopen();
+      // The browser may reconnect once, after the gateway's retry delay. Left alone, it would then retry the same URL
+      // forever without a backoff.
+      const rejected = mine.readyState === CLOSED;
+      if (!opened || rejected) {
+        reopen();
+        // A ticket that worked and then expired is normal: the next attempt gets a new one.
+        if (rejected && !admitted && !closed) diagnose(target);
+        return;
+      }
       opened = false;
       uncovered ||= !id;
       setState("connecting");
@@ -186,7 +229,11 @@ export function connect(url, options = {}, host = globalThis) {
     Promise.resolve()
       .then(url)
       .then((address) => mine === attempt && listen(address))
-      .catch(() => mine === attempt && reopen());
+      .catch((cause) => {
+        if (mine !== attempt) return;
+        reopen();
+        setState("unauthorized", "ticket", cause);
+      });
   };
 
   // ---- the other tabs ----
@@ -208,8 +255,8 @@ export function connect(url, options = {}, host = globalThis) {
       })
       .catch((error) => {
         if (closed || mine !== candidacy) return;
-        if (error.name !== "AbortError") return lead(); // no locks here: then without sharing
-        // Another tab took over, since this one stood still.
+        if (error.name !== "AbortError") return lead(); // locks are unavailable: connect without sharing
+        // Another tab took over, because this one was frozen.
         leading = false;
         disconnect();
         heard();
@@ -227,7 +274,7 @@ export function connect(url, options = {}, host = globalThis) {
       id = message.id;
       if (missed && message.type !== "reset") handle("reset", { reason: "tab_missed" });
     }
-    setState(message.state);
+    setState(message.state, message.refusal);
     handle(message.type, message.data);
   };
 
@@ -249,10 +296,10 @@ export function connect(url, options = {}, host = globalThis) {
       ask();
       asked = true;
     }
-    watchTimer = setTimeout(watch, asked ? ANSWER_MS : silent ? silenceMs : silenceMs - age);
+    if (!closed) watchTimer = setTimeout(watch, asked ? ANSWER_MS : silent ? silenceMs : silenceMs - age);
   };
 
-  // Back from sleep: the leader says whether something was missed, or its silence is noticed now.
+  // After sleep, check for missed events and for a silent leader.
   const wake = () => {
     if (host.document.visibilityState !== "visible") return;
     ask();
@@ -263,7 +310,6 @@ export function connect(url, options = {}, host = globalThis) {
     for (const event of ["visibilitychange", "resume"]) host.document?.[change](event, wake);
   };
 
-  if (typeof url === "string") new URL(url, host.location?.href); // a wrong one is an error now, not a silent retry
   onWake("addEventListener");
   watch();
   if (channel) {

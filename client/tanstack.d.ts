@@ -1,17 +1,22 @@
-import type { Connection, Options, QueryKey } from "./rowbell.js";
+import type { Connection, Options, QueryKey, StreamUrl } from "./rowbell.js";
 
-/** What is used of a QueryClient of TanStack Query (v4 and v5). */
+/** The part of TanStack Query's QueryClient (v4 and v5) that the adapter uses. */
 export interface QueryInvalidator {
   invalidateQueries(filters?: { queryKey?: QueryKey }): Promise<void>;
 }
 
+export type QueryOptions = Omit<Options, "invalidate" | "invalidateAll">;
+
 /**
- * connect() with the cache of TanStack Query behind it. When the stream's position is known, what the cache has by then
- * is invalidated too, as it may have been read too early: await `ready` before the first query, or connect first.
+ * Options for connect() or useRowbell() that invalidate the queries of a QueryClient. All queries are also invalidated
+ * when the stream becomes ready, because they may be stale. To avoid that refetch, await `ready` before the first query.
  */
+export function queryClientOptions(queryClient: QueryInvalidator, options?: QueryOptions): Options;
+
+/** connect() with queryClientOptions(). */
 export function connectQueryClient(
   queryClient: QueryInvalidator,
-  url: string | (() => string | Promise<string>),
-  options?: Omit<Options, "invalidate" | "invalidateAll">,
+  url: StreamUrl,
+  options?: QueryOptions,
   host?: typeof globalThis,
 ): Connection;

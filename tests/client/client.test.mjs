@@ -14,7 +14,7 @@ const keysByTable = {
 
 // A connection in a tab, and all that it says.
 function follow(tab, options = {}, url = 'https://gateway.example/events') {
-    const said = { queries: [], all: [], changes: [], resets: [], states: [], ready: 0 };
+    const said = { queries: [], all: [], changes: [], resets: [], states: [], errors: [], ready: 0 };
     const bell = connect(
         url,
         {
@@ -24,6 +24,7 @@ function follow(tab, options = {}, url = 'https://gateway.example/events') {
             onChange: (change, id) => said.changes.push(`${change.table}/${change.key}@${id}`),
             onReset: (reason) => said.resets.push(reason),
             onState: (state) => said.states.push(state),
+            onError: (error) => said.errors.push(error.reason),
             onReady: () => said.ready++,
             ...options,
         },
@@ -607,4 +608,67 @@ test('TanStack Query: a change fetches the row and the lists again, and no other
     await w.pass(5000);
     assert.deepEqual(stale(), [true, true, true, true]);
     bell.close();
+});
+
+// ---- refusals ----
+
+const failing = (w, status) => Object.assign(w, { accept: () => false, status });
+
+test('401 and 403 reach every tab once, reject ready, and end when a connection opens', async () => {
+    for (const [status, reason] of [[401, 'unauthenticated'], [403, 'forbidden']]) {
+        const w = failing(world(), status);
+        const tabs = [follow(w.tab()), follow(w.tab())];
+        await w.pass(10_000);
+        tabs.push(follow(w.tab()));
+        await w.pass(0);
+        w.accept = () => true;
+        await w.pass(30_000);
+        for (const { said, bell } of tabs) {
+            await assert.rejects(bell.ready, { reason });
+            assert.deepEqual([said.errors, said.states, said.ready], [[reason], ['unauthorized', 'open'], 1]);
+        }
+    }
+});
+
+test('a failing URL function rejects ready with its error as the cause', async () => {
+    const w = world();
+    const cause = new Error('logged out');
+    const { bell } = follow(w.tab(), {}, () => Promise.reject(cause));
+    await w.pass(0);
+    assert.equal(bell.state, 'unauthorized');
+    await assert.rejects(bell.ready, { reason: 'ticket', cause });
+});
+
+test('an outage or an expired ticket is not an error', async () => {
+    for (const status of [undefined, 502]) {
+        const w = failing(world(), status);
+        const { said, bell } = follow(w.tab());
+        await w.pass(10_000);
+        assert.deepEqual([said.errors, bell.state], [[], 'connecting']);
+    }
+    const w = Object.assign(world(), { status: 401 });
+    const { said, tab } = follow(w.tab(), {}, () => '/events');
+    await w.pass(0);
+    tab.source.fail(0);
+    tab.source.fail(2);
+    await w.pass(10_000);
+    assert.deepEqual([said.errors, said.states], [[], ['open', 'connecting', 'open']]);
+});
+
+test('close() inside a callback leaves no timer', async () => {
+    for (const [w, last] of [[failing(world(), 401), 'unauthorized'], [world(), 'connecting']]) {
+        const { bell } = follow(w.tab(), { onState: (state) => state === last && bell.close() });
+        await w.pass(SILENCE_MS);
+        assert.deepEqual([bell.state, w.timers.size, w.sources.length], [last, 0, 1]);
+    }
+});
+
+test('a relative URL keeps its meaning when a router changes the location', async () => {
+    const w = world();
+    const { tab } = follow(w.tab(), {}, 'events');
+    await w.pass(0);
+    tab.host.location.href = 'https://app.example/posts/1';
+    tab.source.fail(2);
+    await w.pass(2000);
+    assert.deepEqual(tab.sources.map((source) => source.url.pathname), ['/events', '/events']);
 });

@@ -98,6 +98,8 @@ test('what a change touches is what the page reads with', async () => {
     const hit = (table, key, query) => touched(table, key).some((prefix) => covers(prefix, query));
     assert.ok(hit('posts', post, posts.row("a b/ü!'")), post);
     assert.ok(hit('posts', post, posts.list({ page: 1 })));
+    assert.ok(hit('posts', post, posts.lists()));
+    assert.ok(covers(posts.lists(), posts.list({ page: 1 })) && !covers(posts.lists(), posts.row('p1')));
     assert.ok(!hit('posts', post, posts.row('another')));
     assert.ok(hit('texts', words, texts.row('x/y', -7)), words);
     assert.equal(line, '');

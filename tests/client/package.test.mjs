@@ -1,11 +1,13 @@
 // What is shipped: its size, its types, and what the package says of itself.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { gzipSync } from 'node:zlib';
+import { checkPackage, createPackageFromTarballData } from '@arethetypeswrong/core';
 import esbuild from 'esbuild';
+import { publint } from 'publint';
 
 const client = new URL('../../client/', import.meta.url).pathname;
 const compiler = new URL('../node_modules/typescript/bin/tsc', import.meta.url).pathname;
@@ -24,12 +26,15 @@ test('rowbell.js is under 3 kB, minified and gzipped', (t) => {
 });
 
 test('the package needs no other, and holds each file that it names', () => {
-    for (const kind of ['dependencies', 'peerDependencies', 'optionalDependencies']) assert.equal(manifest[kind], undefined);
+    for (const kind of ['dependencies', 'optionalDependencies']) assert.equal(manifest[kind], undefined);
+    assert.deepEqual(Object.keys(manifest.peerDependencies), ['react']);
+    assert.equal(manifest.peerDependenciesMeta.react.optional, true);
     const named = Object.values(manifest.exports).flatMap(Object.values);
     for (const path of [...named, ...manifest.files]) assert.ok(existsSync(client + path), path);
     for (const path of named) assert.ok(manifest.files.includes(path.slice(2)), path);
     for (const path of named.filter((path) => path.endsWith('.js'))) {
         for (const [, from] of readFileSync(client + path, 'utf8').matchAll(/^import .* from "(.*)";$/gm)) {
+            if (path === './react.js' && from === 'react') continue;
             assert.ok(from.startsWith('./') && manifest.files.includes(from.slice(2)), from);
         }
     }
@@ -49,7 +54,8 @@ test('the types are what the code is', async () => {
     };
     const begin = `
         import { connect, rowKey, type Change, type KeysByTable } from '${client}rowbell.js';
-        import { connectQueryClient } from '${client}tanstack.js';
+        import { useRowbell } from '${client}react.js';
+        import { connectQueryClient, queryClientOptions } from '${client}tanstack.js';
         import { QueryClient } from '${new URL('../node_modules/@tanstack/query-core/build/modern/index.js', import.meta.url).pathname}';
         const keysByTable = { posts: (key: string) => [['posts', key]], authors: [['authors']] } satisfies KeysByTable;
     `;
@@ -60,6 +66,7 @@ test('the types are what the code is', async () => {
             const op: Change['op'] = 'update';
             connect(async () => '/events', { onReset: (reason) => console.log(reason, op, bell.state, rowKey('a', 1)) });
             connectQueryClient(new QueryClient(), '/events', { keysByTable, tables: ['posts'] }).close();
+            useRowbell(null, queryClientOptions(new QueryClient(), { onError: (error) => error.reason === 'cors' })).error?.reason;
         `),
         '',
     );
@@ -70,4 +77,36 @@ test('the types are what the code is', async () => {
     const declared = [...readFileSync(`${client}rowbell.d.ts`, 'utf8').matchAll(/^export function (\w+)/gm)].map((m) => m[1]);
     assert.deepEqual(Object.keys(exported).sort(), declared.sort());
     rmSync(directory, { recursive: true });
+});
+
+test('the packed package passes publint and attw, and is inert on a server', async (t) => {
+    const directory = mkdtempSync(`${tmpdir()}/rowbell-pack-`);
+    t.after(() => rmSync(directory, { recursive: true }));
+    const run = (program, ...flags) => execFileSync(program, flags, { cwd: directory, encoding: 'utf8', timeout: 120_000 }).trim();
+    const name = run('npm', 'pack', '--silent', '--offline', '--cache', `${directory}/cache`, client);
+    const tarball = new Uint8Array(readFileSync(`${directory}/${name}`));
+
+    assert.deepEqual((await publint({ pack: { tarball: tarball.buffer }, level: 'warning' })).messages, []);
+    const { problems } = await checkPackage(createPackageFromTarballData(tarball));
+    // The package is ESM only, so require() and resolvers that ignore "exports" are not supported.
+    assert.deepEqual(problems.filter(({ resolutionKind }) => !['node10', 'node16-cjs'].includes(resolutionKind)), []);
+
+    const installed = `${directory}/node_modules/rowbell`;
+    mkdirSync(installed, { recursive: true });
+    run('tar', '-xzf', name, '--strip-components=1', '-C', installed);
+    assert.equal(readFileSync(`${installed}/LICENSE`, 'utf8'), readFileSync(`${client}../LICENSE`, 'utf8'));
+    for (const peer of ['react', 'react-dom']) symlinkSync(`${client}../tests/node_modules/${peer}`, `${directory}/node_modules/${peer}`);
+    const render = `
+        import { createElement } from 'react';
+        import { renderToString } from 'react-dom/server';
+        import { connect } from 'rowbell';
+        import { useRowbell } from 'rowbell/react';
+        import { connectQueryClient } from 'rowbell/tanstack';
+        const forbidden = function () { process.exit(1); };
+        globalThis.setTimeout = forbidden;
+        await connectQueryClient({}, '/events').ready;
+        globalThis.EventSource = forbidden; // some server runtimes have one
+        for (const url of ['/events', 'https://gateway.example/events', forbidden]) await connect(url).ready;
+        console.log(renderToString(createElement(() => useRowbell('/events').state)));`;
+    assert.equal(run(process.execPath, '--input-type=module', '-e', render), 'connecting');
 });

@@ -12,6 +12,7 @@ export class World {
     channels = new Set();
     locks = new Map(); // name -> { holder, queue }
     accept = () => true; // may this connection be opened? else it is refused
+    status; // the answer to HEAD requests; undefined: the server is unreachable
 
     // Runs what is due, in order, up to now + ms. A frozen tab's timers wait.
     async pass(ms) {
@@ -74,6 +75,10 @@ class Tab {
                 constructor(url, init) {
                     super(tab, url, init);
                 }
+            },
+            async fetch() {
+                if (!world.status) throw new TypeError('Failed to fetch');
+                return { status: world.status };
             },
             navigator: {},
         };

@@ -1,0 +1,11 @@
+import type { Options, RowbellError, State, StreamUrl } from "./rowbell.js";
+
+/**
+ * Follows the stream while the component is mounted and `url` is not null. It reconnects when a string URL or an option
+ * value changes. Callbacks, a URL function and `keysByTable` can change on every render without a reconnect, so put the
+ * user's identity in `share`.
+ */
+export function useRowbell(
+  url: StreamUrl | null | undefined,
+  options?: Options,
+): { readonly state: State; readonly error?: RowbellError };

@@ -1,0 +1,99 @@
+// The example in dev/vite, served by Vite to Chromium: the hook with real React, and refusals by real gateways.
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { after, before, test } from 'node:test';
+import { createServer } from 'vite';
+import { chromiumStart } from './chromium.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, psql } from './harness.mjs';
+import { freePort } from './proxy.mjs';
+
+const root = new URL('../../', import.meta.url).pathname;
+const directory = mkdtempSync(`${tmpdir()}/rowbell-vite-`);
+const problems = [];
+let browser, vite, page, origin;
+
+const gatewayStart = async (...flags) =>
+    `http://127.0.0.1:${await listenPort(daemonStart('gateway', '--listen', '127.0.0.1:0', ...flags))}`;
+const shows = (role, hasText) => page.getByRole(role).filter({ hasText }).waitFor();
+const openSources = () => page.evaluate(() => sources.filter((source) => source.readyState !== 2).length);
+async function connectTo(url) {
+    await page.getByLabel('Stream URL').fill(url);
+    await page.getByRole('button').click();
+}
+
+before(async () => {
+    await databaseMake();
+    daemonStart('relay');
+    daemonStart('dispatcher');
+    process.env.GATEWAY_URL = await gatewayStart();
+
+    cpSync(`${root}dev/vite`, directory, { recursive: true, filter: (path) => !path.endsWith('/node_modules') });
+    mkdirSync(`${directory}/node_modules`);
+    symlinkSync(`${root}client`, `${directory}/node_modules/rowbell`);
+    for (const name of ['react', 'react-dom']) symlinkSync(`${root}tests/node_modules/${name}`, `${directory}/node_modules/${name}`);
+    vite = await createServer({
+        root: directory,
+        logLevel: 'error',
+        server: { host: '127.0.0.1', port: await freePort(), watch: null },
+        // A dependency that Vite discovers late would reload the page.
+        optimizeDeps: { noDiscovery: true, include: ['react', 'react/jsx-dev-runtime', 'react-dom/client'] },
+    });
+    await vite.listen();
+    origin = new URL(vite.resolvedUrls.local[0]).origin;
+
+    browser = await chromiumStart();
+    page = await browser.newPage();
+    page.on('pageerror', (error) => problems.push(String(error)));
+    await page.addInitScript(() => {
+        window.sources = [];
+        window.EventSource = class extends EventSource {
+            constructor(...parameters) {
+                super(...parameters);
+                sources.push(this);
+                this.addEventListener('ping', () => (window.hasPosition = true));
+            }
+        };
+    });
+    await page.goto(origin);
+    await page.waitForFunction(() => window.hasPosition);
+});
+
+after(async () => {
+    await browser?.close();
+    await vite?.close();
+    await everythingStop();
+    rmSync(directory, { recursive: true });
+});
+
+test('useRowbell keeps one connection across renders, and calls the latest callbacks', { timeout: 300_000 }, async () => {
+    await shows('status', 'open');
+    const created = await page.evaluate(() => sources.length);
+    await page.getByLabel('Key prefix').fill('wanted');
+    await psql(`insert into posts values ('other', ''), ('wanted-1', '')`);
+    await shows('log', 'create posts/wanted-1');
+    assert.doesNotMatch(await page.getByRole('log').textContent(), /other/);
+    assert.equal(await page.evaluate(() => sources.length), created);
+    assert.equal(await openSources(), 1);
+    assert.deepEqual(problems, []);
+});
+
+test('useRowbell reports 401, 403 and CORS, and follows a changed URL', { timeout: 300_000 }, async () => {
+    const trusting = (peer) => gatewayStart('--auth', 'header', '--trusted-peer', peer, '--cors-origin', origin);
+    for (const [gateway, message] of [
+        [await trusting('127.0.0.1/32'), '401'],
+        [await trusting('192.0.2.1/32'), '403'],
+        [process.env.GATEWAY_URL, '--cors-origin'],
+    ]) {
+        await connectTo(`${gateway}/events`);
+        await shows('alert', message);
+        await shows('status', 'unauthorized');
+    }
+    await connectTo('/events');
+    await shows('status', 'open');
+    assert.equal(await page.getByRole('alert').count(), 0);
+    await connectTo('');
+    await shows('status', 'connecting');
+    assert.equal(await openSources(), 0);
+    assert.deepEqual(problems, []);
+});
