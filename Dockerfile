@@ -22,7 +22,7 @@ FROM debian:trixie-slim AS rowbell
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
       libpq5 libuv1t64 libhiredis1.1.0 libjson-c5 libcurl4t64 libcares2 libllhttp9.2 libssl3t64 ca-certificates curl \
     && rm -rf /var/lib/apt/lists/*
-# Where docker-compose.yml mounts volumes: a new volume takes the owner of its directory. 999 is postgres and redis in their images.
+# Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
 RUN cd / && for name in setup postgres roles redis migrate relay dispatcher gateway demo operator rekey app; do \
       install -d -o 999 -g 999 -m 700 /secrets/$name; done
 COPY --from=build /out/usr/bin/ /usr/bin/

@@ -1,9 +1,9 @@
-# The production shape: any number of each worker, one proxy, only the proxy published, on loopback.
+# A production setup: any number of each process, and one proxy. Only the proxy is published, on loopback.
 #   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2
-# PostgreSQL is the only part with data worth keeping. The service `setup` makes all passwords and keys at the first start
+# Only PostgreSQL holds durable data. The service `setup` generates all passwords and keys at the first start
 # and gives each service only its own (docs/operating.md, "Containers").
 x-hardened: &hardened
-  # The number of the user postgres and of the user redis in their images, so that each can read its own secrets.
+  # The user ID in the postgres and redis images, so that these services can read their secrets.
   user: "999:999"
   read_only: true
   cap_drop: [ALL]
@@ -18,7 +18,7 @@ x-rowbell: &rowbell
     context: .
     target: rowbell
   restart: unless-stopped
-  # Longer than --drain (25 s), so that work in flight ends by itself.
+  # Longer than --drain (25 s), so that work in flight can finish.
   stop_grace_period: 30s
   healthcheck:
     test: ["CMD", "curl", "-fsS", "-o", "/dev/null", "http://127.0.0.1:9090/readyz"]
@@ -54,7 +54,7 @@ services:
     command: ["docker-setup"]
     network_mode: none
     environment:
-      # A key of your own instead of the one that was made here: the base64 of 32 bytes; NEW,OLD while it is replaced.
+      # Replaces the generated key: 32 bytes in base64. Use NEW,OLD while you change keys.
       ROWBELL_SECRET_KEY: ${ROWBELL_SECRET_KEY:-}
     volumes:
       - setup:/secrets/setup
@@ -75,7 +75,7 @@ services:
     image: postgres:15
     environment:
       POSTGRES_DB: rowbell
-      # Only the socket lets the superuser in: the service `roles` takes its password away.
+      # The superuser can connect only through the socket, because the service `roles` removes its password.
       POSTGRES_PASSWORD_FILE: /secrets/password
       POSTGRES_HOST_AUTH_METHOD: scram-sha-256
       POSTGRES_INITDB_ARGS: --auth-local=peer --auth-host=scram-sha-256
@@ -99,7 +99,7 @@ services:
       timeout: 3s
       retries: 30
 
-  # The logins and their groups, through the socket. At each start, so that a new release may bring new groups.
+  # Creates logins and groups through the socket. It runs at every start, because a release may add groups.
   roles:
     <<: *hardened
     image: postgres:15
@@ -117,7 +117,7 @@ services:
   redis:
     <<: *hardened
     image: redis:7
-    # Nothing is kept: losing it costs latency and no event (docs/guarantees.md, G9).
+    # No persistence: losing Redis adds latency but loses no event (docs/guarantees.md, G9).
     command: ["redis-server", "--save", "", "--appendonly", "no", "--aclfile", "/secrets/users.acl"]
     tmpfs: [/data]
     volumes:
@@ -182,7 +182,7 @@ services:
       #   ROWBELL_JWT_KEY: /keys/jwt.pem
       # Other ways: docs/auth.md.
       ROWBELL_AUTH: jwt
-      # The proxy, which says in X-Forwarded-For who the client is.
+      # The proxy, which passes the client's address in X-Forwarded-For.
       ROWBELL_TRUSTED_PROXY: ${ROWBELL_FRONT_NET:-172.29.208}.2/32
     sysctls:
       net.core.somaxconn: 4096
@@ -193,7 +193,7 @@ services:
 
   proxy:
     <<: *proxy
-    # Published for other machines only if you say so. TLS: uncomment the lines with 8443 and tls, and put cert.pem, key.pem (both
+    # Set ROWBELL_BIND to publish beyond loopback. For TLS, uncomment the lines with 8443 and tls, and put cert.pem, key.pem (both
     # readable by user 999) and tls.conf into the directory tls; tls.conf is this line:
     #   listen 8443 ssl; http2 on; ssl_certificate /etc/nginx/tls/cert.pem; ssl_certificate_key /etc/nginx/tls/key.pem;
     ports:
@@ -217,7 +217,7 @@ services:
       - secrets-operator:/secrets:ro
     networks: [database]
 
-  # Seals what applications added in plain text, and seals all anew after a change of the key: docker compose run --rm rekey
+  # Seals plain-text secrets, and reseals all secrets after a key change: docker compose run --rm rekey
   rekey:
     <<: *once
     profiles: [tools]
@@ -226,7 +226,7 @@ services:
       - secrets-rekey:/secrets:ro
     networks: [database]
 
-  # The application's place: psql with its login. Its environment also has ROWBELL_JWT_SECRET, to sign tokens with.
+  # A placeholder for your application: psql with its login. It also gets ROWBELL_JWT_SECRET for signing tokens.
   app:
     <<: *hardened
     profiles: [tools]
@@ -275,7 +275,7 @@ networks:
     internal: true
   demo:
     internal: true
-  # The proxy and the gateways. The proxy has a fixed address, since gateways believe it; the others come from the upper half.
+  # The proxy has a fixed address because gateways trust it. Gateways get addresses from the upper half of the range.
   front:
     internal: true
     ipam:

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Claim and ack of no-op jobs: the real dispatcher (--sink discard, attempts recorded) beside graphile-worker and pg-boss.
-# [--jobs N] a run (100000); [--rounds N] (3); [--decay N] jobs worked off before the last measurement (1000000).
+# [--jobs N] per run (100000); [--rounds N] (3); [--decay N] jobs to process before the last measurement (1000000).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 jobs=100000 rounds=3 decay=1000000
@@ -21,7 +21,7 @@ sql "create table posts (id int primary key); select rowbell.publish('posts');
      select count(a.*) from generate_series(1, $subscriptions) i,
             rowbell.add_webhook('w' || i, 'https://example.com/', '{posts.*}', null, '{\"max_in_flight\": 64}') a" >/dev/null
 
-# fill N: N jobs, with events of their own, evenly over the subscriptions.
+# fill N: creates N jobs, each with its own event, spread evenly over the subscriptions.
 fill() {
     sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts" && more "$1"
     sql 'vacuum analyze rowbell.events, rowbell.jobs, rowbell.attempts' && sql checkpoint
@@ -42,7 +42,7 @@ work() {
     [ "$(sql 'select count(*) from rowbell.jobs')" = 0 ] || die 'jobs are left'
     sql "select count(*) / extract(epoch from max(started_at) - min(started_at)) from rowbell.attempts where started_at >= '$since'"
 }
-# peer QUEUE: jobs/s of it.
+# peer QUEUE: prints that queue's jobs/s.
 peer() {
     local url=$pg_url/$1
     "$node" "$root/bench/queues.mjs" "$1" fill "$url" --jobs "$jobs" && pg_psql -c checkpoint
@@ -58,7 +58,7 @@ for ((round = 0; round < rounds; round++)); do
     printf '%-26s %12.0f\n' rowbell "$ours" graphile-worker "$graphile" pg-boss "$pgboss"
     divide "$ours" "$graphile" >>"$run/graphile"
     divide "$ours" "$pgboss" >>"$run/pgboss"
-    # Nothing that was delivered can be vacuumed: twice as many, of which the later half counts.
+    # Vacuum cannot remove delivered jobs. Run twice as many, and measure the second half.
     fill "$jobs" && session 'begin isolation level repeatable read; select 1 from rowbell.installation'
     work >/dev/null && more "$jobs" && sql checkpoint && held=$(work)
     session_end

@@ -1,4 +1,4 @@
-# What the benchmarks share: a server of their own, rounds that alternate, medians of per-round ratios.
+# Shared by the benchmarks: a private server, alternating rounds, and medians of per-round ratios.
 . "$(dirname "${BASH_SOURCE[0]}")/../dev/lib.sh"
 shopt -s inherit_errexit # what fails in $(...) ends the benchmark too
 
@@ -24,7 +24,7 @@ bench_start() {
         "$(sql 'show fsync')" "$(sql 'show shared_buffers')"
 }
 
-# bench_npm: what bench/package.json names; sets node.
+# bench_npm: installs the packages of bench/package.json; sets node.
 bench_npm() {
     packages_need node
     mkdir -p "$state"

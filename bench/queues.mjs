@@ -84,7 +84,7 @@ const queues = {
         },
       });
       const last = await finished;
-      await runner.stop(); // what is completed in batches is written
+      await runner.stop(); // flushes batched completions
       report(last);
     },
   },

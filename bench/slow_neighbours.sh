@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Healthy endpoints beside slow ones: p99 of the healthy with 10 of 100 endpoints that answer 200 after 15 s, over that without them.
+# The p99 of healthy endpoints when 10 of 100 endpoints answer after 15 s, divided by their p99 when all are healthy.
 # [--rounds N] (3); [--seconds N] of each run (30: the slow ones must be known and have a backlog); [--rate N] events a second (200).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -34,7 +34,7 @@ fill() {
          select pg_notify('rowbell_jobs', string_agg('webhook ' || shard || ' ' || lowest, ' '))
            from (select shard, min(event_seq) as lowest from j group by shard) w" >/dev/null
 }
-# p99 from commit to answer of the healthy ones, events that are not there counted as late as the run's end.
+# The p99 from commit to response for healthy endpoints. Missing events count as delivered at the end of the run.
 late() {
     sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events, rowbell.subscription_state"
     "$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --lanes webhook --allow-egress 127.0.0.1 \

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# One event to many streams: the gateway beside nginx+nchan, pushpin, better-sse and the limit (a raw epoll server).
+# One event to many streams: compares the gateway with nginx+nchan, pushpin, better-sse and a raw epoll server (the limit).
 # The server has one core, everything else the other. Rounds alternate; ratios are medians over the rounds.
 # [--rounds N] (5); [--seconds N] a run (3); [--connections N] (5000); [--only NAME,...] of one, burst, tenants, stopped.
 set -euo pipefail
@@ -61,7 +61,7 @@ if chosen burst; then
     compare sse_burst_vs_raw burst.rowbell burst.raw
     compare sse_burst_vs_nchan burst.rowbell burst.nchan
 fi
-# 500 tenants of 10, 8 events of each in flight: an event costs those who may see it, and theirs are coalesced.
+# 500 tenants with 10 streams and 8 events in flight each. An event touches only its tenant, and writes are coalesced.
 if chosen tenants; then
     tenants=yes
     for ((round = 0; round < rounds; round++)); do
@@ -73,7 +73,7 @@ if chosen tenants; then
     compare sse_tenants_vs_raw tenants.rowbell tenants.raw
     compare sse_tenants_vs_nchan tenants.rowbell tenants.nchan
 fi
-# One reader stops: what do the others feel?
+# Measures how one stalled reader affects the others.
 if chosen stopped; then
     for ((round = 0; round < rounds; round++)); do
         measure all_read rowbell --connections 1000 --in-flight 1 --seconds "$seconds"

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Streams on which nothing happens: user-space memory of each, and CPU to accept it, beside nginx+nchan and the limit.
+# Idle streams: user-space memory and accept CPU per stream, compared with nginx+nchan and a raw epoll server.
 # [--rounds N] (3); [--connections N] (10000).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

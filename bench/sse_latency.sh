@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# From COMMIT to the browser's side of the wire, through relay, dispatcher and gateway, against a bare LISTEN client.
+# Latency from COMMIT to an SSE client, through relay, dispatcher and gateway, compared with a plain LISTEN client.
 # [--rounds N] (5); [--count N] commits a round (300); [--pause MS] between them on average (20, and then 400: asleep).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Signed deliveries beside graphile-worker with undici: per second and CPU each, at receiver delays and 1 or 1,000 endpoints; isolation.
-# [--jobs N] a run (20000; three times as many where answers come at once, so that each run takes seconds); [--rounds N] (3);
+# Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
+# [--jobs N] per run (20000; tripled when the receiver has no delay, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -21,7 +21,7 @@ pg_psql -c 'create database graphile'
 sql "create table posts (id int primary key); select rowbell.publish('posts')" >/dev/null
 in_flight=256
 
-# receiver DELAY: sets receiver_url. Without a delay it is nginx, so that the receiver is not what is measured.
+# receiver DELAY: sets receiver_url. Without a delay it uses nginx, so that the receiver is not the bottleneck.
 receiver() {
     if [ -n "${receiver_pid:-}" ]; then kill "$receiver_pid" 2>/dev/null && wait "$receiver_pid" 2>/dev/null || true; fi
     local port
@@ -49,7 +49,7 @@ END_CONF
     background+=("$receiver_pid")
     receiver_url=http://127.0.0.1:$port
 }
-# endpoints N: N subscriptions at the receiver, and the same URLs for the others.
+# endpoints N: creates N subscriptions, and gives the same URLs to the other queues.
 endpoints() {
     sql "delete from rowbell.subscriptions where kind = 'webhook'; truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events;
          select count(a.*) from generate_series(1, $1) i,
@@ -106,7 +106,7 @@ for delay in 0 20 100; do
     done
 done
 
-# 100 endpoints get 200 jobs a second; one refuses connections and one answers after 30 s, or all are well.
+# 100 endpoints get 200 jobs per second. Either all are healthy, or one refuses connections and one answers after 30 s.
 late() {
     sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events"
     "${dispatcher[@]}" &

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # What capture costs a writer: single-row INSERT transactions and one large INSERT.
-# [--seconds N] a run (3; in 1, sixteen sessions that plan the trigger for the first time are seen); [--rounds N] (5).
+# [--seconds N] per run (3; in 1 s, the first planning of the trigger in sixteen sessions distorts the result); [--rounds N] (5).
 # Tables: plain (no trigger), captured (published, a relay awake), serialised (published, with an advisory lock held from the
 # insert to the commit: the known way to make ids commit in order). Each has a primary key, an index on its tenant and about 100
 # bytes a row.

@@ -6,7 +6,7 @@
 //        [--stopped-reader] [--hold SECONDS] --server PID...
 //
 // PATH and the header may hold one %d: the stream's channel. Every event carries a number, counted per channel, so that
-// a lost, repeated or reordered one is seen, and streams that the server closed are counted; nobody waits for those.
+// lost, repeated and reordered events are detected. Streams that the server closes are counted and not waited for.
 // Prints name=value lines.
 #include "common/base/buffer.h"
 #include "common/redis/stream_message.h"
@@ -160,7 +160,7 @@ static double servers_cpu(void) {
     return total;
 }
 
-// KiB that are theirs: the proportional share, so that what processes have in common counts once.
+// Proportional set size in KiB, so that shared memory counts once.
 static double servers_kib(void) {
     double total = 0;
     for (int i = 0; i < options.server_count; i++) {
@@ -309,7 +309,7 @@ static bool publish_pushpin(const struct event *events, int count) {
     return true;
 }
 
-// As the dispatcher does it: the log, then Redis; one transaction and one message for what is there.
+// Publishes like the dispatcher: one transaction to the log, then one Redis message, for all pending events.
 static PGconn *database;
 static char channel_name[256];
 static int64_t log_newest;
@@ -452,7 +452,7 @@ static void publisher_readable(struct publisher *publisher) {
             fprintf(stderr, "load: publish refused: %.*s\n", (int)n, publisher->answer);
             exit(1);
         }
-        return; // nobody waits for it
+        return; // no stream is waiting for it
     }
     publisher->length += (size_t)n;
     publisher->answer[publisher->length] = '\0';
@@ -481,7 +481,7 @@ static void channel_queue(int channel) {
     }
 }
 
-// Round robin over the channels, all that one may have in flight at once: as rows that one transaction changed.
+// Round robin over the channels. Each fills its whole window at once, like rows changed by one transaction.
 static void publish_ready(void) {
     struct event events[512];
     while (ready_count > 0) {
@@ -575,7 +575,7 @@ static void stream_scan(struct stream *stream, const char *text, size_t length, 
     stream->matched = matched;
 }
 
-// What it had not read by then is what the others have to have.
+// Events that this stream has not read are now expected only from the other streams.
 static void stream_closed(struct stream *stream) {
     struct channel *channel = &channels[stream->channel];
     watch(stream->fd, 0, 0, EPOLL_CTL_DEL);

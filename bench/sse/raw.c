@@ -1,5 +1,5 @@
 // The limit: an epoll server that does nothing but write one prepared buffer to each stream of a channel. No log, no
-// resuming, no filter by table, nobody is ever disconnected; what arrives in the same turn is one write.
+// resuming, no table filter, no disconnects. Events of one loop iteration are sent in one write.
 //
 //   raw PORT CONTROL_PORT
 //

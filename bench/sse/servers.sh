@@ -71,7 +71,7 @@ start_raw() {
 start_rowbell() {
     local way=(--auth none)
     [ -z "$1" ] || way=(--auth header --trusted-peer 127.0.0.0/8)
-    # Each start has a log of its own length: the ring is filled from it.
+    # The gateway fills its ring from the log, whose length differs at each start.
     on_server_core "$build_directory/gateway/rowbell-gateway" --database-url "$database_url" --redis-url "$redis_url" \
         --listen "127.0.0.1:$port" --max-connections 100000 "${way[@]}"
     until grep -q redis_up "$run/server.log" && grep -q stream_ready "$run/server.log"; do
@@ -117,7 +117,7 @@ start_better_sse() {
     load_arguments=(--port "$port" --path '/events?channel=%d' --publish "http:$port:/publish?channel=%d")
 }
 
-# Its streams are held open by an answer of the application, which here is an nginx that says so.
+# Pushpin holds a stream open when the application tells it to. Here nginx acts as the application.
 start_pushpin() {
     local backend offset
     backend=$(free_port)
@@ -161,8 +161,8 @@ END
     load_arguments=(--port "$port" --path '/events?channel=%d' --publish "pushpin:$control")
 }
 
-# load RESULT ARGUMENT...: runs the load on the server that was started; RESULT is set to its lines. What a competitor
-# lost is noted for losses(); ours may lose nothing.
+# load RESULT ARGUMENT...: runs the load against the started server, and sets RESULT to its output. Events lost by
+# other servers are recorded for losses(). Rowbell must lose none.
 load() {
     local -n result=$1
     local closed faults

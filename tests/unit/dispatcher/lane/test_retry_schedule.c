@@ -1,4 +1,4 @@
-// Who owns retries: the job's schedule (WEBHOOKS, "Retry, and who owns it").
+// The schedule of a job decides when it is retried.
 #include "dispatcher/lane/retry_schedule.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <string.h>
