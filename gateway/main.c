@@ -11,8 +11,8 @@
 #include "common/daemon/process.h"
 #include "common/http/http_server.h"
 #include "gateway/config.h"
-#include "gateway/http/events_endpoint.h"
-#include "gateway/http/receipts_endpoint.h"
+#include "gateway/http/events_route.h"
+#include "gateway/http/receipts_route.h"
 #include "gateway/metrics.h"
 #include "gateway/stream/replay.h"
 #include "gateway/stream/ring.h"
@@ -39,11 +39,11 @@ struct gateway {
     struct stream_source source;
     struct replay *replay;
     struct auth *auth;
-    struct receipts_endpoint *receipts;
+    struct receipts_route *receipts;
     struct subscribers *subscribers;
     struct admission *admission;
     struct egress_policy proxies;
-    struct events_endpoint endpoint;
+    struct events_route endpoint;
     struct http_server *server;
     uv_prepare_t before_poll;
     uv_check_t after_poll;
@@ -187,7 +187,7 @@ static void on_drained(void *arg) {
     }
     http_server_close(gateway->server, NULL, NULL);
     auth_close(gateway->auth); // answers who still waits: they come back to another gateway
-    receipts_endpoint_close(gateway->receipts);
+    receipts_route_close(gateway->receipts);
     subscribers_close(gateway->subscribers);
     replay_close(gateway->replay);
     gateway->source.close(gateway->source.feed);
@@ -230,7 +230,7 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
                                           .listen = config->listen,
                                           .max_connections = SPARE_CONNECTIONS,
                                           .arg = &gateway->endpoint,
-                                          .handle = events_endpoint_handle,
+                                          .handle = events_route_handle,
                                       },
                                       ret_error);
     if (!gateway->server) {
@@ -275,8 +275,8 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
                                                     .on_news = on_source_news,
                                                     .on_entry = on_source_entry,
                                                 });
-    gateway->receipts = receipts_endpoint_new(loop, config, gateway->auth, gateway->admission, &gateway->proxies);
-    gateway->endpoint = (struct events_endpoint){.config = config,
+    gateway->receipts = receipts_route_new(loop, config, gateway->auth, gateway->admission, &gateway->proxies);
+    gateway->endpoint = (struct events_route){.config = config,
                                                  .auth = gateway->auth,
                                                  .subscribers = gateway->subscribers,
                                                  .receipts = gateway->receipts,

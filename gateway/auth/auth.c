@@ -1,7 +1,7 @@
 #include "gateway/auth/auth.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
-#include "gateway/auth/auth_way.h"
+#include "gateway/auth/auth_method.h"
 #include "gateway/metrics.h"
 #include <assert.h>
 #include <stdlib.h>
@@ -9,7 +9,7 @@
 
 static const struct {
     const char *name;
-    const struct auth_way *way; // NULL: nobody is asked
+    const struct auth_method *way; // NULL: nobody is asked
 } ways[] = {
     {"none", NULL},
     {"jwt", &auth_jwt},
@@ -18,7 +18,7 @@ static const struct {
 };
 
 struct auth {
-    const struct auth_way *way;
+    const struct auth_method *way;
     void *self; // of the way
 };
 

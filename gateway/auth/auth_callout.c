@@ -15,7 +15,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/http/http_client.h"
-#include "gateway/auth/auth_way.h"
+#include "gateway/auth/auth_method.h"
 #include <math.h>
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -226,4 +226,4 @@ static bool check(void *self, const struct http_exchange *exchange, const struct
     return false;
 }
 
-const struct auth_way auth_callout = {start, check, stop};
+const struct auth_method auth_callout = {start, check, stop};

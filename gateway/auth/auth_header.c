@@ -4,7 +4,7 @@
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include "common/net/egress.h"
-#include "gateway/auth/auth_way.h"
+#include "gateway/auth/auth_method.h"
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -123,4 +123,4 @@ static bool check(void *self, const struct http_exchange *exchange, const struct
     return true;
 }
 
-const struct auth_way auth_header = {start, check, stop};
+const struct auth_method auth_header = {start, check, stop};

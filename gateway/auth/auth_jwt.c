@@ -4,7 +4,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "gateway/auth/auth_jwks.h"
-#include "gateway/auth/auth_way.h"
+#include "gateway/auth/auth_method.h"
 #include "gateway/auth/jwt.h"
 #include <openssl/crypto.h>
 #include <stdlib.h>
@@ -179,4 +179,4 @@ static bool check(void *self, const struct http_exchange *exchange, const struct
     return answered;
 }
 
-const struct auth_way auth_jwt = {start, check, stop};
+const struct auth_method auth_jwt = {start, check, stop};

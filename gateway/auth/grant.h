@@ -1,7 +1,7 @@
 // grant: what one credential admits to: scopes, tables, and until when. Filled by an auth way, then given to a stream.
 #pragma once
 #include "common/base/json_read.h"
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

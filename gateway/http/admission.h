@@ -1,7 +1,7 @@
 // admission: how much of this gateway one client may hold: how many streams one subject, one set of scopes and one
 // address, and how many requests of one address may wait for their auth. So that nobody who may enter fills it alone.
 //
-// Whoever is beyond a bound is told to come back later, as at the cap of all (events_endpoint.h).
+// Whoever is beyond a bound is told to come back later, as at the cap of all (events_route.h).
 #pragma once
 #include "gateway/auth/grant.h"
 #include "gateway/config.h"

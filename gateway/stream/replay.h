@@ -5,8 +5,8 @@
 #include "common/base/error.h"
 #include "gateway/stream/resume.h"
 #include "gateway/stream/stream_source.h"
-#include "gateway/subscribers/scope_index.h"
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/scope_index.h"
+#include "gateway/auth/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -8,8 +8,8 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/redis/stream_message.h"
-#include "gateway/subscribers/scope_index.h"
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/scope_index.h"
+#include "gateway/auth/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

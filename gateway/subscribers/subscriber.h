@@ -13,8 +13,8 @@
 #include "gateway/stream/replay.h"
 #include "gateway/stream/resume.h"
 #include "gateway/stream/ring.h"
-#include "gateway/subscribers/scope_index.h"
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/scope_index.h"
+#include "gateway/auth/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>

@@ -74,7 +74,7 @@ test_programs += {'gateway-integration': {
 }}
 
 test_programs += {'stream-integration': {
-  'sources': files('gateway/test_one_process.c'),
+  'sources': files('gateway/test_one_process.c', '../support/source_memory.c'),
   'links': [gateway],
 }}
 

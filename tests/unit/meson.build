@@ -75,7 +75,7 @@ test_programs += {'auth-unit': {
     'gateway/auth/main.c',
     'common/base/test_json_read.c',
     'gateway/auth/test_jwt.c',
-    'gateway/subscribers/test_scope_index.c',
+    'gateway/auth/test_scope_index.c',
   ),
   'links': [gateway],
 }}
@@ -90,6 +90,7 @@ test_programs += {'gateway-unit': {
     'gateway/stream/test_resume.c',
     'gateway/stream/test_ring.c',
     'gateway/stream/test_stream.c',
+    '../support/source_memory.c',
   ),
   'links': [gateway],
 }}

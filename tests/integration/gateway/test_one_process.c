@@ -4,7 +4,7 @@
 #include "common/base/clock.h"
 #include "gateway/metrics.h"
 #include "gateway/stream/replay.h"
-#include "gateway/stream/source_memory.h"
+#include "tests/support/source_memory.h"
 #include "gateway/stream/source_redis.h"
 #include "gateway/stream/stream.h"
 #include "gateway/subscribers/subscriber.h"

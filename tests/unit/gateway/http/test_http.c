@@ -1,9 +1,9 @@
 // The small pure parts of the HTTP side.
 #include "gateway/http/client_address.h"
 #include "gateway/http/cors.h"
-#include "gateway/http/events_endpoint.h"
+#include "gateway/http/events_route.h"
 #include "gateway/subscribers/drain.h"
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/table_filter.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 

@@ -1,6 +1,6 @@
 // stream.c on a log in memory and a time of its own: whatever Redis loses, repeats or reorders, the ring becomes the
 // log (G5, G6).
-#include "gateway/stream/source_memory.h"
+#include "tests/support/source_memory.h"
 #include "gateway/stream/stream.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"

@@ -1,4 +1,4 @@
-#include "gateway/http/events_endpoint.h"
+#include "gateway/http/events_route.h"
 #include "common/base/backoff.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
@@ -88,7 +88,7 @@ bool accept_allows(const char *accept, const char *type, const char *subtype) {
 
 // ---- answers ----
 
-static void respond_text(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void respond_text(struct events_route *endpoint, struct http_exchange *exchange,
                          const struct http_request *request, int status, const char *extra_headers, const char *text) {
     struct buffer headers = {0};
     buffer_text(&headers, "Cache-Control: no-store\r\n");
@@ -100,7 +100,7 @@ static void respond_text(struct events_endpoint *endpoint, struct http_exchange 
     buffer_free(&headers);
 }
 
-static void append_stream_head(const struct events_endpoint *endpoint, const struct http_request *request,
+static void append_stream_head(const struct events_route *endpoint, const struct http_request *request,
                                struct buffer *head) {
     buffer_text(head, "HTTP/1.1 200 OK\r\nDate: ");
     buffer_text(head, http_date_now());
@@ -115,7 +115,7 @@ static void on_socket_closed(uv_handle_t *handle) {
 }
 
 // The stream's head and no more than `body`. Not http_exchange_respond, which would say how long the body of a GET is.
-static void write_and_close(const struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void write_and_close(const struct events_route *endpoint, struct http_exchange *exchange,
                             const struct http_request *request, const struct buffer *body) {
     struct buffer text = {0};
     append_stream_head(endpoint, request, &text);
@@ -129,7 +129,7 @@ static void write_and_close(const struct events_endpoint *endpoint, struct http_
 }
 
 // 200, a time to come back, the end.
-static void refuse(const struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void refuse(const struct events_route *endpoint, struct http_exchange *exchange,
                    const struct http_request *request, const char *reason) {
     struct buffer body = {0};
     metric_add(METRIC_STREAM_OPENED, "refused", NULL, 1);
@@ -233,20 +233,20 @@ static void query_free(struct events_query *query) {
 }
 
 // NULL, or why no stream can be opened now.
-static const char *find_obstacle(const struct events_endpoint *endpoint) {
+static const char *find_obstacle(const struct events_route *endpoint) {
     if (!endpoint->open) {
         return "not_ready";
     }
     return subscribers_count(endpoint->subscribers) < (size_t)endpoint->config->max_connections ? NULL : "full";
 }
 
-static struct client_address client_of(const struct events_endpoint *endpoint, const struct http_exchange *exchange,
+static struct client_address client_of(const struct events_route *endpoint, const struct http_exchange *exchange,
                                        const struct http_request *request) {
     return client_address_of(http_exchange_peer(exchange), endpoint->proxies, endpoint->config->forwarded_header,
                              request);
 }
 
-static void respond_refused(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void respond_refused(struct events_route *endpoint, struct http_exchange *exchange,
                             const struct http_request *request, const struct auth_answer *answer) {
     char text[200];
     log_debug("stream_refused", LOG_INT("status", answer->status), LOG_TEXT("problem", answer->problem));
@@ -256,7 +256,7 @@ static void respond_refused(struct events_endpoint *endpoint, struct http_exchan
 }
 
 // Frees what the answer grants. The query stays the caller's.
-static void events_answered(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void events_answered(struct events_route *endpoint, struct http_exchange *exchange,
                             const struct http_request *request, struct events_query *query,
                             struct auth_answer *answer) {
     static struct buffer head; // kept for its memory
@@ -289,7 +289,7 @@ static void events_answered(struct events_endpoint *endpoint, struct http_exchan
 
 // A request that waits for its auth.
 struct waiting {
-    struct events_endpoint *endpoint;
+    struct events_route *endpoint;
     struct http_exchange *exchange;
     const struct http_request *request; // valid as long as the exchange is not answered
     struct events_query query;
@@ -305,7 +305,7 @@ static void on_auth(void *arg, struct auth_answer *answer) {
     free(waiting);
 }
 
-static void events_get(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void events_get(struct events_route *endpoint, struct http_exchange *exchange,
                        const struct http_request *request) {
     struct events_query query = {0};
     struct auth_answer answer;
@@ -340,7 +340,7 @@ static void events_get(struct events_endpoint *endpoint, struct http_exchange *e
     query_free(&query);
 }
 
-static void answer_options(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void answer_options(struct events_route *endpoint, struct http_exchange *exchange,
                            const struct http_request *request) {
     struct buffer headers = {0};
     buffer_text(&headers, "Allow: GET, HEAD, OPTIONS\r\n");
@@ -351,7 +351,7 @@ static void answer_options(struct events_endpoint *endpoint, struct http_exchang
 
 // ---- files ----
 
-static void file_get(struct events_endpoint *endpoint, struct http_exchange *exchange,
+static void file_get(struct events_route *endpoint, struct http_exchange *exchange,
                      const struct http_request *request, const struct static_file *file) {
     struct buffer headers = {0};
     buffer_text(&headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
@@ -365,11 +365,11 @@ static void file_get(struct events_endpoint *endpoint, struct http_exchange *exc
     buffer_free(&headers);
 }
 
-void events_endpoint_handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
-    struct events_endpoint *endpoint = arg;
+void events_route_handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
+    struct events_route *endpoint = arg;
     const struct static_file *file = static_file_find(request->path, endpoint->config->demo);
     bool is_events = strcmp(request->path, "/events") == 0;
-    bool is_receipt = receipts_endpoint_matches(request->path);
+    bool is_receipt = receipts_route_matches(request->path);
     if (auth_is_open(endpoint->auth) &&
         !allowed_host(&endpoint->config->allow_hosts, http_request_header(request, "host"))) {
         respond_text(
@@ -385,7 +385,7 @@ void events_endpoint_handle(void *arg, struct http_exchange *exchange, const str
     } else if (is_events) {
         events_get(endpoint, exchange, request);
     } else if (is_receipt) {
-        receipts_endpoint_get(endpoint->receipts, exchange, request);
+        receipts_route_get(endpoint->receipts, exchange, request);
     } else {
         file_get(endpoint, exchange, request, file);
     }

@@ -1,4 +1,4 @@
-#include "gateway/subscribers/table_filter.h"
+#include "gateway/auth/table_filter.h"
 #include "common/base/memory.h"
 #include "gateway/stream/sql_array.h"
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-#include "gateway/stream/source_memory.h"
+#include "tests/support/source_memory.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include <assert.h>

@@ -1,4 +1,4 @@
-#include "gateway/subscribers/scope_index.h"
+#include "gateway/auth/scope_index.h"
 #include "common/base/memory.h"
 #include "gateway/stream/sql_array.h"
 #include <assert.h>

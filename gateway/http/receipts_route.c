@@ -2,7 +2,7 @@
 // names a number in its range; when what was asked for is true, it is answered. What no NOTIFY tells (an index job that
 // ended, a rollback) is looked for every LOOK_MS as long as somebody waits for it. The failure modes: the database is
 // away (503), the receipt is not one (404), the wait ends (200 with what is known).
-#include "gateway/http/receipts_endpoint.h"
+#include "gateway/http/receipts_route.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/config.h"
@@ -34,7 +34,7 @@ static const char prefix[] = "/receipts/";
 
 struct waiter {
     struct waiter *prev, *next;
-    struct receipts_endpoint *endpoint;
+    struct receipts_route *endpoint;
     struct http_exchange *exchange;
     const struct http_request *request; // valid as long as the exchange is not answered
     char token[TOKEN_MOST_BYTES + 1];
@@ -51,7 +51,7 @@ struct waiter {
     struct admission_ticket place;
 };
 
-struct receipts_endpoint {
+struct receipts_route {
     uv_loop_t *loop;
     const struct gateway_config *config;
     struct auth *auth;
@@ -64,13 +64,13 @@ struct receipts_endpoint {
     uv_timer_t timer;
 };
 
-static void look(struct receipts_endpoint *endpoint);
+static void look(struct receipts_route *endpoint);
 
 // ---- Answers
 
 static void respond(struct waiter *waiter, int status, const char *content_type, const char *extra_headers,
                     const char *body, size_t length) {
-    const struct receipts_endpoint *endpoint = waiter->endpoint;
+    const struct receipts_route *endpoint = waiter->endpoint;
     struct buffer headers = {0};
     buffer_text(&headers, "Cache-Control: no-store\r\n");
     if (extra_headers) {
@@ -92,7 +92,7 @@ static void respond_text(struct waiter *waiter, int status, const char *extra_he
 }
 
 static void leave(struct waiter *waiter) {
-    struct receipts_endpoint *endpoint = waiter->endpoint;
+    struct receipts_route *endpoint = waiter->endpoint;
     DL_DELETE(endpoint->waiters, waiter);
     endpoint->waiting--;
     admission_give_back(endpoint->admission, &waiter->place);
@@ -143,10 +143,10 @@ static bool judge(struct waiter *waiter, const PGresult *rows, int row, uint64_t
     return false;
 }
 
-static void arm(struct receipts_endpoint *endpoint);
+static void arm(struct receipts_route *endpoint);
 
 static void on_states(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct receipts_endpoint *endpoint = arg;
+    struct receipts_route *endpoint = arg;
     struct waiter *waiter, *next;
     uint64_t now = clock_ms();
     int row = 0;
@@ -172,7 +172,7 @@ static void on_states(void *arg, const struct db_reply *reply, const struct erro
 }
 
 // Asks for all whose time has come.
-static void look(struct receipts_endpoint *endpoint) {
+static void look(struct receipts_route *endpoint) {
     uint64_t now = clock_ms();
     struct buffer tokens = {0};
     struct waiter *waiter;
@@ -203,7 +203,7 @@ static void on_timer(uv_timer_t *timer) {
     look(timer->data);
 }
 
-static void arm(struct receipts_endpoint *endpoint) {
+static void arm(struct receipts_route *endpoint) {
     uint64_t soonest = UINT64_MAX, now = clock_ms();
     const struct waiter *waiter;
     DL_FOREACH(endpoint->waiters, waiter) {
@@ -220,7 +220,7 @@ static void arm(struct receipts_endpoint *endpoint) {
 // The payload is numbers of events, separated by spaces. Who waits for one between the least and the greatest is looked
 // for at once, since that costs little whatever somebody else has sent.
 static void on_notify(void *arg, const char *channel, const char *payload) {
-    struct receipts_endpoint *endpoint = arg;
+    struct receipts_route *endpoint = arg;
     struct waiter *waiter;
     int64_t least = INT64_MAX, greatest = INT64_MIN;
     for (char *end; *payload; payload = end) {
@@ -307,13 +307,13 @@ static bool read_token(struct waiter *waiter, const char *token) {
 }
 
 static void on_conn_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    struct receipts_endpoint *endpoint = arg;
+    struct receipts_route *endpoint = arg;
     endpoint->conn = conn; // may come before db_conn_new has returned
     log_warn("receipts_database_down", LOG_TEXT("error", error->text));
 }
 
 static void on_conn_up(void *arg, struct db_conn *conn) {
-    struct receipts_endpoint *endpoint = arg;
+    struct receipts_route *endpoint = arg;
     struct waiter *waiter;
     endpoint->conn = conn;
     DL_FOREACH(endpoint->waiters, waiter) {
@@ -322,7 +322,7 @@ static void on_conn_up(void *arg, struct db_conn *conn) {
     look(endpoint);
 }
 
-static void connect_once(struct receipts_endpoint *endpoint) {
+static void connect_once(struct receipts_route *endpoint) {
     static const char *const channels[] = {"rowbell_fanned", NULL};
     const struct config_common *common = &endpoint->config->common;
     if (endpoint->conn) {
@@ -340,7 +340,7 @@ static void connect_once(struct receipts_endpoint *endpoint) {
 }
 
 static void admitted(struct waiter *waiter) {
-    struct receipts_endpoint *endpoint = waiter->endpoint;
+    struct receipts_route *endpoint = waiter->endpoint;
     bool room = endpoint->waiting < RECEIPTS_WAITERS_MOST;
     uint64_t now = clock_ms();
     waiter->until_ms = room ? now + (uint64_t)waiter->wait_ms : now;
@@ -356,7 +356,7 @@ static void admitted(struct waiter *waiter) {
 }
 
 static void auth_answered(struct waiter *waiter, struct auth_answer *answer) {
-    struct receipts_endpoint *endpoint = waiter->endpoint;
+    struct receipts_route *endpoint = waiter->endpoint;
     if (answer->verdict == AUTH_ADMITTED && !endpoint->closing) {
         struct client_address client = client_address_of(http_exchange_peer(waiter->exchange), endpoint->proxies,
                                                          endpoint->config->forwarded_header, waiter->request);
@@ -385,11 +385,11 @@ static void on_auth(void *arg, struct auth_answer *answer) {
     auth_answered(waiter, answer);
 }
 
-bool receipts_endpoint_matches(const char *path) {
+bool receipts_route_matches(const char *path) {
     return strncmp(path, prefix, sizeof prefix - 1) == 0;
 }
 
-void receipts_endpoint_get(struct receipts_endpoint *endpoint, struct http_exchange *exchange,
+void receipts_route_get(struct receipts_route *endpoint, struct http_exchange *exchange,
                            const struct http_request *request) {
     struct waiter *waiter = memory_alloc(sizeof *waiter);
     struct auth_answer answer;
@@ -411,10 +411,10 @@ void receipts_endpoint_get(struct receipts_endpoint *endpoint, struct http_excha
 
 // ---- Life
 
-struct receipts_endpoint *receipts_endpoint_new(uv_loop_t *loop, const struct gateway_config *config, struct auth *auth,
+struct receipts_route *receipts_route_new(uv_loop_t *loop, const struct gateway_config *config, struct auth *auth,
                                                 struct admission *admission, const struct egress_policy *proxies) {
-    struct receipts_endpoint *endpoint = memory_alloc(sizeof *endpoint);
-    *endpoint = (struct receipts_endpoint){
+    struct receipts_route *endpoint = memory_alloc(sizeof *endpoint);
+    *endpoint = (struct receipts_route){
         .loop = loop, .config = config, .auth = auth, .admission = admission, .proxies = proxies};
     uv_timer_init(loop, &endpoint->timer);
     endpoint->timer.data = endpoint;
@@ -426,11 +426,11 @@ static void on_timer_closed(uv_handle_t *handle) {
 }
 
 static void on_conn_closed(void *arg) {
-    struct receipts_endpoint *endpoint = arg;
+    struct receipts_route *endpoint = arg;
     uv_close((uv_handle_t *)&endpoint->timer, on_timer_closed);
 }
 
-void receipts_endpoint_close(struct receipts_endpoint *endpoint) {
+void receipts_route_close(struct receipts_route *endpoint) {
     if (!endpoint) {
         return;
     }

@@ -1,17 +1,17 @@
-// auth_way: what a way to authenticate offers to auth.c: each of auth_jwt.c, auth_callout.c and auth_header.c is one.
+// auth_method: what a way to authenticate offers to auth.c: each of auth_jwt.c, auth_callout.c and auth_header.c is one.
 #pragma once
 #include "gateway/auth/auth.h"
 
-struct auth_way {
+struct auth_method {
     void *(*start)(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error); // NULL: failed
     bool (*check)(void *self, const struct http_exchange *exchange, const struct http_request *request,
                   const char *ticket, struct auth_answer *ret_answer, auth_done *done, void *arg);
     void (*close)(void *self);
 };
 
-extern const struct auth_way auth_jwt;
-extern const struct auth_way auth_callout;
-extern const struct auth_way auth_header;
+extern const struct auth_method auth_jwt;
+extern const struct auth_method auth_callout;
+extern const struct auth_method auth_header;
 
 // For the ways. Each returns true, so that a check can end with it.
 bool auth_refuse(struct auth_answer *ret_answer, int status, const char *problem);

@@ -1,5 +1,5 @@
 // Who is found by an event's scope (G7), against a model that asks everybody.
-#include "gateway/subscribers/scope_index.h"
+#include "gateway/auth/scope_index.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/auth/tests.h"
 #include <stdio.h>
