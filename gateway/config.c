@@ -1,7 +1,6 @@
 #include "gateway/config.h"
 #include "common/net/egress.h"
 #include "common/redis/redis_conn.h"
-#include "gateway/http/cors.h"
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <stddef.h>
@@ -126,6 +125,26 @@ static bool check_proxies(const struct gateway_config *config, struct error *ret
     return true;
 }
 
+// RFC 6454, 6.2: scheme, host, optional port; lower case, no path, not even "/".
+static bool is_origin(const char *text) {
+    const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
+                       : strncmp(text, "http://", 7) == 0 ? text + 7
+                                                          : NULL;
+    return host && host[0] != '\0' && host[strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]")] == '\0';
+}
+
+bool gateway_config_check_origins(const struct config_list *origins, struct error *ret_error) {
+    for (size_t i = 0; i < origins->count; i++) {
+        if (!is_origin(origins->items[i])) {
+            return error_set(ret_error, ERROR_USAGE,
+                             "--cors-origin takes an origin such as https://app.example (lower case, no path, no *), "
+                             "not %s",
+                             origins->items[i]);
+        }
+    }
+    return true;
+}
+
 static void fill_in_bounds(struct gateway_config *config) {
     enum { LEAST = 8 };
     const struct {
@@ -155,7 +174,7 @@ bool gateway_config_check(struct gateway_config *config, struct error *ret_error
         !check_range("max-replay", config->max_replay, 0, REPLAY_MOST, ret_error) ||
         !check_range("buffer", config->buffer, 1, RING_MOST, ret_error) ||
         !check_range("max-connections", config->max_connections, 0, 10000000, ret_error) ||
-        !check_proxies(config, ret_error) || !cors_check(&config->cors_origins, ret_error)) {
+        !check_proxies(config, ret_error) || !gateway_config_check_origins(&config->cors_origins, ret_error)) {
         return false;
     }
     if (config->heartbeat_ms < 100 || config->retry_ms < 100) {

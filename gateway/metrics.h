@@ -8,3 +8,5 @@ enum gateway_metric {
 #undef METRIC
     GATEWAY_METRIC_COUNT
 };
+
+extern const struct metric gateway_metrics[GATEWAY_METRIC_COUNT];

@@ -1,14 +1,10 @@
-// auth_callout: the application decides. One GET per connection to its own URL, with the client's Cookie and
-// Authorization:
+// auth_callout: the application decides. Each connection causes one GET with the client's Cookie and Authorization.
 //
-//   200 {"scopes": ["acme"], "tables": ["posts"], "expires_in": 300, "subject": "7"}
-//                                                                       admitted: to these scopes, only these tables
-//                                                                       (absent: all), for so many seconds; subject:
-//                                                                       the user, whose streams are counted together
-//   401, 403                                                            refused with the same status
-//   anything else, and no answer in time                                come again later
+//   200 {"scopes": ["acme"], "tables": ["posts"], "expires_in": 300, "subject": "7"}   admitted (docs/auth.md)
+//   401, 403                       refused with the same status
+//   anything else, or a timeout    the client should try again later
 //
-// Calls in flight are bounded; a crowd that comes back at once is told to come a little later, and spreads.
+// Calls in flight are limited. Clients beyond the limit retry at different times.
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/json_read.h"
@@ -27,7 +23,7 @@ enum {
     LOG_EVERY_MS = 1000,
 };
 
-struct callout_way {
+struct callout_method {
     const struct gateway_config *config;
     struct http_client *client;
     struct egress_policy egress;
@@ -36,9 +32,8 @@ struct callout_way {
 };
 
 struct call {
-    struct callout_way *way;
-    auth_done *done;
-    void *arg;
+    struct callout_method *method;
+    struct auth_request *request;
     char *credential; // owned; "": none
 };
 
@@ -47,27 +42,27 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
         error_wrap(ret_error, "--callout-url");
         return NULL;
     }
-    struct callout_way *way = memory_alloc(sizeof *way);
-    // The operator names the place; it is usually a private one.
+    struct callout_method *method = memory_alloc(sizeof *method);
+    // The operator chose the URL, so private addresses are allowed.
     struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
-    egress_policy_init(&way->egress, &anywhere, NULL);
-    way->config = config;
-    way->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
-                                                                      .egress = &way->egress,
-                                                                      .max_connections = IN_FLIGHT_MOST + 16,
-                                                                      .ca_file = config->auth_ca_file});
-    return way;
+    egress_policy_init(&method->egress, &anywhere, NULL);
+    method->config = config;
+    method->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
+                                                                         .egress = &method->egress,
+                                                                         .max_connections = IN_FLIGHT_MOST + 16,
+                                                                         .ca_file = config->auth_ca_file});
+    return method;
 }
 
 static void on_client_closed(void *arg) {
-    struct callout_way *way = arg;
-    egress_policy_close(&way->egress);
-    free(way);
+    struct callout_method *method = arg;
+    egress_policy_close(&method->egress);
+    free(method);
 }
 
-static void stop(void *self) {
-    struct callout_way *way = self;
-    http_client_close(way->client, on_client_closed, way);
+static void stop(void *state) {
+    struct callout_method *method = state;
+    http_client_close(method->client, on_client_closed, method);
 }
 
 // ---- the answer ----
@@ -103,7 +98,7 @@ static bool read_lasts_ms(const struct json_value *expires_in, int64_t *ret_ms) 
     return true;
 }
 
-// Without one the credential stands for its holder.
+// Without a subject, the credential identifies the user.
 static bool read_subject(const struct json_value *subject, const char *credential, struct grant *grant) {
     bool absent = !subject || json_is(subject, JSON_NULL);
     if (!absent && !json_is(subject, JSON_STRING) && !json_is(subject, JSON_NUMBER)) {
@@ -117,18 +112,17 @@ static bool read_subject(const struct json_value *subject, const char *credentia
     return true;
 }
 
-static bool read_answer(const struct callout_way *way, const struct http_outcome *outcome, const char *credential,
-                        struct grant *grant, struct error *ret_error) {
+static bool read_answer(const struct callout_method *method, const struct http_outcome *outcome, const char *credential,
+                        struct grant *grant, int64_t *ret_lasts_ms, struct error *ret_error) {
     struct json_document *document = json_read(outcome->answer, outcome->answer_length, ret_error);
     if (!document) {
         return false;
     }
-    int64_t lasts_ms = 0;
     const struct json_value *root = json_root(document);
     bool read = json_is(root, JSON_OBJECT) &&
-                grant_add_scopes(grant, json_member(root, "scopes"), way->config->allow_all_scopes) &&
+                grant_add_scopes(grant, json_member(root, "scopes"), method->config->allow_all_scopes) &&
                 !grant->overflow && read_tables(json_member(root, "tables"), grant) &&
-                read_lasts_ms(json_member(root, "expires_in"), &lasts_ms) &&
+                read_lasts_ms(json_member(root, "expires_in"), ret_lasts_ms) &&
                 read_subject(json_member(root, "subject"), credential, grant);
     if (!read) {
         error_set(ret_error, ERROR_PROTOCOL,
@@ -137,44 +131,42 @@ static bool read_answer(const struct callout_way *way, const struct http_outcome
                   "text or number}",
                   GRANT_SCOPES_MAX);
     }
-    grant->end_ms = auth_end_ms(way->config, lasts_ms);
     json_free(document);
     return read;
 }
 
-// An application that is down fails for everybody at once: one line a second.
-static void log_failure(struct callout_way *way, const char *text) {
+// If the application is down, every call fails. So failures are logged once per second.
+static void fail(struct callout_method *method, struct auth_request *request, const char *text) {
     uint64_t now = clock_ms();
-    way->failures++;
-    if (way->logged_ms == 0 || now - way->logged_ms >= LOG_EVERY_MS) {
-        log_warn("callout_failed", LOG_TEXT("error", text), LOG_INT("failures", way->failures));
-        way->logged_ms = now;
-        way->failures = 0;
+    method->failures++;
+    if (method->logged_ms == 0 || now - method->logged_ms >= LOG_EVERY_MS) {
+        log_warn("callout_failed", LOG_TEXT("error", text), LOG_INT("failures", method->failures));
+        method->logged_ms = now;
+        method->failures = 0;
     }
+    auth_unavailable(request);
 }
 
 static void on_outcome(void *arg, const struct http_outcome *outcome) {
     struct call *call = arg;
-    struct auth_answer answer;
     struct grant grant = {0};
     struct error error;
-    auth_unavailable(&answer);
+    int64_t lasts_ms = 0;
     if (outcome->failure == HTTP_CANCELLED) {
-        // We are closing.
+        auth_unavailable(call->request); // the gateway is stopping
     } else if (outcome->failure != HTTP_OK) {
-        log_failure(call->way, outcome->error);
+        fail(call->method, call->request, outcome->error);
     } else if (outcome->status == 401 || outcome->status == 403) {
-        auth_refuse(&answer, outcome->status, "the application refused");
+        auth_refuse(call->request, outcome->status, "the application refused");
     } else if (outcome->status != 200) {
         error_set(&error, ERROR_PROTOCOL, "status %d", outcome->status);
-        log_failure(call->way, error.text);
-    } else if (read_answer(call->way, outcome, call->credential, &grant, &error)) {
-        answer = (struct auth_answer){.verdict = AUTH_ADMITTED, .grant = grant};
+        fail(call->method, call->request, error.text);
+    } else if (read_answer(call->method, outcome, call->credential, &grant, &lasts_ms, &error)) {
+        auth_admit(call->request, &grant, lasts_ms);
     } else {
         grant_free(&grant);
-        log_failure(call->way, error.text);
+        fail(call->method, call->request, error.text);
     }
-    call->done(call->arg, &answer);
     OPENSSL_cleanse(call->credential, strlen(call->credential));
     free(call->credential);
     free(call);
@@ -182,22 +174,22 @@ static void on_outcome(void *arg, const struct http_outcome *outcome) {
 
 // ---- the question ----
 
-static bool check(void *self, const struct http_exchange *exchange, const struct http_request *request,
-                  const char *ticket, struct auth_answer *ret_answer, auth_done *done, void *arg) {
-    struct callout_way *way = self;
+static void check(void *state, struct auth_request *request) {
+    struct callout_method *method = state;
     const char *authorization;
-    if (!auth_header_once(request, "authorization", &authorization)) {
-        return auth_refuse(ret_answer, 401, "there are two Authorization headers");
+    if (!auth_header_once(request->http, "authorization", &authorization)) {
+        auth_refuse(request, 401, "there are two Authorization headers");
+        return;
     }
-    if (http_client_in_flight(way->client) >= IN_FLIGHT_MOST) {
-        log_failure(way, "too many calls in flight");
-        return auth_unavailable(ret_answer);
+    if (http_client_in_flight(method->client) >= IN_FLIGHT_MOST) {
+        fail(method, request, "too many calls in flight");
+        return;
     }
     struct buffer cookies = {0};
     struct buffer lines[2] = {0};
     const char *headers[4] = {"accept: application/json"};
     size_t count = 1;
-    auth_cookies(request, &cookies);
+    auth_cookies(request->http, &cookies);
     if (cookies.length > 0) {
         buffer_format(&lines[0], "cookie: %s", cookies.bytes);
         headers[count++] = lines[0].bytes;
@@ -207,11 +199,11 @@ static bool check(void *self, const struct http_exchange *exchange, const struct
         headers[count++] = lines[1].bytes;
     }
     struct call *call = memory_alloc(sizeof *call);
-    *call = (struct call){way, done, arg, memory_copy_text(authorization ? authorization : buffer_cstr(&cookies))};
-    unsigned deadline_ms = (unsigned)way->config->callout_timeout_ms;
-    http_client_send(way->client,
+    *call = (struct call){method, request, memory_copy_text(authorization ? authorization : buffer_cstr(&cookies))};
+    unsigned deadline_ms = (unsigned)method->config->callout_timeout_ms;
+    http_client_send(method->client,
                      &(struct http_call){
-                         .url = way->config->callout_url,
+                         .url = method->config->callout_url,
                          .headers = headers,
                          .deadline_ms = deadline_ms,
                          .connect_ms = deadline_ms,
@@ -223,7 +215,6 @@ static bool check(void *self, const struct http_exchange *exchange, const struct
     buffer_free(&cookies);
     buffer_free(&lines[0]);
     buffer_free(&lines[1]);
-    return false;
 }
 
-const struct auth_method auth_callout = {start, check, stop};
+const struct auth_method auth_callout = {"callout", start, check, stop};

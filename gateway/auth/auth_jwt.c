@@ -1,5 +1,5 @@
-// auth_jwt: a JSON Web Token in `Authorization: Bearer`, `?ticket=` or a cookie. The first of these that is there
-// counts: a bad one is refused, whatever the others say.
+// auth_jwt: a JSON Web Token in `Authorization: Bearer`, `?ticket=` or a cookie, in this order. If the first token is
+// invalid, the answer is 401; the others are not tried.
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
@@ -13,7 +13,7 @@
 
 enum { PEM_MAX_BYTES = 256 * 1024 };
 
-struct jwt_way {
+struct jwt_method {
     const struct gateway_config *config;
     struct jwt_rules rules;
     struct jwt_keys keys;   // of a secret or PEM
@@ -23,18 +23,16 @@ struct jwt_way {
 // A token whose key is not known yet.
 struct pending {
     struct auth_jwks_waiter waiter;
-    struct jwt_way *way;
-    auth_done *done;
-    void *arg;
-    char token[];
+    struct jwt_method *method;
+    struct auth_request *request;
 };
 
 static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
-    struct jwt_way *way = memory_alloc(sizeof *way);
+    struct jwt_method *method = memory_alloc(sizeof *method);
     struct buffer pem = {0};
     bool started;
-    way->config = config;
-    way->rules = (struct jwt_rules){
+    method->config = config;
+    method->rules = (struct jwt_rules){
         .audience = config->jwt_audience,
         .issuer = config->jwt_issuer,
         .claim = config->jwt_claim,
@@ -43,28 +41,28 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
     };
     if (config->jwt_secret) {
         started =
-            jwt_keys_from_secret(&way->keys, config->jwt_secret, ret_error) || error_wrap(ret_error, "--jwt-secret");
+            jwt_keys_from_secret(&method->keys, config->jwt_secret, ret_error) || error_wrap(ret_error, "--jwt-secret");
     } else if (config->jwt_key) {
         started = (auth_file_read(config->jwt_key, PEM_MAX_BYTES, &pem, ret_error) &&
-                   jwt_keys_from_pem(&way->keys, buffer_cstr(&pem), pem.length, ret_error)) ||
+                   jwt_keys_from_pem(&method->keys, buffer_cstr(&pem), pem.length, ret_error)) ||
                   error_wrap(ret_error, "--jwt-key");
     } else {
-        way->jwks = auth_jwks_new(loop, config, ret_error);
-        started = way->jwks != NULL;
+        method->jwks = auth_jwks_new(loop, config, ret_error);
+        started = method->jwks != NULL;
     }
     buffer_free(&pem);
     if (!started) {
-        free(way);
+        free(method);
         return NULL;
     }
-    return way;
+    return method;
 }
 
-static void stop(void *self) {
-    struct jwt_way *way = self;
-    auth_jwks_close(way->jwks);
-    jwt_keys_free(&way->keys);
-    free(way);
+static void stop(void *state) {
+    struct jwt_method *method = state;
+    auth_jwks_close(method->jwks);
+    jwt_keys_free(&method->keys);
+    free(method);
 }
 
 // ---- the token ----
@@ -99,8 +97,8 @@ static bool find_cookie(const char *cookies, const char *name, struct buffer *re
     return true;
 }
 
-// Into an empty buffer; empty afterwards when there is none. NULL, or what is wrong.
-static const char *find_token(const struct jwt_way *way, const struct http_request *request, const char *ticket,
+// Copies the token, if there is one, into an empty buffer. Returns a problem, or NULL.
+static const char *find_token(const struct jwt_method *method, const struct http_request *request, const char *ticket,
                               struct buffer *ret_token) {
     const char *authorization;
     if (!auth_header_once(request, "authorization", &authorization)) {
@@ -116,67 +114,57 @@ static const char *find_token(const struct jwt_way *way, const struct http_reque
     }
     struct buffer cookies = {0};
     auth_cookies(request, &cookies);
-    bool clear = find_cookie(buffer_cstr(&cookies), way->config->jwt_cookie, ret_token);
+    bool clear = find_cookie(buffer_cstr(&cookies), method->config->jwt_cookie, ret_token);
     buffer_free(&cookies);
     return clear ? NULL : "there are two cookies of that name";
 }
 
-// JWT_UNKNOWN_KEY leaves *ret_answer alone.
-static enum jwt_verdict check_token(const struct jwt_way *way, const char *token, struct auth_answer *ret_answer) {
+// Answers the request. Returns false, without an answer, if the token's key is unknown.
+static bool try_answer(const struct jwt_method *method, struct auth_request *request) {
+    const struct jwt_keys *keys = method->jwks ? auth_jwks_keys(method->jwks) : &method->keys;
+    struct buffer token = {0};
     struct grant grant = {0};
-    int64_t end_ms;
-    int64_t now_ms = clock_wall_us() / 1000;
-    const char *problem;
-    enum jwt_verdict verdict = jwt_check(token, way->jwks ? auth_jwks_keys(way->jwks) : &way->keys, &way->rules, now_ms,
-                                         &grant, &end_ms, &problem);
+    int64_t end_ms = 0, now_ms = clock_wall_us() / 1000;
+    enum jwt_verdict verdict = JWT_REFUSED;
+    const char *problem = find_token(method, request->http, request->ticket, &token);
+    if (!problem && token.length > 0) {
+        verdict = jwt_check(token.bytes, keys, &method->rules, now_ms, &grant, &end_ms, &problem);
+        OPENSSL_cleanse(token.bytes, token.length);
+    }
     if (verdict == JWT_VALID) {
-        grant.end_ms = auth_end_ms(way->config, end_ms - now_ms);
-        *ret_answer = (struct auth_answer){.verdict = AUTH_ADMITTED, .grant = grant};
-        return verdict;
+        auth_admit(request, &grant, end_ms - now_ms);
+    } else if (verdict == JWT_REFUSED) {
+        auth_refuse(request, 401, problem ? problem : "a token is needed");
     }
     grant_free(&grant);
-    if (verdict == JWT_REFUSED) {
-        auth_refuse(ret_answer, 401, problem);
-    }
-    return verdict;
+    buffer_free(&token);
+    return verdict != JWT_UNKNOWN_KEY;
 }
 
 static void on_keys(struct auth_jwks_waiter *waiter, bool fresh) {
     struct pending *pending = (struct pending *)waiter; // its first member
-    struct auth_answer answer;
-    if (check_token(pending->way, pending->token, &answer) == JWT_UNKNOWN_KEY) {
-        // Without having seen the set, nobody knows that the key is not in it.
+    if (!try_answer(pending->method, pending->request)) {
+        // Only a fresh set proves that the key does not exist.
         if (fresh) {
-            auth_refuse(&answer, 401, "the token's key is not known");
+            auth_refuse(pending->request, 401, "the token's key is not known");
         } else {
-            auth_unavailable(&answer);
+            auth_unavailable(pending->request);
         }
     }
-    pending->done(pending->arg, &answer);
-    OPENSSL_cleanse(pending->token, strlen(pending->token));
     free(pending);
 }
 
-static bool check(void *self, const struct http_exchange *exchange, const struct http_request *request,
-                  const char *ticket, struct auth_answer *ret_answer, auth_done *done, void *arg) {
-    struct jwt_way *way = self;
-    struct buffer token = {0};
-    bool answered = true;
-    const char *problem = find_token(way, request, ticket, &token);
-    if (problem || token.length == 0) {
-        auth_refuse(ret_answer, 401, problem ? problem : "a token is needed");
-    } else if (check_token(way, buffer_cstr(&token), ret_answer) == JWT_UNKNOWN_KEY) {
-        struct pending *pending = memory_alloc(sizeof *pending + token.length + 1);
-        *pending = (struct pending){.waiter.done = on_keys, .way = way, .done = done, .arg = arg};
-        memcpy(pending->token, buffer_cstr(&token), token.length);
-        answered = !auth_jwks_wait(way->jwks, &pending->waiter);
-        if (answered) {
-            free(pending);
-            auth_unavailable(ret_answer);
-        }
+static void check(void *state, struct auth_request *request) {
+    struct jwt_method *method = state;
+    if (try_answer(method, request)) {
+        return;
     }
-    buffer_free(&token);
-    return answered;
+    struct pending *pending = memory_alloc(sizeof *pending);
+    *pending = (struct pending){.waiter.done = on_keys, .method = method, .request = request};
+    if (!auth_jwks_wait(method->jwks, &pending->waiter)) {
+        free(pending);
+        auth_unavailable(request);
+    }
 }
 
-const struct auth_method auth_jwt = {start, check, stop};
+const struct auth_method auth_jwt = {"jwt", start, check, stop};

@@ -1,6 +1,6 @@
 #include "gateway/auth/scope_index.h"
 #include "common/base/memory.h"
-#include "gateway/stream/sql_array.h"
+#include "common/db/db_array.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +15,7 @@ struct seat {
     struct seat *prev, *next; // of scope->seats
 };
 
-// A scope that somebody may see. Freed with its last seat.
+// A scope with at least one member. Freed with its last seat.
 struct scope {
     struct seat *seats;
     UT_hash_handle hh;
@@ -25,7 +25,7 @@ struct scope {
 struct scope_index {
     bool unscoped;
     struct scope *scopes;
-    struct seat *sees_every; // seats of those who see every scope; their scope is NULL
+    struct seat *sees_every; // members that see every scope; these seats have no scope
 };
 
 struct scope_rights {
@@ -183,15 +183,14 @@ uint64_t scope_rights_end_ms(const struct scope_rights *rights) {
     return rights ? rights->end_ms : 0;
 }
 
-bool scope_rights_see_every_scope(const struct scope_rights *rights) {
-    return !rights || rights->every_scope;
-}
-
-void scope_rights_append_array(const struct scope_rights *rights, struct buffer *buffer) {
-    buffer_char(buffer, '{');
-    for (size_t i = 0; i < rights->count; i++) {
-        sql_array_append(buffer, rights->seats[i].scope->name);
-        buffer_char(buffer, ',');
+const char *scope_rights_array(const struct scope_rights *rights, struct buffer *array) {
+    if (!rights || rights->every_scope) {
+        return NULL;
     }
-    buffer_text(buffer, "\"*\"}");
+    db_array_begin(array);
+    for (size_t i = 0; i < rights->count; i++) {
+        db_array_text(array, rights->seats[i].scope->name);
+    }
+    db_array_text(array, "*");
+    return db_array_end(array);
 }

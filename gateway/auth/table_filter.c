@@ -1,6 +1,6 @@
 #include "gateway/auth/table_filter.h"
 #include "common/base/memory.h"
-#include "gateway/stream/sql_array.h"
+#include "common/db/db_array.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,8 +32,8 @@ bool table_filter_holds(const struct table_filter *filter, const char *name) {
     if (!filter || !name) {
         return true;
     }
-    for (const char *n = filter->names; n < filter->names + filter->size; n += strlen(n) + 1) {
-        if (strcmp(n, name) == 0) {
+    for (const char *listed = filter->names; listed < filter->names + filter->size; listed += strlen(listed) + 1) {
+        if (strcmp(listed, name) == 0) {
             return true;
         }
     }
@@ -46,24 +46,24 @@ void table_filter_narrow(struct table_filter **filter, const struct table_filter
     }
     struct table_filter *narrowed = NULL;
     table_filter_add_none(&narrowed);
-    for (const char *n = allowed->names; n < allowed->names + allowed->size; n += strlen(n) + 1) {
-        if (table_filter_holds(*filter, n)) {
-            table_filter_add(&narrowed, n);
+    for (const char *listed = allowed->names; listed < allowed->names + allowed->size; listed += strlen(listed) + 1) {
+        if (table_filter_holds(*filter, listed)) {
+            table_filter_add(&narrowed, listed);
         }
     }
     table_filter_free(*filter);
     *filter = narrowed;
 }
 
-void table_filter_append_array(const struct table_filter *filter, struct buffer *buffer) {
-    buffer_char(buffer, '{');
-    for (const char *n = filter->names; n < filter->names + filter->size; n += strlen(n) + 1) {
-        if (n != filter->names) {
-            buffer_char(buffer, ',');
-        }
-        sql_array_append(buffer, n);
+const char *table_filter_array(const struct table_filter *filter, struct buffer *array) {
+    if (!filter) {
+        return NULL;
     }
-    buffer_char(buffer, '}');
+    db_array_begin(array);
+    for (const char *listed = filter->names; listed < filter->names + filter->size; listed += strlen(listed) + 1) {
+        db_array_text(array, listed);
+    }
+    return db_array_end(array);
 }
 
 void table_filter_free(struct table_filter *filter) {

@@ -8,11 +8,10 @@ struct table_filter;
 
 // Adds a name to *filter, making the filter at the first one. Duplicates are dropped.
 void table_filter_add(struct table_filter **filter, const char *name);
-// A NULL name is everybody's.
-void table_filter_add_none(struct table_filter **filter); // makes one that holds no table, unless there is one
-bool table_filter_holds(const struct table_filter *filter, const char *name);
-// Drops from *filter what is not in `allowed` (NULL: nothing). What is left may be a filter without a name: no table.
+void table_filter_add_none(struct table_filter **filter);                     // replaces NULL by an empty filter
+bool table_filter_holds(const struct table_filter *filter, const char *name); // every filter holds the name NULL
+// Replaces *filter by its intersection with `allowed`. The result may be empty.
 void table_filter_narrow(struct table_filter **filter, const struct table_filter *allowed);
-// PostgreSQL text[] literal; for replay's statement.
-void table_filter_append_array(const struct table_filter *filter, struct buffer *buffer);
+// Returns a text[] literal, as a view into `array`. Returns NULL for all tables.
+const char *table_filter_array(const struct table_filter *filter, struct buffer *array);
 void table_filter_free(struct table_filter *filter);

@@ -1,26 +1,6 @@
 #include "gateway/http/cors.h"
 #include <string.h>
 
-// RFC 6454, 6.2: scheme, host, optional port; lower case, no path, not even "/".
-static bool is_origin(const char *text) {
-    const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
-                       : strncmp(text, "http://", 7) == 0 ? text + 7
-                                                          : NULL;
-    return host && host[0] != '\0' && host[strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]")] == '\0';
-}
-
-bool cors_check(const struct config_list *origins, struct error *ret_error) {
-    for (size_t i = 0; i < origins->count; i++) {
-        if (!is_origin(origins->items[i])) {
-            return error_set(ret_error, ERROR_USAGE,
-                             "--cors-origin takes an origin such as https://app.example (lower case, no path, no *), "
-                             "not %s",
-                             origins->items[i]);
-        }
-    }
-    return true;
-}
-
 void cors_append_headers(const struct config_list *origins, const char *origin, bool preflight, struct buffer *buffer) {
     if (origins->count == 0) {
         return;

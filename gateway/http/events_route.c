@@ -1,392 +1,178 @@
 #include "gateway/http/events_route.h"
 #include "common/base/backoff.h"
 #include "common/base/log.h"
-#include "common/base/memory.h"
-#include "common/base/random.h"
-#include "gateway/http/allowed_host.h"
 #include "gateway/http/cors.h"
 #include "gateway/http/parameter_name.h"
-#include "gateway/http/static_files.h"
 #include "gateway/metrics.h"
-#include "gateway/stream/frame.h"
-#include "gateway/stream/resume.h"
-#include <openssl/crypto.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
-// Requests that wait for their auth, in all and of one address: each holds its parser, 20 KiB.
-enum { WAITING_MOST = 2048, WAITING_OF_ONE_MOST = 256 };
+// Limits on requests that wait for auth. Each holds its parser, 20 KiB.
+enum { IN_AUTH_MOST = 2048, IN_AUTH_PER_ADDRESS_MOST = 256 };
 
-static const char text_plain[] = "text/plain; charset=utf-8";
-// no-transform: a proxy that compresses would also buffer. X-Accel-Buffering: nginx passes each event on at once.
-static const char stream_headers[] = "\r\nContent-Type: text/event-stream; charset=utf-8\r\n"
-                                     "Cache-Control: no-store, no-transform\r\nX-Accel-Buffering: no\r\n";
+struct events_request {
+    struct route_request route;
+    struct subscriber_request stream; // owns its tables until the stream opens
+};
 
-// ---- Accept ----
-
-static const char *skip_space(const char *text) {
-    return text + strspn(text, " \t");
-}
-
-// Whether the parameters of one media range (up to ',' or the end) give it a weight of zero.
-static bool weight_is_zero(const char *parameters, size_t length) {
-    for (size_t i = 0; i + 2 < length; i++) {
-        if (parameters[i] != ';') {
-            continue;
-        }
-        const char *name = skip_space(parameters + i + 1);
-        if ((name[0] == 'q' || name[0] == 'Q') && name[1] == '=') {
-            size_t digits = strspn(name + 2, "0.");
-            char after = name[2 + digits];
-            return digits > 0 && !(after >= '1' && after <= '9');
+bool accept_allows_stream(const char *accept) {
+    static const char *const ranges[] = {"text/event-stream", "text/*", "*/*"}; // the most specific one decides
+    if (!accept || accept[strspn(accept, " \t")] == '\0') {
+        return true;
+    }
+    for (size_t i = 0; i < sizeof ranges / sizeof ranges[0]; i++) {
+        size_t length = strlen(ranges[i]);
+        for (const char *at = accept; at; at = strchr(at, ',')) {
+            at += strspn(at, ", \t");
+            if (strcspn(at, " \t;,") != length || strncasecmp(at, ranges[i], length) != 0) {
+                continue;
+            }
+            for (at += strcspn(at, ";,"); *at == ';'; at += strcspn(at, ";,")) {
+                at += strspn(at, "; \t");
+                if (strncasecmp(at, "q=", 2) == 0) {
+                    return strspn(at + 2, "0.") == 0 || strtod(at + 2, NULL) > 0;
+                }
+            }
+            return true;
         }
     }
     return false;
 }
 
-// 0: does not name the type, 1: by */*, 2: by type/*, 3: exactly.
-static int range_precision(const char *range, size_t length, const char *type, const char *subtype) {
-    size_t type_length = strlen(type);
-    size_t subtype_length = strlen(subtype);
-    if (length == 3 && memcmp(range, "*/*", 3) == 0) {
-        return 1;
+static bool take_parameter(struct route_request *route, const char *name, const char *value, struct error *ret_error) {
+    struct subscriber_request *stream = &((struct events_request *)route)->stream;
+    if (strcmp(name, "table") == 0) {
+        table_filter_add(&stream->tables, value);
+        return value[0] != '\0' || error_set(ret_error, ERROR_USAGE, "query parameter table is empty");
     }
-    if (length < type_length + 2 || strncasecmp(range, type, type_length) != 0 || range[type_length] != '/') {
-        return 0;
+    if (strcmp(name, "ping") == 0) {
+        stream->ping = strcmp(value, "1") == 0;
+        return stream->ping || strcmp(value, "0") == 0 ||
+               error_set(ret_error, ERROR_USAGE, "query parameter ping takes 0 or 1");
     }
-    const char *rest = range + type_length + 1;
-    size_t rest_length = length - type_length - 1;
-    if (rest_length == 1 && rest[0] == '*') {
-        return 2;
-    }
-    return rest_length == subtype_length && strncasecmp(rest, subtype, subtype_length) == 0 ? 3 : 0;
-}
-
-bool accept_allows(const char *accept, const char *type, const char *subtype) {
-    if (!accept || *skip_space(accept) == '\0') {
+    // Polyfills spell this name in many ways. They add it to a URL that may already have an older position.
+    if (parameter_name_same(name, "last_event_id") || parameter_name_same(name, "evs_last_event_id")) {
+        stream->ask = resume_ask_newer(stream->ask, resume_ask_parse(value));
         return true;
     }
-    int best = 0; // the most precise range decides
-    bool allowed = false;
-    while (*accept != '\0') {
-        const char *range = skip_space(accept);
-        size_t length = strcspn(range, " \t;,");
-        const char *parameters = range + length;
-        size_t parameters_length = strcspn(parameters, ",");
-        int precision = range_precision(range, length, type, subtype);
-        if (precision > best) {
-            best = precision;
-            allowed = !weight_is_zero(parameters, parameters_length);
-        }
-        accept = parameters + parameters_length;
-        accept += *accept == ',';
+    const char *advice = parameter_name_near(name, "table")   ? "the filter is table=NAME"
+                         : parameter_name_near(name, "scope") ? "scopes are what the credential grants, not a parameter"
+                                                              : NULL;
+    if (advice) {
+        struct buffer quoted = {0};
+        buffer_json_string(&quoted, name, strnlen(name, 100));
+        error_set(ret_error, ERROR_USAGE, "query parameter %.200s is none of ours: %s", quoted.bytes, advice);
+        buffer_free(&quoted);
     }
-    return allowed;
+    return !advice; // parameters of other tools are ignored
 }
 
-// ---- answers ----
+// Returns a buffer that is reused by the next call. The body has no length and no chunks: it ends with the connection.
+static struct buffer *stream_head(const struct route_request *route) {
+    static struct buffer head;
+    buffer_clear(&head);
+    buffer_text(&head, "HTTP/1.1 200 OK\r\nDate: ");
+    buffer_text(&head, http_date_now());
+    // no-transform: a proxy that compresses would also buffer. X-Accel-Buffering: nginx passes each event on at once.
+    buffer_text(&head, "\r\nContent-Type: text/event-stream; charset=utf-8\r\n"
+                       "Cache-Control: no-store, no-transform\r\nX-Accel-Buffering: no\r\n");
+    const char *origin = http_request_header(route->auth.http, "origin");
+    cors_append_headers(&route->routes->config->cors_origins, origin, false, &head);
+    buffer_text(&head, "Connection: close\r\n\r\n");
+    return &head;
+}
 
-static void respond_text(struct events_route *endpoint, struct http_exchange *exchange,
-                         const struct http_request *request, int status, const char *extra_headers, const char *text) {
-    struct buffer headers = {0};
-    buffer_text(&headers, "Cache-Control: no-store\r\n");
-    if (extra_headers) {
-        buffer_text(&headers, extra_headers);
+static bool is_head(const struct route_request *route) {
+    return strcmp(route->auth.http->method, "HEAD") == 0;
+}
+
+static void on_closed(uv_handle_t *tcp) {
+    free(tcp);
+}
+
+// Answers with a stream that ends at once. obstacle: why it cannot stay open; NULL for a successful HEAD.
+static void respond_and_close(const struct route_request *route, const char *obstacle) {
+    struct buffer *text = stream_head(route);
+    if (obstacle) {
+        metric_add(METRIC_STREAM_OPENED, "refused", NULL, 1);
+        metric_add(METRIC_STREAM_REFUSED, obstacle, NULL, 1);
     }
-    cors_append_headers(&endpoint->config->cors_origins, http_request_header(request, "origin"), false, &headers);
-    http_exchange_respond(exchange, status, text_plain, headers.bytes, text, strlen(text));
-    buffer_free(&headers);
-}
-
-static void append_stream_head(const struct events_route *endpoint, const struct http_request *request,
-                               struct buffer *head) {
-    buffer_text(head, "HTTP/1.1 200 OK\r\nDate: ");
-    buffer_text(head, http_date_now());
-    buffer_text(head, stream_headers);
-    cors_append_headers(&endpoint->config->cors_origins, http_request_header(request, "origin"), false, head);
-    // No length and no chunks: the stream ends with the connection.
-    buffer_text(head, "Connection: close\r\n\r\n");
-}
-
-static void on_socket_closed(uv_handle_t *handle) {
-    free(handle);
-}
-
-// The stream's head and no more than `body`. Not http_exchange_respond, which would say how long the body of a GET is.
-static void write_and_close(const struct events_route *endpoint, struct http_exchange *exchange,
-                            const struct http_request *request, const struct buffer *body) {
-    struct buffer text = {0};
-    append_stream_head(endpoint, request, &text);
-    buffer_append(&text, body->bytes, body->length);
-    uv_tcp_t *socket = http_exchange_take(exchange);
-    uv_buf_t buf = uv_buf_init(text.bytes, (unsigned)text.length);
-    // A new connection's send buffer is empty; if it fails all the same, the client comes back by itself.
-    uv_try_write((uv_stream_t *)socket, &buf, 1);
-    uv_close((uv_handle_t *)socket, on_socket_closed);
-    buffer_free(&text);
-}
-
-// 200, a time to come back, the end.
-static void refuse(const struct events_route *endpoint, struct http_exchange *exchange,
-                   const struct http_request *request, const char *reason) {
-    struct buffer body = {0};
-    metric_add(METRIC_STREAM_OPENED, "refused", NULL, 1);
-    metric_add(METRIC_STREAM_REFUSED, reason, NULL, 1);
-    if (strcmp(request->method, "HEAD") != 0) {
-        frame_append_retry(&body, jitter_ms((uint64_t)endpoint->config->retry_ms, 0.5, random_unit()));
+    if (!is_head(route)) {
+        frame_append_retry(text, jitter_ms((uint64_t)route->routes->config->retry_ms, 0.5, random_unit()));
     }
-    write_and_close(endpoint, exchange, request, &body);
-    buffer_free(&body);
+    uv_tcp_t *tcp = http_exchange_take(route->auth.exchange);
+    // A new connection's send buffer is empty. If the write still fails, the client reconnects.
+    uv_try_write((uv_stream_t *)tcp, &(uv_buf_t){.base = text->bytes, .len = text->length}, 1);
+    uv_close((uv_handle_t *)tcp, on_closed);
 }
 
-// ---- GET /events ----
-
-struct events_query {
-    struct table_filter *tables; // owned
-    struct resume_ask ask;       // the newest that a parameter shows
-    char *ticket;                // owned, NULL if absent; of --auth jwt
-    bool ping;
-    char problem[300]; // "" while there is none
-};
-
-static bool take_table(struct events_query *query, const char *value) {
-    if (value[0] == '\0') {
-        snprintf(query->problem, sizeof query->problem, "query parameter table is empty");
-        return false;
-    }
-    table_filter_add(&query->tables, value);
-    return true;
-}
-
-static bool take_last_event_id(struct events_query *query, const char *value) {
-    // A polyfill adds where it is to the URL that it was given, which may say where it began.
-    query->ask = resume_ask_newer(query->ask, resume_ask_parse(value));
-    return true;
-}
-
-static bool take_ticket(struct events_query *query, const char *value) {
-    if (query->ticket) {
-        snprintf(query->problem, sizeof query->problem, "query parameter ticket is given twice");
-        return false;
-    }
-    query->ticket = memory_copy_text(value);
-    return true;
-}
-
-static bool take_ping(struct events_query *query, const char *value) {
-    if (strcmp(value, "0") != 0 && strcmp(value, "1") != 0) {
-        snprintf(query->problem, sizeof query->problem, "query parameter ping takes 0 or 1");
-        return false;
-    }
-    query->ping = value[0] == '1';
-    return true;
-}
-
-static const struct {
-    const char *name;
-    bool (*take)(struct events_query *query, const char *value);
-    bool any_spelling; // lastEventId, Last-Event-ID: polyfills let people choose
-} parameters[] = {
-    {"table", take_table, false},
-    {"last_event_id", take_last_event_id, true},
-    {"evs_last_event_id", take_last_event_id, true}, // of the npm package eventsource-polyfill
-    {"ping", take_ping, false},
-    {"ticket", take_ticket, false},
-};
-
-static const struct {
-    const char *name, *advice;
-} filters[] = {
-    {"table", "the filter is table=NAME"},
-    {"scope", "scopes are what the credential grants, not a parameter"},
-};
-
-static bool on_parameter(void *arg, const char *name, const char *value) {
-    struct events_query *query = arg;
-    for (size_t i = 0; i < sizeof parameters / sizeof parameters[0]; i++) {
-        if (parameters[i].any_spelling ? parameter_name_same(name, parameters[i].name)
-                                       : strcmp(name, parameters[i].name) == 0) {
-            return parameters[i].take(query, value);
-        }
-    }
-    for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
-        if (parameter_name_near(name, filters[i].name)) {
-            struct buffer quoted = {0};
-            buffer_json_string(&quoted, name, strnlen(name, 100));
-            snprintf(query->problem, sizeof query->problem, "query parameter %.200s is none of ours: %s", quoted.bytes,
-                     filters[i].advice);
-            buffer_free(&quoted);
-            return false;
-        }
-    }
-    return true; // another tool's
-}
-
-static void query_free(struct events_query *query) {
-    table_filter_free(query->tables);
-    if (query->ticket) {
-        OPENSSL_cleanse(query->ticket, strlen(query->ticket));
-    }
-    free(query->ticket);
-}
-
-// NULL, or why no stream can be opened now.
-static const char *find_obstacle(const struct events_route *endpoint) {
-    if (!endpoint->open) {
+// Returns why no stream can be opened now, or NULL.
+static const char *find_obstacle(const struct routes *routes) {
+    if (!routes->open) {
         return "not_ready";
     }
-    return subscribers_count(endpoint->subscribers) < (size_t)endpoint->config->max_connections ? NULL : "full";
+    return subscribers_count(routes->sockets.subscribers) < (size_t)routes->config->max_connections ? NULL : "full";
 }
 
-static struct client_address client_of(const struct events_route *endpoint, const struct http_exchange *exchange,
-                                       const struct http_request *request) {
-    return client_address_of(http_exchange_peer(exchange), endpoint->proxies, endpoint->config->forwarded_header,
-                             request);
+static void request_free(struct events_request *request) {
+    table_filter_free(request->stream.tables);
+    route_request_free(&request->route);
 }
 
-static void respond_refused(struct events_route *endpoint, struct http_exchange *exchange,
-                            const struct http_request *request, const struct auth_answer *answer) {
-    char text[200];
-    log_debug("stream_refused", LOG_INT("status", answer->status), LOG_TEXT("problem", answer->problem));
-    snprintf(text, sizeof text, "%s\n", answer->problem);
-    respond_text(endpoint, exchange, request, answer->status,
-                 answer->status == 401 ? "WWW-Authenticate: Bearer realm=\"rowbell\"\r\n" : NULL, text);
-}
-
-// Frees what the answer grants. The query stays the caller's.
-static void events_answered(struct events_route *endpoint, struct http_exchange *exchange,
-                            const struct http_request *request, struct events_query *query,
-                            struct auth_answer *answer) {
-    static struct buffer head; // kept for its memory
-    struct client_address client = client_of(endpoint, exchange, request);
+static void on_auth(struct auth_request *auth, const struct auth_answer *answer) {
+    struct events_request *request = (struct events_request *)auth;
+    struct routes *routes = request->route.routes;
+    struct client_address client = route_client(&request->route);
     struct admission_ticket ticket;
-    const char *obstacle = answer->verdict == AUTH_UNAVAILABLE ? "auth" : find_obstacle(endpoint);
-    bool refused = answer->verdict == AUTH_REFUSED, is_head = strcmp(request->method, "HEAD") == 0;
-    buffer_clear(&head);
-    bool taken = !refused && !obstacle && !is_head &&
-                 admission_take(endpoint->admission, &answer->grant, &client, &ticket, &obstacle);
-    if (refused) {
-        respond_refused(endpoint, exchange, request, answer);
-    } else if (obstacle) {
-        refuse(endpoint, exchange, request, obstacle);
-    } else if (!taken) {
-        write_and_close(endpoint, exchange, request, &head);
+    const char *obstacle = answer->verdict == AUTH_ADMITTED ? find_obstacle(routes) : "auth";
+    routes->streams_in_auth--;
+    admission_give_back(routes->admission, &request->route.place);
+    if (answer->verdict == AUTH_REFUSED) {
+        log_debug("stream_refused", LOG_INT("status", answer->status), LOG_TEXT("problem", answer->problem));
+        route_fail(&request->route, answer->status, answer->problem);
+    } else if (obstacle || is_head(&request->route) ||
+               !admission_take(routes->admission, answer->grant, &client, &ticket, &obstacle)) {
+        respond_and_close(&request->route, obstacle);
     } else {
-        // The first connection of a browser cannot send the header, hence the parameter; on reconnects the header is
-        // newer.
-        const char *header = http_request_header(request, "last-event-id");
-        struct resume_ask ask = header && header[0] != '\0' ? resume_ask_parse(header) : query->ask;
-        table_filter_narrow(&query->tables, answer->grant.tables);
-        append_stream_head(endpoint, request, &head);
-        subscriber_open(endpoint->subscribers, http_exchange_take(exchange), &head, &ask, &answer->grant, query->tables,
-                        query->ping, &ticket);
-        query->tables = NULL;
-    }
-    grant_free(&answer->grant);
-}
-
-// A request that waits for its auth.
-struct waiting {
-    struct events_route *endpoint;
-    struct http_exchange *exchange;
-    const struct http_request *request; // valid as long as the exchange is not answered
-    struct events_query query;
-    struct admission_ticket ticket;
-};
-
-static void on_auth(void *arg, struct auth_answer *answer) {
-    struct waiting *waiting = arg;
-    waiting->endpoint->waiting_count--;
-    admission_give_back(waiting->endpoint->admission, &waiting->ticket);
-    events_answered(waiting->endpoint, waiting->exchange, waiting->request, &waiting->query, answer);
-    query_free(&waiting->query);
-    free(waiting);
-}
-
-static void events_get(struct events_route *endpoint, struct http_exchange *exchange,
-                       const struct http_request *request) {
-    struct events_query query = {0};
-    struct auth_answer answer;
-    const char *obstacle = find_obstacle(endpoint);
-    if (!http_query_each(request->query, on_parameter, &query)) {
-        char text[sizeof query.problem + 2];
-        snprintf(text, sizeof text, "%s\n", query.problem[0] ? query.problem : "malformed query string");
-        respond_text(endpoint, exchange, request, 400, NULL, text);
-    } else if (!accept_allows(http_request_header(request, "accept"), "text", "event-stream")) {
-        respond_text(endpoint, exchange, request, 406, NULL, "this is a stream of text/event-stream\n");
-    } else if (obstacle || endpoint->waiting_count == WAITING_MOST) {
-        // Before anybody is asked: an application must not pay for our overload.
-        refuse(endpoint, exchange, request, obstacle ? obstacle : "asking");
-    } else {
-        struct client_address client = client_of(endpoint, exchange, request);
-        struct waiting *waiting = memory_alloc(sizeof *waiting);
-        *waiting = (struct waiting){.endpoint = endpoint, .exchange = exchange, .request = request, .query = query};
-        if (!admission_ask(endpoint->admission, &client, WAITING_OF_ONE_MOST, &waiting->ticket)) {
-            free(waiting);
-            refuse(endpoint, exchange, request, "asking");
-            query_free(&query);
-            return;
+        // A browser's first connection can only use the parameter. When it reconnects, the header is newer.
+        const char *header = http_request_header(auth->http, "last-event-id");
+        if (header && header[0] != '\0') {
+            request->stream.ask = resume_ask_parse(header);
         }
-        if (!auth_check(endpoint->auth, exchange, request, query.ticket, &answer, on_auth, waiting)) {
-            endpoint->waiting_count++;
-            return; // on_auth frees
-        }
-        admission_give_back(endpoint->admission, &waiting->ticket);
-        free(waiting);
-        events_answered(endpoint, exchange, request, &query, &answer);
+        request->stream.head = stream_head(&request->route);
+        request->stream.grant = answer->grant;
+        table_filter_narrow(&request->stream.tables, answer->grant->tables);
+        stream_socket_open(&routes->sockets, http_exchange_take(auth->exchange), &request->stream, ticket);
+        request->stream.tables = NULL;
     }
-    query_free(&query);
+    request_free(request);
 }
 
-static void answer_options(struct events_route *endpoint, struct http_exchange *exchange,
-                           const struct http_request *request) {
-    struct buffer headers = {0};
-    buffer_text(&headers, "Allow: GET, HEAD, OPTIONS\r\n");
-    cors_append_headers(&endpoint->config->cors_origins, http_request_header(request, "origin"), true, &headers);
-    http_exchange_respond(exchange, 204, NULL, headers.bytes, "", 0);
-    buffer_free(&headers);
-}
-
-// ---- files ----
-
-static void file_get(struct events_route *endpoint, struct http_exchange *exchange,
-                     const struct http_request *request, const struct static_file *file) {
-    struct buffer headers = {0};
-    buffer_text(&headers, "Cache-Control: no-cache\r\nX-Content-Type-Options: nosniff\r\n");
-    if (file->demo) {
-        buffer_text(&headers, "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; "
-                              "img-src data:; "
-                              "connect-src 'self'; base-uri 'none'; frame-ancestors 'none'\r\n");
+// Returns false after it has answered. These checks come before auth, so that our overload costs the application
+// nothing.
+static bool may_ask_auth(struct route_request *route) {
+    if (!accept_allows_stream(http_request_header(route->auth.http, "accept"))) {
+        route_fail(route, 406, "this is a stream of text/event-stream");
+        return false;
     }
-    cors_append_headers(&endpoint->config->cors_origins, http_request_header(request, "origin"), false, &headers);
-    http_exchange_respond(exchange, 200, file->content_type, headers.bytes, file->file->bytes, file->file->length);
-    buffer_free(&headers);
+    struct client_address client = route_client(route);
+    const char *obstacle = find_obstacle(route->routes);
+    if (obstacle || route->routes->streams_in_auth == IN_AUTH_MOST ||
+        !admission_ask(route->routes->admission, &client, IN_AUTH_PER_ADDRESS_MOST, &route->place)) {
+        respond_and_close(route, obstacle ? obstacle : "asking");
+        return false;
+    }
+    return true;
 }
 
-void events_route_handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
-    struct events_route *endpoint = arg;
-    const struct static_file *file = static_file_find(request->path, endpoint->config->demo);
-    bool is_events = strcmp(request->path, "/events") == 0;
-    bool is_receipt = receipts_route_matches(request->path);
-    if (auth_is_open(endpoint->auth) &&
-        !allowed_host(&endpoint->config->allow_hosts, http_request_header(request, "host"))) {
-        respond_text(
-            endpoint, exchange, request, 403, NULL,
-            "this Host is not one of the gateway's: with --auth none it is localhost, an IP address, or a name "
-            "that --allow-host gives\n");
-    } else if (!is_events && !is_receipt && !file) {
-        respond_text(endpoint, exchange, request, 404, NULL, "nothing here; the stream is at /events\n");
-    } else if (strcmp(request->method, "OPTIONS") == 0) {
-        answer_options(endpoint, exchange, request);
-    } else if (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0) {
-        respond_text(endpoint, exchange, request, 405, "Allow: GET, HEAD, OPTIONS\r\n", "only GET, HEAD and OPTIONS\n");
-    } else if (is_events) {
-        events_get(endpoint, exchange, request);
-    } else if (is_receipt) {
-        receipts_route_get(endpoint->receipts, exchange, request);
+void events_route_get(const struct route_request *incoming) {
+    struct events_request *request = route_request_keep(incoming, sizeof *request);
+    if (route_read_query(&request->route, take_parameter) && may_ask_auth(&request->route)) {
+        incoming->routes->streams_in_auth++;
+        request->route.auth.done = on_auth;
+        auth_check(incoming->routes->auth, &request->route.auth);
     } else {
-        file_get(endpoint, exchange, request, file);
+        request_free(request);
     }
 }

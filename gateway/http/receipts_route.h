@@ -1,26 +1,15 @@
-// receipts_route: GET /receipts/{token}?wait=2s&for=index: what became of the changes of one transaction
-// (docs/receipts.md).
+// receipts_route: GET /receipts/{token}?wait=2s&for=index reports the progress of one transaction (docs/receipts.md).
 //
-// It answers as soon as they are fanned out (for=index: and indexed), at the end of the wait, or at once when too many
-// wait already. Waiters share one connection and one LISTEN; one statement looks for all of them. A connection is
-// opened with the first request, so a gateway that nobody asks has none.
+// It answers when the changes are fanned out (for=index: and indexed), when the wait ends, or at once if too many
+// requests wait. All waiters share one statement and one connection, which the first request opens.
 #pragma once
-#include "common/http/http_server.h"
-#include "gateway/auth/auth.h"
-#include "gateway/config.h"
-#include "gateway/http/admission.h"
-#include <stdbool.h>
-#include <uv.h>
+#include "gateway/http/route.h"
 
-enum { RECEIPTS_WAITERS_MOST = 64, RECEIPTS_WAIT_MOST_MS = 30000 };
+#define RECEIPTS_PATH "/receipts/"
 
-struct receipts_route;
-
-struct receipts_route *receipts_route_new(uv_loop_t *loop, const struct gateway_config *config, struct auth *auth,
-                                                struct admission *admission,
-                                                const struct egress_policy *proxies); // borrows both
-bool receipts_route_matches(const char *path);                                     // is it a receipt's?
-void receipts_route_get(struct receipts_route *endpoint, struct http_exchange *exchange,
-                           const struct http_request *request);
-// Waiters are answered with what is known. After auth_close. NULL is allowed.
-void receipts_route_close(struct receipts_route *endpoint);
+struct receipts_route *receipts_route_new(uv_loop_t *loop, const struct gateway_config *config); // keeps config
+void receipts_route_get(const struct route_request *incoming);
+// Answers the waiters with 503. Call it after auth_close.
+void receipts_route_close(struct receipts_route *receipts);
+// Call it after the loop has ended, because auth may answer until then.
+void receipts_route_free(struct receipts_route *receipts);

@@ -2,12 +2,9 @@
 #include <assert.h>
 
 static const char *const reason_names[RESET_REASON_COUNT] = {
-    [RESET_HISTORY_EXPIRED] = "history_expired",
-    [RESET_ID_UNREADABLE] = "id_unreadable",
-    [RESET_ID_AHEAD] = "id_ahead",
-    [RESET_REPLAY_LIMIT] = "replay_limit",
-    [RESET_STREAM_REWOUND] = "stream_rewound",
-    [RESET_STREAM_DAMAGED] = "stream_damaged",
+#define REASON(id, name, meaning) name,
+#include "gateway/stream/reset_reasons.def"
+#undef REASON
 };
 
 const char *reset_reason_name(enum reset_reason reason) {
@@ -39,7 +36,7 @@ struct resume_ask resume_ask_newer(struct resume_ask a, struct resume_ask b) {
     return second ? b : a;
 }
 
-enum reset_reason resume_absence(int64_t position, int64_t oldest, int64_t newest) {
+static enum reset_reason reason_for_absence(int64_t position, int64_t oldest, int64_t newest) {
     if (position < oldest) {
         return RESET_HISTORY_EXPIRED;
     }
@@ -51,11 +48,11 @@ struct resume_decision resume_decide(int64_t asked, int64_t head, size_t max_rep
         return (struct resume_decision){.kind = RESUME_LAGGING};
     }
     if (!facts->holds) {
-        // Another gateway may have shown it the primary's newest, which a copy does not have yet.
+        // Another gateway may have sent a position that this standby does not have yet.
         if (asked > facts->newest && !facts->primary) {
             return (struct resume_decision){.kind = RESUME_LAGGING};
         }
-        return (struct resume_decision){RESUME_RESET, resume_absence(asked, facts->oldest, facts->newest)};
+        return (struct resume_decision){RESUME_RESET, reason_for_absence(asked, facts->oldest, facts->newest)};
     }
     if (facts->missed > max_replay || facts->over_budget) {
         return (struct resume_decision){RESUME_RESET, RESET_REPLAY_LIMIT};

@@ -1,18 +1,18 @@
-// The happy path is: connect, LISTEN, ask for the installation's id, then on_up. The failure mode is the connection:
-// db_conn answers what is in flight with an error, and who asked asks again.
+// The happy path is: connect, LISTEN, read the installation's id, then on_up. If a connection is lost, its reads fail
+// and the core repeats them.
 //
-// Three connections: one follows the log, one reads what clients missed, so that a crowd that reconnects does not hold
-// up the following, and one, opened when it is first needed, asks the primary when the second is a copy.
+// There are three connections. One follows the log. One reads what clients missed, so that many reconnecting clients do
+// not delay live events. One is opened on demand to ask the primary when the second leads to a standby.
 #include "gateway/stream/source_log.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/db/db_array.h"
 #include "common/db/db_conn.h"
+#include "common/db/db_row.h"
 #include "gateway/sql.h"
-#include "gateway/stream/log_rows.h"
-#include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 enum { READ_DEADLINE_MS = 10000, KEEPALIVE_MS = 10000, ROWS_LOOKED_AT_MOST = 50000 };
@@ -20,35 +20,18 @@ enum { READ_DEADLINE_MS = 10000, KEEPALIVE_MS = 10000, ROWS_LOOKED_AT_MOST = 500
 struct source_log {
     struct stream_listener listener;
     uv_loop_t *loop;
-    char *url;        // owned
-    char *direct_url; // owned, NULL: url is the primary's
+    const char *url;
+    const char *direct_url; // NULL: url leads to the primary
     struct db_conn *follow;
     struct db_conn *missed;
     struct db_conn *primary; // NULL until needed
-    int open;                // connections, once closing
 };
 
-// What a read needs to hand its answer on.
-struct read {
-    stream_page_done *page_done;
-    stream_position_done *position_done;
-    stream_missed_done *missed_done;
+struct pending_read {
+    stream_read_done *done;
     stream_keys_done *keys_done;
     void *arg;
 };
-
-static struct read *read_new(struct read read) {
-    struct read *kept = memory_alloc(sizeof *kept);
-    *kept = read;
-    return kept;
-}
-
-// A number as a statement's parameter: a view that lives as long as the block it stands in.
-#define NUMBER(value) number_text((char[24]){0}, (int64_t)(value))
-static const char *number_text(char *ret_text, int64_t value) {
-    snprintf(ret_text, 24, "%" PRId64, value);
-    return ret_text;
-}
 
 // ---- connections ----
 
@@ -82,7 +65,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 }
 
 static void on_read_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    // The first connection's failure ends the process, which says it in one line.
+    // If the first attempt fails, the process exits and logs that error itself.
     log_write(first ? LOG_DEBUG : LOG_WARN, "replay_database_down", LOG_FIELDS(LOG_TEXT("error", error->text)));
 }
 
@@ -120,185 +103,136 @@ static bool feed_is_up(void *arg) {
     return db_conn_is_up(source->follow);
 }
 
-static void on_closed(void *arg) {
-    struct source_log *source = arg;
-    if (--source->open == 0) {
-        free(source->url);
-        free(source->direct_url);
-        free(source);
-    }
-}
-
 static void feed_close(void *arg) {
     struct source_log *source = arg;
-    source->open = 3;
-    db_conn_close(source->follow, on_closed, source);
-    db_conn_close(source->missed, on_closed, source);
-    db_conn_close(source->primary, on_closed, source);
+    struct closing *closing = closing_begin(free, source, NULL, NULL);
+    db_conn_close(source->follow, closing_done, closing_add(closing));
+    db_conn_close(source->missed, closing_done, closing_add(closing));
+    db_conn_close(source->primary, closing_done, closing_add(closing));
+    closing_done(closing);
 }
 
-// ---- following ----
+// ---- reads ----
 
 static uint64_t port_now_ms(void *arg) {
     return clock_ms();
 }
 
-static void on_position(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct read *read = arg;
-    read->position_done(read->arg, error ? 0 : log_row_int(reply->results[0], 0, 0), error);
-    free(read);
-}
-
-static void port_begin(void *arg, size_t depth, stream_position_done *done, void *done_arg) {
-    struct source_log *source = arg;
-    const char *values[] = {NUMBER(STREAM_ID), NUMBER(depth)};
-    db_query(source->follow, &sql_log_begin, 2, values, READ_DEADLINE_MS, on_position,
-             read_new((struct read){.position_done = done, .arg = done_arg}));
-}
-
 static void on_keys(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct read *read = arg;
+    struct pending_read *pending = arg;
     struct stream_keys keys = {0};
     for (int row = 0; !error && row < PQntuples(reply->results[0]); row++) {
         stream_keys_add(&keys, PQgetvalue(reply->results[0], row, 0), PQgetvalue(reply->results[0], row, 1));
     }
-    read->keys_done(read->arg, error ? NULL : &keys, error);
+    pending->keys_done(pending->arg, error ? NULL : &keys, error);
     stream_keys_clear(&keys);
-    free(read);
+    free(pending);
 }
 
 static void port_read_keys(void *arg, stream_keys_done *done, void *done_arg) {
     struct source_log *source = arg;
-    db_query(source->follow, &sql_stream_keys, 0, NULL, READ_DEADLINE_MS, on_keys,
-             read_new((struct read){.keys_done = done, .arg = done_arg}));
+    struct pending_read *pending = memory_alloc(sizeof *pending);
+    *pending = (struct pending_read){.keys_done = done, .arg = done_arg};
+    db_query(source->follow, &sql_stream_keys, 0, NULL, READ_DEADLINE_MS, on_keys, pending);
 }
 
-// The entries of a result from this column on; returns owned.
-static struct stream_entry *entries_new(const PGresult *result, int column, size_t *ret_count) {
-    int rows = PQntuples(result);
-    struct stream_entry *entries = memory_alloc((size_t)rows * sizeof *entries);
-    *ret_count = 0;
-    for (int row = 0; row < rows; row++) {
-        if (log_row_entry(result, row, column, &entries[*ret_count])) {
-            ++*ret_count;
-        }
+// A result is one position, or it has facts about the log and then the columns of an entry. Only the statements of
+// READ_MISSED have all the facts. entries has room for every row.
+static struct stream_page page_of(const PGresult *result, struct stream_entry *entries) {
+    enum { HOLDS, OLDEST, NEWEST, OVER_BUDGET, HOLDS_HEAD, PRIMARY, ALL_FACTS };
+    enum { POSITION, PREV, SCOPE, NAME, KEY, OP, ENTRY_COLUMNS };
+    if (PQnfields(result) == 1) {
+        return (struct stream_page){.position = db_int64(result, 0, 0)};
     }
-    return entries;
-}
-
-static void on_page(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct read *read = arg;
-    if (error) {
-        read->page_done(read->arg, NULL, error);
-        free(read);
-        return;
-    }
-    const PGresult *result = reply->results[0];
+    int facts = PQnfields(result) - ENTRY_COLUMNS;
     struct stream_page page = {
-        .holds = log_row_bool(result, 0, 0),
-        .oldest = log_row_int(result, 0, 1),
-        .newest = log_row_int(result, 0, 2),
+        .holds = db_bool(result, 0, HOLDS),
+        .oldest = db_int64(result, 0, OLDEST),
+        .newest = db_int64(result, 0, NEWEST),
+        .over_budget = facts == ALL_FACTS && db_bool(result, 0, OVER_BUDGET),
+        .holds_head = facts == ALL_FACTS && db_bool(result, 0, HOLDS_HEAD),
+        .primary = facts == ALL_FACTS && db_bool(result, 0, PRIMARY),
+        .entries = entries,
     };
-    struct stream_entry *entries = entries_new(result, 3, &page.count);
-    page.entries = entries;
-    read->page_done(read->arg, &page, NULL);
-    free(entries);
-    free(read);
-}
-
-static void port_read_after(void *arg, int64_t position, size_t limit, stream_page_done *done, void *done_arg) {
-    struct source_log *source = arg;
-    const char *values[] = {NUMBER(STREAM_ID), NUMBER(position), NUMBER(limit)};
-    db_query(source->follow, &sql_log_after, 3, values, READ_DEADLINE_MS, on_page,
-             read_new((struct read){.page_done = done, .arg = done_arg}));
-}
-
-static void port_newest_held(void *arg, const int64_t *positions, size_t count, stream_position_done *done,
-                             void *done_arg) {
-    struct source_log *source = arg;
-    struct buffer array = {0};
-    for (size_t i = 0; i < count; i++) {
-        buffer_format(&array, "%c%" PRId64, i == 0 ? '{' : ',', positions[i]);
+    for (int row = 0; row < PQntuples(result) && !PQgetisnull(result, row, facts + POSITION); row++) {
+        entries[page.count++] = (struct stream_entry){
+            .position = db_int64(result, row, facts + POSITION),
+            .prev = db_int64(result, row, facts + PREV),
+            .scope = db_text(result, row, facts + SCOPE),
+            .name = PQgetvalue(result, row, facts + NAME),
+            .key = db_text(result, row, facts + KEY),
+            .op = PQgetvalue(result, row, facts + OP),
+        };
     }
-    buffer_char(&array, '}');
-    const char *values[] = {NUMBER(STREAM_ID), array.bytes};
-    db_query(source->follow, &sql_log_newest_held, 2, values, READ_DEADLINE_MS, on_position,
-             read_new((struct read){.position_done = done, .arg = done_arg}));
-    buffer_free(&array);
+    return page;
 }
 
-// ---- what a client missed ----
-
-static void on_missed(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct read *read = arg;
+static void on_read(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct pending_read *pending = arg;
     if (error) {
-        read->missed_done(read->arg, NULL, error);
-        free(read);
-        return;
+        pending->done(pending->arg, NULL, error);
+    } else {
+        struct stream_entry *entries = memory_alloc((size_t)PQntuples(reply->results[0]) * sizeof *entries);
+        struct stream_page page = page_of(reply->results[0], entries);
+        pending->done(pending->arg, &page, NULL);
+        free(entries);
     }
-    const PGresult *result = reply->results[0];
-    struct stream_missed missed = {
-        .holds = log_row_bool(result, 0, 0),
-        .oldest = log_row_int(result, 0, 1),
-        .newest = log_row_int(result, 0, 2),
-        .over_budget = log_row_bool(result, 0, 3),
-        .holds_head = log_row_bool(result, 0, 4),
-        .primary = log_row_bool(result, 0, 5),
-    };
-    struct stream_entry *entries = entries_new(result, 6, &missed.count);
-    missed.entries = entries;
-    read->missed_done(read->arg, &missed, NULL);
-    free(entries);
-    free(read);
+    free(pending);
 }
 
-static void port_read_missed(void *arg, const struct stream_missed_ask *ask, stream_missed_done *done, void *done_arg) {
-    struct source_log *source = arg;
-    struct db_conn *conn = source->missed;
-    struct buffer tables = {0};
-    struct buffer scopes = {0};
-    bool listed = !scope_rights_see_every_scope(ask->rights);
-    const char *unscoped = scope_rights_see(ask->rights, NULL) ? "t" : "f";
-    if (ask->primary && source->direct_url) {
-        if (!source->primary) {
-            source->primary = connect_for_reads(source, true);
-        }
-        conn = source->primary;
+static void read_missed(struct source_log *source, const struct stream_read *read, struct pending_read *pending) {
+    struct buffer tables = {0}, scopes = {0};
+    bool primary = read->primary && source->direct_url;
+    if (primary && !source->primary) {
+        source->primary = connect_for_reads(source, true);
     }
-    if (ask->tables) {
-        table_filter_append_array(ask->tables, &tables);
-    }
-    if (listed) {
-        scope_rights_append_array(ask->rights, &scopes);
-    }
-    const char *values[] = {NUMBER(STREAM_ID),
-                            NUMBER(ask->after),
-                            NUMBER(ask->head),
-                            NUMBER(ask->limit),
-                            tables.bytes,
-                            NUMBER(ROWS_LOOKED_AT_MOST),
-                            listed ? scopes.bytes : unscoped,
+    const char *listed = scope_rights_array(read->rights, &scopes);
+    const char *unscoped = scope_rights_see(read->rights, NULL) ? "t" : "f";
+    const char *values[] = {DB_INT(STREAM_ID),
+                            DB_INT(read->after),
+                            DB_INT(read->head),
+                            DB_INT(read->limit),
+                            table_filter_array(read->tables, &tables),
+                            DB_INT(ROWS_LOOKED_AT_MOST),
+                            listed ? listed : unscoped,
                             unscoped};
-    db_query(conn, listed ? &sql_replay_scoped : &sql_replay, listed ? 8 : 7, values, READ_DEADLINE_MS, on_missed,
-             read_new((struct read){.missed_done = done, .arg = done_arg}));
+    db_query(primary ? source->primary : source->missed, listed ? &sql_replay_scoped : &sql_replay, listed ? 8 : 7,
+             values, READ_DEADLINE_MS, on_read, pending);
     buffer_free(&tables);
     buffer_free(&scopes);
 }
 
+static void port_read(void *arg, const struct stream_read *read, stream_read_done *done, void *done_arg) {
+    struct source_log *source = arg;
+    struct pending_read *pending = memory_alloc(sizeof *pending);
+    *pending = (struct pending_read){.done = done, .arg = done_arg};
+    if (read->kind == READ_MISSED) {
+        read_missed(source, read, pending);
+    } else if (read->kind == READ_AFTER) {
+        db_query(source->follow, &sql_log_after, DB_VALUES(DB_INT(STREAM_ID), DB_INT(read->after), DB_INT(read->limit)),
+                 READ_DEADLINE_MS, on_read, pending);
+    } else if (read->kind == READ_BEGIN) {
+        db_query(source->follow, &sql_log_begin, DB_VALUES(DB_INT(STREAM_ID), DB_INT(read->limit)), READ_DEADLINE_MS,
+                 on_read, pending);
+    } else {
+        struct buffer positions = {0};
+        db_array_begin(&positions);
+        for (size_t i = 0; i < read->limit; i++) {
+            db_array_int(&positions, read->positions[i]);
+        }
+        db_query(source->follow, &sql_log_newest_held, DB_VALUES(DB_INT(STREAM_ID), db_array_end(&positions)),
+                 READ_DEADLINE_MS, on_read, pending);
+        buffer_free(&positions);
+    }
+}
+
 struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url) {
     struct source_log *source = memory_alloc(sizeof *source);
-    *source = (struct source_log){
-        .loop = loop,
-        .url = memory_copy_text(url),
-        .direct_url = direct_url ? memory_copy_text(direct_url) : NULL,
-    };
+    *source = (struct source_log){.loop = loop, .url = url, .direct_url = direct_url};
     return (struct stream_source){
         .arg = source,
         .now_ms = port_now_ms,
-        .begin = port_begin,
-        .read_after = port_read_after,
-        .newest_held = port_newest_held,
-        .read_missed = port_read_missed,
+        .read = port_read,
         .read_keys = port_read_keys,
         .feed = source,
         .start = feed_start,

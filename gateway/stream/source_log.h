@@ -1,12 +1,11 @@
-// source_log: the stream's log in PostgreSQL, alone: LISTEN for news, and reads.
+// source_log: the stream's log in PostgreSQL. Its feed is LISTEN.
 //
-// With direct_url the log is followed there, and url, which may be a pooler or a standby, answers what clients missed;
-// where a copy cannot decide, the direct one is asked.
+// With direct_url, the log is followed there, and replays are read from url, which may be a pooler or a standby.
 #pragma once
 #include "gateway/stream/stream_source.h"
 #include <uv.h>
 
 enum { STREAM_ID = 1 }; // the stream `default`
 
-struct stream_source source_log_new(uv_loop_t *loop, const char *url,
-                                    const char *direct_url); // direct_url: may be NULL
+// Keeps both URLs; direct_url may be NULL.
+struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url);

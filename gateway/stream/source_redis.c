@@ -1,14 +1,14 @@
-// The happy path is: the log comes up and says the installation, its channel is subscribed to, entries are pushed as
-// they come. The failure modes are: a link that is down (redis_conn tries again by itself) and one that is up in TCP
-// and delivers nothing, because of a failover behind it, say. What arrives is the judge: while the log brings what this
-// link should have brought the log is compared as often as without Redis, and when that goes on the link is opened
-// anew.
+// The happy path is: the log reports the installation's id, we subscribe to its channel, and entries are pushed as they
+// arrive. The failure modes are a link that is down (redis_conn reconnects) and a link that is up but delivers nothing,
+// for example after a Redis failover. While reads find entries that Redis did not deliver, the log is polled. If that
+// continues, the link is reopened.
 //
-// Redis is no trusted party: what no key of the installation has signed is counted and dropped. It is not news either,
-// so that a flood of forged messages costs a hash each, and no read of the log.
+// Redis is not trusted. A message without a valid signature is counted and dropped. It does not count as a hint, so a
+// forged message costs one hash and no read.
 #include "gateway/stream/source_redis.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/redis/redis_conn.h"
@@ -16,8 +16,8 @@
 #include "gateway/stream/stream.h"
 #include <stdlib.h>
 
-// How often the log must have been first, with nothing from Redis in between, until the link counts as dead. A
-// dispatcher that publishes nothing (no --redis-url) looks the same, hence not more often than every REOPEN_MS.
+// The link counts as dead after MISSES_MOST misses in a row. A dispatcher without --redis-url looks the same, so the
+// link is reopened at most once per REOPEN_MS.
 enum { MISSES_MOST = 3, REOPEN_MS = 30000 };
 // A new key signs 30 s after it was made (rowbell.stream_signing_key), so that it is known here by then.
 enum { KEYS_MS = 5000, REJECTED_LOG_MS = 60000 };
@@ -26,8 +26,7 @@ struct source_redis {
     struct stream_source log; // owned
     struct stream_listener listener;
     uv_loop_t *loop;
-    char *url;     // owned
-    char *ca_file; // owned, NULL: the system's
+    const char *url, *ca_file;
     int stream_id;
     struct redis_conn *conn; // NULL until the installation is known
     struct buffer message;   // messages are read in place
@@ -39,10 +38,9 @@ struct source_redis {
     uv_timer_t keys_timer;
     uint64_t rejected; // since it was logged
     uint64_t rejected_logged_ms;
-    int open; // the connection and the timer, once closing
 };
 
-static void tell_change(struct source_redis *source) {
+static void report_change(struct source_redis *source) {
     source->listener.on_change(source->listener.arg);
 }
 
@@ -76,7 +74,7 @@ static void on_message(void *arg, const char *bytes, size_t length) {
     bool delivers_again = source->misses > 0;
     source->misses = 0;
     if (delivers_again) {
-        tell_change(source);
+        report_change(source);
     }
 }
 
@@ -85,14 +83,14 @@ static void on_redis_up(void *arg) {
     source->misses = 0;
     log_info("redis_up");
     metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 1);
-    tell_change(source);
+    report_change(source);
 }
 
 static void on_redis_down(void *arg, const struct error *error) {
     struct source_redis *source = arg;
     log_warn("redis_down", LOG_TEXT("error", error->text));
     metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 0);
-    tell_change(source);
+    report_change(source);
 }
 
 static void feed_overlooked(void *arg, size_t count) {
@@ -103,7 +101,7 @@ static void feed_overlooked(void *arg, size_t count) {
     }
     uint64_t now = clock_ms();
     if (source->misses++ == 0) {
-        tell_change(source);
+        report_change(source);
     }
     if (source->misses < MISSES_MOST || (source->reopened_ms != 0 && now - source->reopened_ms < REOPEN_MS)) {
         return;
@@ -137,7 +135,7 @@ static void on_keys(void *arg, const struct stream_keys *keys, const struct erro
         return;
     }
     if (error) {
-        log_warn("stream_keys_unknown", LOG_TEXT("error", error->text)); // those that are known go on counting
+        log_warn("stream_keys_unknown", LOG_TEXT("error", error->text)); // the known keys stay valid
     } else {
         source->keys = *keys;
     }
@@ -202,41 +200,26 @@ static unsigned feed_check_ms(void *arg) {
     return delivers ? STREAM_CHECK_MS : STREAM_POLL_MS;
 }
 
-static void part_closed(struct source_redis *source) {
-    if (--source->open > 0) {
-        return;
-    }
+static void source_free(void *arg) {
+    struct source_redis *source = arg;
     stream_keys_clear(&source->keys);
     buffer_free(&source->message);
-    free(source->url);
-    free(source->ca_file);
     free(source);
-}
-
-static void on_conn_closed(void *arg) {
-    part_closed(arg);
-}
-
-static void on_timer_closed(uv_handle_t *handle) {
-    part_closed(handle->data);
 }
 
 static void feed_close(void *arg) {
     struct source_redis *source = arg;
-    source->open = 2;
+    struct closing *closing = closing_begin(source_free, source, NULL, NULL);
     source->log.close(source->log.feed);
-    redis_conn_close(source->conn, on_conn_closed, source);
-    uv_close((uv_handle_t *)&source->keys_timer, on_timer_closed);
+    redis_conn_close(source->conn, closing_done, closing_add(closing));
+    closing_handle(closing, &source->keys_timer);
+    closing_done(closing);
 }
 
 struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, int stream_id,
                                       struct stream_source log) {
     struct source_redis *source = memory_alloc(sizeof *source);
-    *source = (struct source_redis){.log = log,
-                                    .loop = loop,
-                                    .url = memory_copy_text(url),
-                                    .ca_file = ca_file ? memory_copy_text(ca_file) : NULL,
-                                    .stream_id = stream_id};
+    *source = (struct source_redis){.log = log, .loop = loop, .url = url, .ca_file = ca_file, .stream_id = stream_id};
     uv_timer_init(loop, &source->keys_timer);
     source->keys_timer.data = source;
     struct stream_source port = log; // reads are the log's

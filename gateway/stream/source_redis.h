@@ -1,9 +1,9 @@
-// source_redis: entries as the dispatchers publish them on Redis, in front of a log. Fast, and allowed to lose any of
-// them: every read goes to the log, which is compared more often while Redis is away or delivers nothing.
+// source_redis: a feed of the entries that dispatchers publish on Redis, in front of a log. It may lose any entry. The
+// log is checked more often while Redis is down or delivers nothing.
 #pragma once
 #include "gateway/stream/stream_source.h"
 #include <uv.h>
 
-// Takes log. Messages count that are signed with one of its keys (read_keys). ca_file: for rediss; NULL: the system's.
+// Takes log, and accepts only messages signed with one of its keys. Keeps url and ca_file (NULL: the system's CAs).
 struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, int stream_id,
                                       struct stream_source log);

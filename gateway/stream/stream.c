@@ -14,9 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-// Entries that wait for their predecessor; past this many the log is read anyhow.
+// Entries that wait for their predecessor. Further ones are dropped and read from the log.
 enum { STASH_MOST = 1024 };
-// Reads that a hint caused and that found nothing: a few at once, then one in STREAM_POLL_MS, however many come.
+// After this many hints that found nothing, hints cause one read per STREAM_POLL_MS.
 enum { IDLE_HINTS_BURST = 10 };
 
 enum stream_state { BEGINNING, LOADING, FOLLOWING, REWINDING };
@@ -31,18 +31,19 @@ static const bool allowed[4][4] = {
 struct stream {
     struct stream_options options;
     enum stream_state state;
-    bool asking;          // a read is in flight
-    bool again;           // news came while it was
-    int64_t hinted;       // 0, or how far the log reaches as a hint says, for which the next read is
-    int64_t hinted_later; // the same of a hint that came while a read is in flight
-    bool hint_asked;      // the read in flight is for the sake of a hint
+    bool reading;         // a read is in flight
+    bool woken;           // stream_wake was called during that read
+    int64_t hinted;       // the highest hint that the next read follows, or 0
+    int64_t hinted_later; // the highest hint that came during the read in flight, or 0
+    bool hint_asked;      // a hint caused the read in flight
     struct hint_pace hints;
-    int64_t given_up; // positions up to here were taken back: what is offered of them is the log's to say
+    int64_t lost_up_to; // the head before the last rewind; offers up to here are only hints
     unsigned check_ms;
     uint64_t check_due_ms;
     uint64_t gap_due_ms;             // 0: no gap
+    int64_t head_asked;              // the head when the read in flight was sent
     int64_t gap_asked;               // the entry that had no predecessor when the read in flight was sent
-    uint64_t absent_since_ms;        // when the log ended before the head for the first time; 0: it does not
+    uint64_t absent_since_ms;        // since when the log ends before the head, or 0
     int64_t log_newest;              // with REWINDING
     struct frame *stash[STASH_MOST]; // owned, positions rise
     size_t stash_count;
@@ -94,17 +95,17 @@ void stream_set_check_ms(struct stream *stream, unsigned check_ms) {
 
 void stream_wake(struct stream *stream) {
     stream->check_due_ms = 0;
-    stream->again = stream->asking;
+    stream->woken = stream->reading;
 }
 
-// Somebody says that the log reaches so far, who may be anybody.
+// Any database login can send a hint, so hints are paced.
 static void follow_hint(struct stream *stream, int64_t position) {
-    int64_t *hinted = stream->asking ? &stream->hinted_later : &stream->hinted;
+    int64_t *hinted = stream->reading ? &stream->hinted_later : &stream->hinted;
     uint64_t due = hint_due_ms(&stream->hints, now_ms(stream));
     if (*hinted < position) {
         *hinted = position;
     }
-    if (!stream->asking && stream->check_due_ms > due) {
+    if (!stream->reading && stream->check_due_ms > due) {
         stream->check_due_ms = due;
     }
 }
@@ -117,7 +118,7 @@ void stream_hint(struct stream *stream, int64_t newest) {
 
 // ---- offered entries ----
 
-// Appends what now has its predecessor, drops what came another way, and decides whether there is a gap.
+// Appends the entries whose predecessor has arrived and drops duplicates. If entries remain, there is a gap.
 static void stash_drain(struct stream *stream) {
     struct ring *ring = stream->options.ring;
     size_t done = 0;
@@ -162,14 +163,14 @@ void stream_offer(struct stream *stream, const struct stream_entry *entry) {
     }
     if (entry->position <= ring_head(ring)) {
         uint64_t sequence;
-        // Inside what the ring covers and yet not there: two histories. The log decides.
+        // The position is in the ring's range but not in the ring, so there are two histories. The log decides.
         if (entry->position > ring_base(ring) && !ring_find(ring, entry->position, &sequence)) {
             follow_hint(stream, INT64_MAX);
         }
         return;
     }
-    // A message of the time before a failover, which somebody has kept, must not bring back what was lost.
-    if (entry->position <= stream->given_up) {
+    // A late or repeated message from before a failover must not bring back a lost entry.
+    if (entry->position <= stream->lost_up_to) {
         follow_hint(stream, entry->position);
         return;
     }
@@ -184,7 +185,7 @@ void stream_offer(struct stream *stream, const struct stream_entry *entry) {
 // ---- reads of the log ----
 
 uint64_t stream_due_ms(const struct stream *stream) {
-    if (stream->asking) {
+    if (stream->reading) {
         return UINT64_MAX;
     }
     if (stream->gap_due_ms != 0 && stream->gap_due_ms < stream->check_due_ms) {
@@ -193,57 +194,17 @@ uint64_t stream_due_ms(const struct stream *stream) {
     return stream->check_due_ms;
 }
 
-// A page fits into the ring, so that nobody who is up to date is left behind by one.
+// A page fits into the ring, so one page cannot overrun a subscriber that is up to date.
 static size_t page_size(const struct stream *stream) {
     size_t capacity = ring_capacity(stream->options.ring);
     return capacity < STREAM_PAGE ? capacity : STREAM_PAGE;
 }
 
-static void on_position(void *arg, int64_t position, const struct error *error);
-static void on_page(void *arg, const struct stream_page *page, const struct error *error);
-
-static void ask_held(struct stream *stream) {
-    const struct ring *ring = stream->options.ring;
-    size_t count = 0;
-    int64_t *positions = memory_alloc((ring_capacity(ring) + 1) * sizeof *positions);
-    positions[count++] = ring_base(ring);
-    for (uint64_t s = ring_begin(ring); s < ring_end(ring); s++) {
-        positions[count++] = ring_at(ring, s)->position;
-    }
-    stream->options.source.newest_held(stream->options.source.arg, positions, count, on_position, stream);
-    free(positions);
-}
-
-void stream_tick(struct stream *stream) {
-    const struct stream_source *source = &stream->options.source;
-    if (stream->asking || now_ms(stream) < stream_due_ms(stream)) {
-        return;
-    }
-    stream->asking = true;
-    stream->again = false;
-    stream->hint_asked = stream->hinted > 0;
-    stream->hinted = 0;
-    stream->gap_asked = stream->stash_count > 0 ? stream->stash[0]->position : 0;
-    switch (stream->state) {
-    case BEGINNING:
-        source->begin(source->arg, ring_capacity(stream->options.ring), on_position, stream);
-        break;
-    case LOADING:
-    case FOLLOWING:
-        source->read_after(source->arg, ring_head(stream->options.ring), page_size(stream), on_page, stream);
-        break;
-    case REWINDING:
-        ask_held(stream);
-        break;
-    }
-}
-
-// A read ended; the next is due at once or at the next check. A gap that it did not close is not asked about in a hot
-// loop; one that appeared meanwhile keeps its time.
+// Schedules the next read. A gap that this read did not close waits STREAM_POLL_MS. A new gap keeps its due time.
 static void answered(struct stream *stream, bool at_once) {
     uint64_t now = now_ms(stream);
-    stream->asking = false;
-    stream->check_due_ms = at_once || stream->again ? 0 : now + stream->check_ms;
+    stream->reading = false;
+    stream->check_due_ms = at_once || stream->woken ? 0 : now + stream->check_ms;
     if (stream->hinted_later > ring_head(stream->options.ring)) {
         follow_hint(stream, stream->hinted_later);
     }
@@ -253,7 +214,7 @@ static void answered(struct stream *stream, bool at_once) {
     }
 }
 
-static void tell_rewound(struct stream *stream, enum reset_reason reason) {
+static void report_rewind(struct stream *stream, enum reset_reason reason) {
     int64_t held = ring_head(stream->options.ring);
     log_warn("stream_rewound", LOG_INT("held", held), LOG_TEXT("reason", reset_reason_name(reason)));
     if (stream->options.on_rewound) {
@@ -261,25 +222,20 @@ static void tell_rewound(struct stream *stream, enum reset_reason reason) {
     }
 }
 
-static void on_position(void *arg, int64_t position, const struct error *error) {
-    struct stream *stream = arg;
+static void on_position(struct stream *stream, int64_t position) {
     struct ring *ring = stream->options.ring;
-    if (error) {
-        answered(stream, false);
-        return;
-    }
     if (stream->state == BEGINNING) {
         ring_start(ring, position);
         move_to(stream, LOADING);
     } else {
         move_to(stream, FOLLOWING);
-        stream->given_up = ring_head(ring);
+        stream->lost_up_to = ring_head(ring);
         if (position > 0) {
             ring_truncate(ring, position);
         } else {
             ring_start(ring, stream->log_newest);
         }
-        tell_rewound(stream, RESET_STREAM_REWOUND);
+        report_rewind(stream, RESET_STREAM_REWOUND);
     }
     answered(stream, true);
 }
@@ -287,12 +243,12 @@ static void on_position(void *arg, int64_t position, const struct error *error) 
 static void on_head_absent(struct stream *stream, const struct stream_page *page) {
     struct ring *ring = stream->options.ring;
     if (stream->state == LOADING) {
-        move_to(stream, BEGINNING); // pruned away under us; nobody has been told anything yet
+        move_to(stream, BEGINNING); // pruned while loading; there are no subscribers yet
         answered(stream, false);
         return;
     }
-    // A log that ends before the head may be a standby's that lags, so that is believed only when it lasts. One that
-    // goes on after it without holding it has another history for certain.
+    // A log that ends before the head may be a lagging standby, so wait STREAM_LAG_MS. A log that continues after the
+    // head without holding it certainly has another history.
     uint64_t now = now_ms(stream);
     if (page->newest < ring_head(ring)) {
         if (stream->absent_since_ms == 0) {
@@ -306,9 +262,9 @@ static void on_head_absent(struct stream *stream, const struct stream_page *page
     stream->absent_since_ms = 0;
     stash_clear(stream);
     if (page->oldest > ring_head(ring)) {
-        // We were away for longer than the log keeps.
+        // The gateway was disconnected for longer than the log's retention.
         ring_start(ring, page->newest);
-        tell_rewound(stream, RESET_HISTORY_EXPIRED);
+        report_rewind(stream, RESET_HISTORY_EXPIRED);
     } else {
         stream->log_newest = page->newest;
         move_to(stream, REWINDING);
@@ -316,22 +272,14 @@ static void on_head_absent(struct stream *stream, const struct stream_page *page
     answered(stream, true);
 }
 
-static void on_page(void *arg, const struct stream_page *page, const struct error *error) {
-    struct stream *stream = arg;
+static void on_page(struct stream *stream, const struct stream_page *page) {
     struct ring *ring = stream->options.ring;
-    if (error) {
-        answered(stream, false);
-        return;
-    }
-    if (!page->holds) {
-        on_head_absent(stream, page);
-        return;
-    }
     stream->absent_since_ms = 0;
     size_t filled = 0;
     for (size_t i = 0; i < page->count; i++) {
-        // Offers may have moved the head while the read was under way.
-        if (page->entries[i].position > ring_head(ring)) {
+        // Offers may have moved the head during the read. If they moved it onto an entry that a failover has lost,
+        // nothing is appended, and the next read finds that the head is absent.
+        if ((i > 0 ? page->entries[i - 1].position : stream->head_asked) == ring_head(ring)) {
             ring_append(ring, frame_new(&page->entries[i]));
             filled++;
         }
@@ -351,4 +299,44 @@ static void on_page(void *arg, const struct stream_page *page, const struct erro
         }
     }
     answered(stream, more);
+}
+
+static void on_read(void *arg, const struct stream_page *page, const struct error *error) {
+    struct stream *stream = arg;
+    if (error) {
+        answered(stream, false);
+    } else if (stream->state == BEGINNING || stream->state == REWINDING) {
+        on_position(stream, page->position);
+    } else if (page->holds) {
+        on_page(stream, page);
+    } else {
+        on_head_absent(stream, page);
+    }
+}
+
+void stream_tick(struct stream *stream) {
+    const struct ring *ring = stream->options.ring;
+    if (now_ms(stream) < stream_due_ms(stream)) {
+        return;
+    }
+    stream->reading = true;
+    stream->woken = false;
+    stream->hint_asked = stream->hinted > 0;
+    stream->hinted = 0;
+    stream->head_asked = ring_head(ring);
+    stream->gap_asked = stream->stash_count > 0 ? stream->stash[0]->position : 0;
+    struct stream_read read = {READ_AFTER, .limit = page_size(stream), .after = ring_head(ring)};
+    int64_t *positions = NULL;
+    if (stream->state == BEGINNING) {
+        read = (struct stream_read){READ_BEGIN, .limit = ring_capacity(ring)};
+    } else if (stream->state == REWINDING) {
+        positions = memory_alloc((ring_capacity(ring) + 1) * sizeof *positions);
+        read = (struct stream_read){READ_NEWEST_HELD, .positions = positions};
+        positions[read.limit++] = ring_base(ring);
+        for (uint64_t sequence = ring_begin(ring); sequence < ring_end(ring); sequence++) {
+            positions[read.limit++] = ring_at(ring, sequence)->position;
+        }
+    }
+    stream->options.source.read(stream->options.source.arg, &read, on_read, stream);
+    free(positions);
 }

@@ -1,9 +1,7 @@
-// stream: keeps the ring equal to the log (docs/stream-source.md). The core includes no loop and no clock: whoever owns
-// it calls stream_tick when stream_due_ms says so.
+// stream: keeps the ring equal to the end of the log. Pure: its owner calls stream_tick at stream_due_ms.
 //
-// Entries come two ways. Redis offers them as they are committed; an offered entry whose predecessor is the head is
-// appended. Everything else is the log's business: it is read after the head when a predecessor does not come within
-// GAP_WAIT_MS, when somebody says that there is news, and at every check. So Redis only makes it fast.
+// The feed offers entries as they are committed. An offered entry is appended if its predecessor is the head. The log
+// is read when a predecessor is missing, after a hint, and at every check. So the feed only adds speed.
 #pragma once
 #include "gateway/stream/resume.h"
 #include "gateway/stream/ring.h"
@@ -13,7 +11,7 @@
 
 enum {
     STREAM_CHECK_MS = 1000, // head is compared with the log this often
-    STREAM_POLL_MS = 200,   // and this often while the fast way is down
+    STREAM_POLL_MS = 200,   // and this often while the feed is down
     STREAM_GAP_WAIT_MS = 5, // for the predecessor of an entry
     STREAM_PAGE = 1000,     // rows in one read
     STREAM_LAG_MS = 5000,   // a log that ends before the head may be a standby that lags
@@ -25,17 +23,17 @@ struct stream_options {
     struct stream_source source;
     struct ring *ring; // borrows
     void *arg;         // for the callbacks; each may be NULL
-    // The ring holds everything that the log holds, for the first time.
+    // The ring has reached the end of the log for the first time.
     void (*on_ready)(void *arg);
     // The log brought `count` entries that were not offered.
     void (*on_filled)(void *arg, size_t count);
-    // The log lost entries: the ring was cut back to `held`, its new head. Whoever has seen a later position (for
-    // RESET_HISTORY_EXPIRED: everybody) must be told.
+    // The log no longer holds the old head. The new head is `held`: the newest position that ring and log share, or the
+    // end of the log if they share nothing.
     void (*on_rewound)(void *arg, int64_t held, enum reset_reason reason);
 };
 
 struct stream *stream_new(const struct stream_options *options);
-void stream_free(struct stream *stream); // a read in flight must have been answered, or never will be
+void stream_free(struct stream *stream); // no answer to a read may arrive afterwards
 
 void stream_offer(struct stream *stream, const struct stream_entry *entry);
 void stream_hint(struct stream *stream, int64_t newest); // the log reaches at least here

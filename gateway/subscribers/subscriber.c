@@ -1,108 +1,49 @@
-// A subscriber's states:
+//   JOINING --the log's answer--> LIVE --peer gone, too slow, grant ended, drain--> CLOSED
+//      ^                           |                              (also from JOINING)
+//      +-----the ring overran------+
 //
-//   JOINING --the log's answer--> LIVE --peer gone, too slow, drain--> CLOSED --uv_close--> freed
-//      ^  |                        |
-//      |  +---(the same ends)------|--> CLOSED
-//      +----the ring overran-------+
-//
-// JOINING waits for what the log says about its position; what is appended meanwhile stays in the ring. If the ring
-// holds the position already, a subscriber starts LIVE. Invariants of LIVE: every event that it may see with a position
-// <= `position` was given to its socket (or came before it); `pending` of those after it are in the ring, the first of
-// them at or after `cursor`; with a socket that is not full, pending is 0 after each write.
+// A JOINING subscriber waits for its replay, while new frames stay in the ring. If the ring holds its position, a
+// subscriber starts LIVE. Invariants of LIVE:
+// - Every visible event up to `position` was given to the port, or is older than the subscription.
+// - `pending` visible events come after it. The first of them is at or after `cursor`.
+// - `pending` is 0 after each flush, unless the port holds bytes.
 #include "gateway/subscribers/subscriber.h"
 #include "common/base/backoff.h"
-#include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
-#include "common/base/random.h"
 #include "gateway/metrics.h"
-#include "gateway/stream/frame.h"
 #include <assert.h>
-#include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <utlist.h>
 
-enum {
-    FRAMES_A_WRITE = 256,
-    TICK_MS = 200,
-    END_TICK_MS = 1000,
-    // The default lets the kernel hold megabytes for a reader that is slow; then its slowness would not be seen.
-    SEND_BUFFER_BYTES = 16384,
-    // A peer that vanished without a word: by unanswered data, or by unanswered probes when there is none.
-    UNACKNOWLEDGED_MS = 30000,
-    KEEPALIVE_IDLE_S = 60,
-    KEEPALIVE_INTERVAL_S = 10,
-    KEEPALIVE_PROBES = 3,
-};
-
+enum { FRAMES_PER_WRITE = 256, TICK_MS = 200, GRANT_SCAN_MS = 1000 };
 enum subscriber_state { JOINING, LIVE, CLOSED };
 
-struct subscriber {
-    uv_tcp_t *socket; // owned; its data is the subscriber
-    int fd;           // of the socket
-    struct subscribers *all;
-    struct subscriber *prev, *next; // of all->list, in the order of heartbeat_due_ms
-    struct table_filter *tables;    // owned; NULL: all
-    struct scope_rights *rights;    // owned; NULL: all, without `scoped`
-    struct replay_request *joining; // with JOINING
-    int64_t position;
-    uint64_t cursor; // sequence in the ring
-    uint64_t heartbeat_due_ms;
-    uint32_t pending;
-    uint16_t held_writes;
-    uint8_t state : 2;
-    bool ping : 1;
-    uint32_t turn_first; // of all->glimpses, counted from 1; 0: it sees nothing of this turn
-    uint32_t turn_last;
-    struct admission_ticket ticket;
-};
-
-// One frame of the turn that one subscriber sees.
-struct glimpse {
-    uint64_t sequence;
-    uint32_t next; // of the same subscriber, counted from 1; 0: the last
-};
-
-// Bytes that the socket did not take at once, and libuv's request for them: one block.
-struct held_write {
-    uv_write_t request;
-    struct subscriber *subscriber;
-    struct held_write *prev, *next; // of all->held
-    uint64_t since_ms;              // the socket last took something
-    size_t queue_seen;
-    char bytes[];
+// A frame of the current flush that one subscriber may see.
+struct visible_frame {
+    struct subscriber *subscriber; // set only in the first frame of its list
+    uint32_t offset;               // from batch_begin
+    uint32_t next;                 // of the same subscriber, counted from 1; 0 ends the list
 };
 
 struct subscribers {
     struct subscribers_options options;
-    struct subscriber *list;
-    struct held_write *held;
-    size_t count;
-    uint64_t flushed;         // sequence in the ring: everything before it was offered to everybody LIVE
-    int64_t flushed_position; // the head at that time
-    struct buffer turn;       // the frames of the turn that is being flushed, when there are several: one piece is
-    uint64_t turn_begin;      // sent faster than many
-    uint64_t turn_end;
+    const struct ring *ring;
+    struct replay *replay;
     struct scope_index *index;
-    struct subscriber **touched; // those who see something of the turn that is being flushed
-    size_t touched_count;
-    size_t touched_capacity;
-    struct glimpse *glimpses; // what they see of it
-    uint32_t glimpse_count;
-    uint32_t glimpse_capacity;
-    uint64_t glimpse_sequence; // the frame that is being looked at
-    uint64_t next_end_ms;      // when the first grant ends; UINT64_MAX: none does
-    uv_timer_t timer;
-    size_t open;           // handles: the sockets, also those closing, and the timer
-    char read_bytes[4096]; // what clients send is dropped; shared by all
+    struct subscriber *list;
+    size_t count;
+    uint64_t flushed;         // every LIVE subscriber was offered the frames before this sequence
+    int64_t flushed_position; // the head at that time
+    struct buffer batch;      // the frames of the current flush in one piece, which is faster to send than many
+    uint64_t batch_begin, batch_end;
+    struct visible_frame *visible;
+    uint32_t visible_count, visible_capacity;
+    uint64_t matched_sequence; // the frame whose audience is being collected
+    uint64_t tick_due_ms, grant_scan_due_ms;
+    uint64_t drain_end_ms; // UINT64_MAX: not draining
 };
-
-static void subscriber_close(struct subscriber *subscriber, const char *reason);
-static void subscriber_write(struct subscriber *subscriber);
 
 // ---- what a subscriber may see ----
 
@@ -113,250 +54,168 @@ static bool subscriber_sees(const struct subscriber *subscriber, const struct fr
 
 // How many entries of [begin, end) it may see; *ret_first is the first of them.
 static size_t count_visible(const struct subscriber *subscriber, uint64_t begin, uint64_t end, uint64_t *ret_first) {
-    const struct ring *ring = subscriber->all->options.ring;
+    const struct ring *ring = subscriber->subscribers->ring;
     *ret_first = begin;
     if (begin == end ||
         (!subscriber->tables && !subscriber->rights && ring_at(ring, begin)->position > subscriber->position)) {
         return (size_t)(end - begin);
     }
     size_t count = 0;
-    for (uint64_t s = begin; s < end; s++) {
-        if (subscriber_sees(subscriber, ring_at(ring, s)) && count++ == 0) {
-            *ret_first = s;
+    for (uint64_t sequence = begin; sequence < end; sequence++) {
+        if (subscriber_sees(subscriber, ring_at(ring, sequence)) && count++ == 0) {
+            *ret_first = sequence;
         }
     }
     return count;
 }
 
-// ---- the socket ----
+// ---- the connection ----
 
-static void on_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *ret_buf) {
-    const struct subscriber *subscriber = handle->data;
-    *ret_buf = uv_buf_init(subscriber->all->read_bytes, sizeof subscriber->all->read_bytes);
-}
-
-static void on_read(uv_stream_t *stream, ssize_t count, const uv_buf_t *buf) {
-    if (count < 0) {
-        subscriber_close(stream->data, "client");
-    }
-}
-
-// On the listener, whose sockets inherit it: a call for each stream is a twentieth of what a stream costs. Keepalive is
-// left out where heartbeats do its work: they are unanswered data, which TCP_USER_TIMEOUT ends.
-void subscribers_tune(int listener, uint64_t heartbeat_ms) {
-    static const struct {
-        int level;
-        int name;
-        int value;
-    } settings[] = {
-        {SOL_SOCKET, SO_SNDBUF, SEND_BUFFER_BYTES},
-        {IPPROTO_TCP, TCP_USER_TIMEOUT, UNACKNOWLEDGED_MS},
-        {SOL_SOCKET, SO_KEEPALIVE, 1},
-        {IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S},
-        {IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_INTERVAL_S},
-        {IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_PROBES},
-    };
-    enum { WITHOUT_KEEPALIVE = 2, ALL = sizeof settings / sizeof settings[0] };
-    size_t count = heartbeat_ms <= 1000 * KEEPALIVE_IDLE_S ? WITHOUT_KEEPALIVE : ALL;
-    for (size_t i = 0; i < count; i++) {
-        // Without them a stream still works.
-        setsockopt(listener, settings[i].level, settings[i].name, &settings[i].value, sizeof settings[i].value);
-    }
-}
-
-// The last one frees: libuv closes handles in no promised order.
-static void handle_closed(struct subscribers *all) {
-    if (--all->open == 0) {
-        assert(!all->held);
-        scope_index_free(all->index);
-        free(all->touched);
-        free(all->glimpses);
-        buffer_free(&all->turn);
-        free(all);
-    }
-}
-
-static void on_socket_closed(uv_handle_t *handle) {
-    struct subscriber *subscriber = handle->data;
-    struct subscribers *all = subscriber->all;
-    table_filter_free(subscriber->tables);
-    scope_rights_free(subscriber->rights);
-    free(subscriber->socket);
-    free(subscriber);
-    handle_closed(all);
-}
-
-static void subscriber_close(struct subscriber *subscriber, const char *reason) {
-    struct subscribers *all = subscriber->all;
+void subscriber_close(struct subscriber *subscriber, const char *reason) {
+    struct subscribers *subscribers = subscriber->subscribers;
     if (subscriber->state == CLOSED) {
         return;
     }
     replay_cancel(subscriber->joining);
     subscriber->joining = NULL;
     subscriber->state = CLOSED;
-    admission_give_back(all->options.admission, &subscriber->ticket);
-    DL_DELETE(all->list, subscriber);
-    all->count--;
+    DL_DELETE(subscribers->list, subscriber);
+    subscribers->count--;
     metric_add(METRIC_STREAM_DISCONNECTS, reason, NULL, 1);
     log_debug("stream_closed", LOG_TEXT("reason", reason), LOG_INT("position", subscriber->position));
-    uv_close((uv_handle_t *)subscriber->socket, on_socket_closed);
+    subscribers->options.port.close(subscriber);
 }
 
-static void on_held_written(uv_write_t *request, int status) {
-    struct held_write *held = request->data;
-    struct subscriber *subscriber = held->subscriber;
-    DL_DELETE(subscriber->all->held, held);
-    subscriber->held_writes--;
-    free(held);
-    if (subscriber->state == CLOSED) {
-        return; // freed when the socket's close is done, which is after this
-    }
-    if (status < 0) {
-        subscriber_close(subscriber, "client");
-    } else {
-        subscriber_write(subscriber);
-    }
+void subscriber_release(struct subscriber *subscriber) {
+    assert(subscriber->state == CLOSED);
+    table_filter_free(subscriber->tables);
+    scope_rights_free(subscriber->rights);
 }
 
-// libuv writes these bytes as the socket takes them. They are copied: the ring goes on without this subscriber.
 static void subscriber_hold(struct subscriber *subscriber, const char *bytes, size_t length) {
-    struct held_write *held = memory_alloc(sizeof *held + length);
-    memcpy(held->bytes, bytes, length);
-    held->request.data = held;
-    held->subscriber = subscriber;
-    held->since_ms = clock_ms();
-    DL_APPEND(subscriber->all->held, held);
     subscriber->held_writes++;
-    uv_buf_t buf = uv_buf_init(held->bytes, (unsigned)length);
-    int rv = uv_write(&held->request, (uv_stream_t *)subscriber->socket, &buf, 1, on_held_written);
-    if (rv < 0) {
-        on_held_written(&held->request, rv);
-    }
+    subscriber->subscribers->options.port.hold(subscriber, bytes, length);
 }
 
-// Writes what the socket takes now; nothing may be held. Not uv_try_write: an event goes to thousands of sockets, and
-// each visit to libuv's handle is one more cache miss.
-static ssize_t socket_write(int fd, const uv_buf_t *bufs, unsigned count) {
-    struct msghdr message = {.msg_iov = (struct iovec *)bufs, .msg_iovlen = count};
-    ssize_t written;
-    do {
-        written = count == 1 ? send(fd, bufs[0].base, bufs[0].len, MSG_NOSIGNAL) : sendmsg(fd, &message, MSG_NOSIGNAL);
-    } while (written < 0 && errno == EINTR);
-    return written < 0 && (errno == EAGAIN || errno == ENOBUFS) ? 0 : written;
-}
-
-// Bytes for this subscriber only, in their turn behind what is held.
-static void subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
+// Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
+static bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
     ssize_t written = 0;
-    if (subscriber->held_writes == 0) {
-        uv_buf_t buf = uv_buf_init((char *)bytes, (unsigned)length);
-        written = socket_write(subscriber->fd, &buf, 1);
+    if (subscriber->held_writes == 0 && length > 0) {
+        written = subscriber->subscribers->options.port.write(subscriber, &(struct iovec){(char *)bytes, length}, 1);
     }
     if (written < 0) {
         subscriber_close(subscriber, "client");
     } else if ((size_t)written < length) {
         subscriber_hold(subscriber, bytes + written, length - (size_t)written);
     }
+    return subscriber->state != CLOSED;
 }
 
-// When to come back; only on a frame's boundary.
-static void subscriber_say_goodbye(struct subscriber *subscriber, uint64_t retry_ms) {
+// Tells the client when to reconnect, if its socket has room, and closes.
+static void subscriber_dismiss(struct subscriber *subscriber, const char *reason) {
+    const struct subscribers_options *options = &subscriber->subscribers->options;
     if (subscriber->held_writes == 0) {
         struct buffer text = {0};
-        frame_append_retry(&text, retry_ms);
+        frame_append_retry(&text, jitter_ms(options->retry_ms, 0.5, random_next(options->random)));
         subscriber_send(subscriber, text.bytes, text.length);
         buffer_free(&text);
     }
+    subscriber_close(subscriber, reason);
 }
 
 // ---- from the ring ----
 
 static void subscriber_join(struct subscriber *subscriber);
 
-static bool is_turn(const struct subscribers *all, const uint64_t *sequences, unsigned count) {
-    return count > 1 && count == all->turn_end - all->turn_begin && sequences[0] == all->turn_begin &&
-           sequences[count - 1] == all->turn_end - 1;
+static bool is_batch(const struct subscribers *subscribers, const uint64_t *sequences, unsigned count) {
+    return count > 1 && count == subscribers->batch_end - subscribers->batch_begin &&
+           sequences[0] == subscribers->batch_begin && sequences[count - 1] == subscribers->batch_end - 1;
 }
 
-static void turn_make(struct subscribers *all, uint64_t begin, uint64_t end) {
-    buffer_clear(&all->turn);
-    all->turn_begin = begin;
-    all->turn_end = end - begin > 1 && end - begin <= FRAMES_A_WRITE ? end : begin;
-    for (uint64_t s = begin; s < all->turn_end; s++) {
-        const struct frame *frame = ring_at(all->options.ring, s);
-        buffer_append(&all->turn, frame->bytes, frame->length);
+static void batch_make(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
+    buffer_clear(&subscribers->batch);
+    subscribers->batch_begin = begin;
+    subscribers->batch_end = end - begin > 1 && end - begin <= FRAMES_PER_WRITE ? end : begin;
+    for (uint64_t sequence = begin; sequence < subscribers->batch_end; sequence++) {
+        const struct frame *frame = ring_at(subscribers->ring, sequence);
+        buffer_append(&subscribers->batch, frame->bytes, frame->length);
     }
 }
 
-// One write of as much as the socket takes of these frames, the first ones that are pending. Returns false when there
-// is nothing more to do now.
+// Writes the first pending frames, as far as the socket takes them. Returns false if it is full or closed.
 static bool subscriber_write_frames(struct subscriber *subscriber, const uint64_t *sequences, unsigned count) {
-    const struct subscribers *all = subscriber->all;
-    uv_buf_t bufs[FRAMES_A_WRITE];
+    const struct subscribers *subscribers = subscriber->subscribers;
+    struct iovec pieces[FRAMES_PER_WRITE];
     for (unsigned i = 0; i < count; i++) {
-        const struct frame *frame = ring_at(all->options.ring, sequences[i]);
-        bufs[i] = uv_buf_init((char *)frame->bytes, (unsigned)frame->length);
+        const struct frame *frame = ring_at(subscribers->ring, sequences[i]);
+        pieces[i] = (struct iovec){(char *)frame->bytes, frame->length};
     }
-    uv_buf_t turn = uv_buf_init(all->turn.bytes, (unsigned)all->turn.length);
-    ssize_t written = is_turn(all, sequences, count) ? socket_write(subscriber->fd, &turn, 1)
-                                                     : socket_write(subscriber->fd, bufs, count);
+    struct iovec batch = {subscribers->batch.bytes, subscribers->batch.length};
+    ssize_t written = is_batch(subscribers, sequences, count)
+                          ? subscribers->options.port.write(subscriber, &batch, 1)
+                          : subscribers->options.port.write(subscriber, pieces, count);
     if (written < 0) {
         subscriber_close(subscriber, "client");
         return false;
     }
     size_t left = (size_t)written;
     for (unsigned i = 0; i < count; i++) {
-        subscriber->position = ring_at(all->options.ring, sequences[i])->position;
+        subscriber->position = ring_at(subscribers->ring, sequences[i])->position;
         subscriber->cursor = sequences[i] + 1;
         subscriber->pending--;
-        if (left < bufs[i].len) {
-            // The socket is full. libuv waits for it with the rest of this frame; those behind it stay in the ring.
-            subscriber_hold(subscriber, bufs[i].base + left, bufs[i].len - left);
+        if (left < pieces[i].iov_len) {
+            // The socket is full. The port holds the rest of this frame; later frames stay in the ring.
+            subscriber_hold(subscriber, (const char *)pieces[i].iov_base + left, pieces[i].iov_len - left);
             return false;
         }
-        left -= bufs[i].len;
+        left -= pieces[i].iov_len;
     }
     return true;
 }
 
 static bool subscriber_write_some(struct subscriber *subscriber) {
-    uint64_t sequences[FRAMES_A_WRITE];
+    uint64_t sequences[FRAMES_PER_WRITE];
     unsigned count = 0;
-    for (uint64_t s = subscriber->cursor; count < FRAMES_A_WRITE && count < subscriber->pending; s++) {
-        if (subscriber_sees(subscriber, ring_at(subscriber->all->options.ring, s))) {
-            sequences[count++] = s;
+    for (uint64_t sequence = subscriber->cursor; count < FRAMES_PER_WRITE && count < subscriber->pending; sequence++) {
+        if (subscriber_sees(subscriber, ring_at(subscriber->subscribers->ring, sequence))) {
+            sequences[count++] = sequence;
         }
     }
     return subscriber_write_frames(subscriber, sequences, count);
 }
 
 static void subscriber_write(struct subscriber *subscriber) {
-    const struct subscribers *all = subscriber->all;
+    const struct subscribers *subscribers = subscriber->subscribers;
     while (subscriber->state == LIVE && subscriber->pending > 0 && subscriber->held_writes == 0) {
-        if (subscriber->cursor < ring_begin(all->options.ring)) {
-            subscriber_join(subscriber); // what it has not taken is only in the log by now
+        if (subscriber->cursor < ring_begin(subscribers->ring)) {
+            subscriber_join(subscriber); // its pending frames have left the ring
             return;
         }
         if (!subscriber_write_some(subscriber)) {
             break;
         }
     }
-    if (subscriber->state == LIVE && subscriber->pending > all->options.buffer) {
+    if (subscriber->state == LIVE && subscriber->pending > subscribers->options.buffer) {
         subscriber_close(subscriber, "slow");
     }
 }
 
-// `count` more are pending, the first of them at `first`. Returns whether nothing was before.
+void subscriber_on_written(struct subscriber *subscriber) {
+    subscriber->held_writes--;
+    subscriber_write(subscriber);
+}
+
+// Adds `count` pending frames, which begin at `first`. Returns true if nothing was pending before.
 static bool subscriber_add_pending(struct subscriber *subscriber, uint64_t first, size_t count) {
-    bool none = subscriber->pending == 0;
-    if (none) {
-        int64_t before = ring_at(subscriber->all->options.ring, first)->prev;
+    bool was_idle = subscriber->pending == 0;
+    if (was_idle) {
+        int64_t before = ring_at(subscriber->subscribers->ring, first)->prev;
         subscriber->cursor = first;
-        // Nothing that it may see lies in between, so this is where it would resume if the ring left it behind.
+        // No visible frame lies in between. If the ring overruns it, the replay starts here.
         subscriber->position = before > subscriber->position ? before : subscriber->position;
     }
     subscriber->pending += (uint32_t)count;
-    return none;
+    return was_idle;
 }
 
 static void subscriber_advance(struct subscriber *subscriber, uint64_t begin, uint64_t end) {
@@ -368,30 +227,30 @@ static void subscriber_advance(struct subscriber *subscriber, uint64_t begin, ui
     }
 }
 
-// More than the ring holds was appended in one turn: the log has it.
+// More frames were appended since the last flush than the ring holds. They are read from the log.
 static void subscriber_overrun(struct subscriber *subscriber) {
     if (subscriber->pending > 0) {
-        return; // it will find its cursor gone when its socket has room
+        return; // subscriber_write does this when the socket has room
     }
-    if (subscriber->position < subscriber->all->flushed_position) {
-        subscriber->position = subscriber->all->flushed_position;
+    if (subscriber->position < subscriber->subscribers->flushed_position) {
+        subscriber->position = subscriber->subscribers->flushed_position;
     }
     subscriber_join(subscriber);
 }
 
-// A mark resets everybody.
-static void count_marks(const struct subscribers *all, uint64_t begin, uint64_t end) {
-    for (uint64_t s = begin; s < end; s++) {
-        if (!ring_at(all->options.ring, s)->table) {
-            metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), NULL, (double)all->count);
+// A damage marker resets every subscriber.
+static void count_damage_markers(const struct subscribers *subscribers, uint64_t begin, uint64_t end) {
+    for (uint64_t sequence = begin; sequence < end; sequence++) {
+        if (!ring_at(subscribers->ring, sequence)->table) {
+            metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), NULL, (double)subscribers->count);
         }
     }
 }
 
-static void flush_to_everybody(struct subscribers *all, uint64_t begin, uint64_t end, bool overrun) {
+static void flush_to_everybody(struct subscribers *subscribers, uint64_t begin, uint64_t end, bool overrun) {
     struct subscriber *subscriber, *following;
-    DL_FOREACH_SAFE(all->list, subscriber, following) {
-        __builtin_prefetch(following); // it comes from memory while the kernel writes for this one
+    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
+        __builtin_prefetch(following); // loads it while the kernel writes for this one
         if (subscriber->state == LIVE && overrun) {
             subscriber_overrun(subscriber);
         } else if (subscriber->state == LIVE) {
@@ -401,43 +260,41 @@ static void flush_to_everybody(struct subscribers *all, uint64_t begin, uint64_t
 }
 
 static void on_audience(void *arg, void *member) {
-    struct subscribers *all = arg;
+    struct subscribers *subscribers = arg;
     struct subscriber *subscriber = member;
-    const struct frame *frame = ring_at(all->options.ring, all->glimpse_sequence);
+    const struct frame *frame = ring_at(subscribers->ring, subscribers->matched_sequence);
     if (subscriber->state != LIVE || frame->position <= subscriber->position ||
         !table_filter_holds(subscriber->tables, frame->table)) {
         return;
     }
-    if (all->glimpse_count == all->glimpse_capacity) {
-        all->glimpse_capacity = all->glimpse_capacity > 0 ? 2 * all->glimpse_capacity : 64;
-        all->glimpses = memory_resize(all->glimpses, all->glimpse_capacity, sizeof *all->glimpses);
+    if (subscribers->visible_count == subscribers->visible_capacity) {
+        subscribers->visible_capacity = subscribers->visible_capacity > 0 ? 2 * subscribers->visible_capacity : 64;
+        subscribers->visible =
+            memory_resize(subscribers->visible, subscribers->visible_capacity, sizeof *subscribers->visible);
     }
-    all->glimpses[all->glimpse_count++] = (struct glimpse){.sequence = all->glimpse_sequence};
-    if (subscriber->turn_first != 0) {
-        all->glimpses[subscriber->turn_last - 1].next = all->glimpse_count;
-        subscriber->turn_last = all->glimpse_count;
-        return;
+    uint32_t offset = (uint32_t)(subscribers->matched_sequence - subscribers->batch_begin);
+    subscribers->visible[subscribers->visible_count++] = (struct visible_frame){.offset = offset};
+    if (subscriber->first_visible == 0) {
+        subscriber->first_visible = subscribers->visible_count;
+        subscribers->visible[subscribers->visible_count - 1].subscriber = subscriber;
+    } else {
+        subscribers->visible[subscriber->last_visible - 1].next = subscribers->visible_count;
     }
-    if (all->touched_count == all->touched_capacity) {
-        all->touched_capacity = all->touched_capacity > 0 ? 2 * all->touched_capacity : 64;
-        all->touched = memory_resize(all->touched, all->touched_capacity, sizeof *all->touched);
-    }
-    subscriber->turn_first = subscriber->turn_last = all->glimpse_count;
-    all->touched[all->touched_count++] = subscriber;
+    subscriber->last_visible = subscribers->visible_count;
 }
 
-// What it sees of the turn is known, so nothing is searched for as long as its socket keeps up.
-static void subscriber_take_glimpses(struct subscriber *subscriber) {
-    const struct subscribers *all = subscriber->all;
-    uint64_t sequences[FRAMES_A_WRITE];
+// Its visible frames are known, so the ring is not searched while its socket keeps up.
+static void subscriber_write_visible(struct subscriber *subscriber) {
+    const struct subscribers *subscribers = subscriber->subscribers;
+    uint64_t sequences[FRAMES_PER_WRITE];
     unsigned gathered = 0;
     size_t count = 0;
-    for (uint32_t at = subscriber->turn_first; at != 0; at = all->glimpses[at - 1].next) {
-        if (count++ < FRAMES_A_WRITE) {
-            sequences[gathered++] = all->glimpses[at - 1].sequence;
+    for (uint32_t at = subscriber->first_visible; at != 0; at = subscribers->visible[at - 1].next) {
+        if (count++ < FRAMES_PER_WRITE) {
+            sequences[gathered++] = subscribers->batch_begin + subscribers->visible[at - 1].offset;
         }
     }
-    subscriber->turn_first = subscriber->turn_last = 0;
+    subscriber->first_visible = subscriber->last_visible = 0;
     if (subscriber->state != LIVE || gathered == 0) {
         return;
     }
@@ -448,51 +305,54 @@ static void subscriber_take_glimpses(struct subscriber *subscriber) {
     subscriber_write(subscriber);
 }
 
-// First who sees what of the turn, then one write each: nobody else is looked at.
-static void flush_by_scope(struct subscribers *all, uint64_t begin, uint64_t end) {
-    all->touched_count = 0;
-    all->glimpse_count = 0;
-    for (uint64_t s = begin; s < end; s++) {
-        all->glimpse_sequence = s;
-        scope_index_each(all->index, frame_audience(ring_at(all->options.ring, s)), on_audience, all);
+// Collects the visible frames of each subscriber, then writes once to each. Other subscribers cost nothing.
+static void flush_by_scope(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
+    subscribers->visible_count = 0;
+    for (uint64_t sequence = begin; sequence < end; sequence++) {
+        subscribers->matched_sequence = sequence;
+        scope_index_each(subscribers->index, frame_audience(ring_at(subscribers->ring, sequence)), on_audience,
+                         subscribers);
     }
-    for (size_t i = 0; i < all->touched_count; i++) {
-        subscriber_take_glimpses(all->touched[i]);
+    for (size_t i = 0; i < subscribers->visible_count; i++) {
+        if (subscribers->visible[i].subscriber) {
+            subscriber_write_visible(subscribers->visible[i].subscriber);
+        }
     }
 }
 
-void subscribers_flush(struct subscribers *all) {
-    const struct ring *ring = all->options.ring;
-    uint64_t begin = all->flushed;
+void subscribers_flush(struct subscribers *subscribers) {
+    const struct ring *ring = subscribers->ring;
+    uint64_t begin = subscribers->flushed;
     uint64_t end = ring_end(ring);
     if (begin == end) {
+        subscribers->flushed_position = ring_head(ring); // an empty ring has a head too
         return;
     }
     bool overrun = begin < ring_begin(ring);
-    all->flushed = end;
-    count_marks(all, overrun ? ring_begin(ring) : begin, end);
-    turn_make(all, overrun ? end : begin, end);
-    if (overrun || !all->options.scoped) {
-        flush_to_everybody(all, begin, end, overrun);
+    subscribers->flushed = end;
+    count_damage_markers(subscribers, overrun ? ring_begin(ring) : begin, end);
+    batch_make(subscribers, overrun ? end : begin, end);
+    if (overrun || !subscribers->options.scoped) {
+        flush_to_everybody(subscribers, begin, end, overrun);
     } else {
-        flush_by_scope(all, begin, end);
+        flush_by_scope(subscribers, begin, end);
     }
-    all->turn_begin = all->turn_end;
-    all->flushed_position = ring_head(ring);
+    subscribers->batch_begin = subscribers->batch_end;
+    subscribers->flushed_position = ring_head(ring);
 }
 
 // ---- opening, resuming ----
 
-// Everything up to `position` is given; the ring holds what follows it.
+// The client has every event up to `position`. The ring continues at `sequence`.
 static void subscriber_go_live(struct subscriber *subscriber, int64_t position, uint64_t sequence) {
     subscriber->state = LIVE;
     subscriber->position = position;
     subscriber->pending = 0;
-    subscriber_advance(subscriber, sequence, ring_end(subscriber->all->options.ring));
+    subscriber_advance(subscriber, sequence, ring_end(subscriber->subscribers->ring));
 }
 
 static void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
-    const struct ring *ring = subscriber->all->options.ring;
+    const struct ring *ring = subscriber->subscribers->ring;
     struct buffer text = {0};
     metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), NULL, 1);
     frame_append_reset(&text, ring_head(ring), reset_reason_name(reason));
@@ -505,56 +365,48 @@ static void subscriber_reset(struct subscriber *subscriber, enum reset_reason re
 
 static void on_replay(void *arg, const struct replay_answer *answer, const struct error *error) {
     struct subscriber *subscriber = arg;
-    struct subscribers *all = subscriber->all;
-    const struct ring *ring = all->options.ring;
+    struct subscribers *subscribers = subscriber->subscribers;
+    const struct ring *ring = subscribers->ring;
     subscriber->joining = NULL;
-    subscribers_flush(all); // so that ring_end is where everybody LIVE is
+    subscribers_flush(subscribers); // the next flush must not offer it the frames that are in the ring now
     if (error) {
-        struct buffer text = {0};
         log_warn("replay_failed", LOG_TEXT("error", error->text));
-        frame_append_retry(&text, jitter_ms(all->options.retry_ms, 0.5, random_unit()));
-        subscriber_send(subscriber, text.bytes, text.length);
-        buffer_free(&text);
-        subscriber_close(subscriber, "replay_failed");
+        subscriber_dismiss(subscriber, "replay_failed");
         return;
     }
     if (answer->decision.kind == RESUME_RESET) {
         subscriber_reset(subscriber, answer->decision.reason);
         return;
     }
-    if (answer->count > 0) {
-        subscriber_send(subscriber, answer->frames->bytes, answer->frames->length);
-    }
-    if (subscriber->state == CLOSED) {
+    if (!subscriber_send(subscriber, answer->frames.bytes, answer->frames.length)) {
         return;
     }
     uint64_t sequence;
     if (ring_find(ring, subscriber->position, &sequence)) {
         subscriber_go_live(subscriber, subscriber->position, sequence);
     } else if (subscriber->position > ring_head(ring)) {
-        // Another gateway is ahead of this one. What it has sent is skipped here when it comes.
+        // The client comes from a gateway that is ahead. Frames up to its position will be skipped.
         subscriber_go_live(subscriber, subscriber->position, ring_end(ring));
     } else {
         subscriber_join(subscriber); // the ring overran meanwhile
     }
 }
 
-// Asks the log what came after `position`, up to where the ring is now. position moves there at once, since the answer
-// covers all of it; the request keeps the old one.
+// Asks the log for the events between `position` and the head. The answer covers them, so `position` moves now.
 static void subscriber_join(struct subscriber *subscriber) {
-    int64_t head = ring_head(subscriber->all->options.ring);
+    int64_t head = ring_head(subscriber->subscribers->ring);
     int64_t after = subscriber->position;
     subscriber->state = JOINING;
     subscriber->pending = 0;
     subscriber->position = after > head ? after : head;
-    subscriber->joining = replay_start(subscriber->all->options.replay, after, head, subscriber->tables,
+    subscriber->joining = replay_start(subscriber->subscribers->replay, after, head, subscriber->tables,
                                        subscriber->rights, on_replay, subscriber);
 }
 
 // The ring holds the position, or the log is asked.
 static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
-    const struct subscribers *all = subscriber->all;
-    const struct ring *ring = all->options.ring;
+    const struct subscribers *subscribers = subscriber->subscribers;
+    const struct ring *ring = subscribers->ring;
     uint64_t sequence;
     subscriber->position = position;
     if (!ring_find(ring, position, &sequence)) {
@@ -564,59 +416,41 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     }
     metric_add(METRIC_STREAM_OPENED, "ring", NULL, 1);
     uint64_t first;
-    struct resume_facts facts = {
-        .primary = true,
-        .holds_head = true,
-        .holds = true,
-        .newest = ring_head(ring),
-        .missed = count_visible(subscriber, sequence, ring_end(ring), &first),
-    };
-    struct resume_decision decision = resume_decide(position, ring_head(ring), all->options.max_replay, &facts);
-    if (decision.kind == RESUME_RESET) {
-        subscriber_reset(subscriber, decision.reason);
+    if (count_visible(subscriber, sequence, ring_end(ring), &first) > subscribers->options.max_replay) {
+        subscriber_reset(subscriber, RESET_REPLAY_LIMIT);
     } else {
         subscriber_go_live(subscriber, position, sequence);
     }
 }
 
-void subscriber_open(struct subscribers *all, uv_tcp_t *socket, struct buffer *head, const struct resume_ask *ask,
-                     const struct grant *grant, struct table_filter *tables, bool ping,
-                     const struct admission_ticket *ticket) {
-    assert(all->options.scoped != grant->open); // or somebody would see everything by mistake
-    struct ring *ring = all->options.ring;
-    struct subscriber *subscriber = memory_alloc(sizeof *subscriber);
+void subscriber_open(struct subscriber *subscriber, struct subscribers *subscribers,
+                     const struct subscriber_request *request, uint64_t now_ms) {
+    const struct ring *ring = subscribers->ring;
+    const struct grant *grant = request->grant;
+    assert(subscribers->options.scoped != grant->open); // otherwise a client would see every scope by mistake
     *subscriber = (struct subscriber){
-        .socket = socket,
-        .all = all,
-        .tables = tables,
+        .subscribers = subscribers,
+        .tables = request->tables,
+        .rights = scope_rights_new(subscribers->index, grant, subscriber),
         .state = JOINING,
-        .ping = ping,
-        .heartbeat_due_ms = clock_ms() + all->options.heartbeat_ms,
+        .ping = request->ping,
+        .heartbeat_due_ms = now_ms + subscribers->options.heartbeat_ms,
     };
-    if (ticket) {
-        subscriber->ticket = *ticket;
+    if (grant->end_ms > 0 && grant->end_ms < subscribers->grant_scan_due_ms) {
+        subscribers->grant_scan_due_ms = grant->end_ms;
     }
-    subscriber->rights = scope_rights_new(all->index, grant, subscriber);
-    if (grant->end_ms > 0 && grant->end_ms < all->next_end_ms) {
-        all->next_end_ms = grant->end_ms;
-    }
-    subscribers_flush(all); // so that what is in the ring now is not offered again
-    socket->data = subscriber;
-    uv_fileno((uv_handle_t *)socket, &subscriber->fd);
-    DL_APPEND(all->list, subscriber);
-    all->count++;
-    all->open++;
-    uv_read_start((uv_stream_t *)socket, on_alloc, on_read);
+    subscribers_flush(subscribers); // the next flush must not offer it the frames that are in the ring now
+    DL_APPEND(subscribers->list, subscriber);
+    subscribers->count++;
 
-    frame_append_opening(head, all->options.retry_ms);
-    if (ask->kind == RESUME_ASK_FRESH) {
-        frame_append_position(head, ring_head(ring), ping);
+    frame_append_opening(request->head, subscribers->options.retry_ms);
+    if (request->ask.kind == RESUME_ASK_FRESH) {
+        frame_append_position(request->head, ring_head(ring), request->ping);
     }
-    subscriber_send(subscriber, head->bytes, head->length);
-    if (subscriber->state == CLOSED) {
+    if (!subscriber_send(subscriber, request->head->bytes, request->head->length)) {
         return;
     }
-    switch (ask->kind) {
+    switch (request->ask.kind) {
     case RESUME_ASK_FRESH:
         metric_add(METRIC_STREAM_OPENED, "fresh", NULL, 1);
         subscriber_go_live(subscriber, ring_head(ring), ring_end(ring));
@@ -626,22 +460,22 @@ void subscriber_open(struct subscribers *all, uv_tcp_t *socket, struct buffer *h
         subscriber_reset(subscriber, RESET_ID_UNREADABLE);
         break;
     case RESUME_ASK_POSITION:
-        subscriber_resume(subscriber, ask->position);
+        subscriber_resume(subscriber, request->ask.position);
         break;
     }
 }
 
-void subscribers_rewound(struct subscribers *all, int64_t held, enum reset_reason reason) {
-    const struct ring *ring = all->options.ring;
+void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum reset_reason reason) {
+    const struct ring *ring = subscribers->ring;
     struct subscriber *subscriber, *following;
-    all->flushed = ring_end(ring);
-    all->flushed_position = held;
-    DL_FOREACH_SAFE(all->list, subscriber, following) {
-        bool past = subscriber->position > held || reason == RESET_HISTORY_EXPIRED;
+    bool skipped = held > subscribers->flushed_position; // the ring restarted beyond entries that were never sent
+    subscribers->flushed = ring_end(ring);
+    subscribers->flushed_position = held;
+    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
         if (subscriber->held_writes > 0 || subscriber->state == JOINING) {
-            // In the middle of something that was true before. It comes back, and the log decides.
+            // Its replay or its pending frames may belong to the lost history. It reconnects, and the log decides.
             subscriber_close(subscriber, "rewound");
-        } else if (past) {
+        } else if (skipped || subscriber->position > held) {
             subscriber_reset(subscriber, reason);
         }
     }
@@ -649,14 +483,14 @@ void subscribers_rewound(struct subscribers *all, int64_t held, enum reset_reaso
 
 // ---- time ----
 
-static void send_heartbeats(struct subscribers *all, uint64_t now) {
+static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
     struct subscriber *subscriber;
-    // Bounded by the count, since those that are done go to the end of the same list.
-    for (size_t left = all->count; left > 0 && (subscriber = all->list) && subscriber->heartbeat_due_ms <= now;
-         left--) {
-        DL_DELETE(all->list, subscriber);
-        subscriber->heartbeat_due_ms = now + all->options.heartbeat_ms;
-        DL_APPEND(all->list, subscriber);
+    // The count bounds the loop, because each subscriber moves to the end of the same list.
+    for (size_t left = subscribers->count;
+         left > 0 && (subscriber = subscribers->list) && subscriber->heartbeat_due_ms <= now; left--) {
+        DL_DELETE(subscribers->list, subscriber);
+        subscriber->heartbeat_due_ms = now + subscribers->options.heartbeat_ms;
+        DL_APPEND(subscribers->list, subscriber);
         if (subscriber->held_writes == 0) {
             const char *text = subscriber->ping ? frame_ping : frame_heartbeat;
             subscriber_send(subscriber, text, strlen(text));
@@ -664,85 +498,74 @@ static void send_heartbeats(struct subscribers *all, uint64_t now) {
     }
 }
 
-static void close_stalled(struct subscribers *all, uint64_t now) {
-    struct held_write *held;
-    // subscriber_close takes nothing from this list: libuv answers the writes later.
-    DL_FOREACH(all->held, held) {
-        size_t queue = uv_stream_get_write_queue_size((uv_stream_t *)held->subscriber->socket);
-        if (queue != held->queue_seen) {
-            held->queue_seen = queue;
-            held->since_ms = now;
-        } else if (now - held->since_ms > all->options.stall_ms) {
-            subscriber_close(held->subscriber, "stalled");
-        }
-    }
-}
-
-// Looks at all of them, but only when one is due and not in every tick: grants that end close together are many.
-static void close_ended(struct subscribers *all, uint64_t now) {
+// Scans every subscriber, but only when a grant has ended, and at most once per GRANT_SCAN_MS.
+static void close_ended_grants(struct subscribers *subscribers, uint64_t now) {
     struct subscriber *subscriber, *following;
-    if (now < all->next_end_ms) {
+    if (now < subscribers->grant_scan_due_ms) {
         return;
     }
     uint64_t next = UINT64_MAX;
-    DL_FOREACH_SAFE(all->list, subscriber, following) {
+    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
         uint64_t end = scope_rights_end_ms(subscriber->rights);
         if (end > now && end < next) {
             next = end;
         } else if (end > 0 && end <= now) {
-            subscriber_say_goodbye(subscriber, jitter_ms(all->options.retry_ms, 0.5, random_unit()));
-            subscriber_close(subscriber, "grant_ended");
+            subscriber_dismiss(subscriber, "grant_ended");
         }
     }
-    all->next_end_ms = next < now + END_TICK_MS ? now + END_TICK_MS : next;
+    subscribers->grant_scan_due_ms = next < now + GRANT_SCAN_MS ? now + GRANT_SCAN_MS : next;
 }
 
-static void on_timer(uv_timer_t *timer) {
-    struct subscribers *all = timer->data;
-    uint64_t now = clock_ms();
-    close_ended(all, now);
-    send_heartbeats(all, now);
-    close_stalled(all, now);
+size_t drain_quota(size_t left, uint64_t left_ms) {
+    uint64_t steps = left_ms / DRAIN_STEP_MS;
+    return steps == 0 ? left : (size_t)((left + steps - 1) / steps);
 }
 
-// ---- all of them ----
-
-struct subscribers *subscribers_new(const struct subscribers_options *options) {
-    struct subscribers *all = memory_alloc(sizeof *all);
-    all->options = *options;
-    all->index = scope_index_new(options->unscoped);
-    all->next_end_ms = UINT64_MAX;
-    uv_timer_init(options->loop, &all->timer);
-    all->timer.data = all;
-    all->open = 1;
-    uv_timer_start(&all->timer, on_timer, TICK_MS, TICK_MS);
-    return all;
+uint64_t subscribers_due_ms(const struct subscribers *subscribers) {
+    return subscribers->tick_due_ms;
 }
 
-size_t subscribers_count(const struct subscribers *all) {
-    return all->count;
-}
-
-bool subscribers_disconnect_one(struct subscribers *all, unsigned long retry_ms) {
-    struct subscriber *subscriber = all->list;
-    if (!subscriber) {
-        return false;
-    }
-    subscriber_say_goodbye(subscriber, retry_ms);
-    subscriber_close(subscriber, "drain");
-    return true;
-}
-
-static void on_timer_closed(uv_handle_t *handle) {
-    handle_closed(handle->data);
-}
-
-void subscribers_close(struct subscribers *all) {
-    if (!all) {
+void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms) {
+    if (now_ms < subscribers->tick_due_ms) {
         return;
     }
-    while (all->list) {
-        subscriber_close(all->list, "drain");
+    close_ended_grants(subscribers, now_ms);
+    send_heartbeats(subscribers, now_ms);
+    subscribers->tick_due_ms = now_ms + TICK_MS;
+    if (subscribers->drain_end_ms != UINT64_MAX) {
+        uint64_t left_ms = now_ms < subscribers->drain_end_ms ? subscribers->drain_end_ms - now_ms : 0;
+        for (size_t quota = drain_quota(subscribers->count, left_ms); quota > 0 && subscribers->list; quota--) {
+            subscriber_dismiss(subscribers->list, "drain");
+        }
+        subscribers->tick_due_ms = now_ms + DRAIN_STEP_MS;
     }
-    uv_close((uv_handle_t *)&all->timer, on_timer_closed);
+}
+
+void subscribers_drain(struct subscribers *subscribers, uint64_t now_ms, uint64_t window_ms) {
+    subscribers->drain_end_ms = now_ms + window_ms;
+    subscribers->tick_due_ms = now_ms;
+}
+
+// ---- the set ----
+
+struct subscribers *subscribers_new(const struct ring *ring, struct replay *replay,
+                                    const struct subscribers_options *options) {
+    struct subscribers *subscribers = memory_alloc(sizeof *subscribers);
+    *subscribers = (struct subscribers){.options = *options, .ring = ring, .replay = replay};
+    subscribers->index = scope_index_new(options->unscoped);
+    subscribers->grant_scan_due_ms = subscribers->drain_end_ms = UINT64_MAX;
+    return subscribers;
+}
+
+size_t subscribers_count(const struct subscribers *subscribers) {
+    return subscribers->count;
+}
+
+void subscribers_free(struct subscribers *subscribers) {
+    if (subscribers) {
+        scope_index_free(subscribers->index);
+        free(subscribers->visible);
+        buffer_free(&subscribers->batch);
+        free(subscribers);
+    }
 }

@@ -1,56 +1,75 @@
-// subscriber: the open streams. A subscriber is a cursor over the shared ring, not a queue: it costs a struct, a
-// uv_tcp_t and, only while its socket is full, the rest of the one frame that was cut.
+// subscriber: the open streams. Decides what each client is sent, and when it resumes, is reset or is disconnected.
+// Pure: time and random numbers are given, and bytes leave through a port.
 //
-// Once a loop turn subscribers_flush looks at what was appended to the ring and writes it to whoever may see it, all of
-// it in one write each. A socket that is full gets its turn again when it has taken the rest; one that falls more than
-// `buffer` events behind, or takes nothing for stall_ms, is disconnected and resumes by its Last-Event-ID.
-//
-// Who may see what is subscriber_sees alone. With `scoped` the entries of a turn find their subscribers by scope_index,
-// so that an event costs nobody else anything; without (--auth none) everybody sees every scope and none.
+// A subscriber is a cursor over the shared ring and has no queue. subscribers_flush sends each subscriber its new
+// frames in one write. If its socket is full, the port holds the rest of one frame, and later frames stay in the ring.
 #pragma once
-#include "common/base/buffer.h"
-#include "gateway/http/admission.h"
+#include "common/base/random.h"
 #include "gateway/stream/replay.h"
-#include "gateway/stream/resume.h"
 #include "gateway/stream/ring.h"
-#include "gateway/auth/scope_index.h"
-#include "gateway/auth/table_filter.h"
-#include <stdbool.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <uv.h>
+#include <sys/uio.h>
 
-struct subscribers;
+enum { DRAIN_STEP_MS = 50 };
 
-struct subscribers_options {
-    uv_loop_t *loop;
-    struct ring *ring;     // borrows
-    struct replay *replay; // borrows
-    uint64_t heartbeat_ms;
-    uint64_t stall_ms;
-    unsigned long retry_ms;
-    size_t buffer;
-    size_t max_replay;
-    struct admission *admission; // borrows; may be NULL when no stream has a ticket
-    bool scoped;                 // every grant is by scope; else every grant is `open`
-    bool unscoped;               // scoped: events without a scope go to everybody who sees anything
+// The port embeds it in its connection, so that both are one allocation. The fields are private.
+struct subscriber {
+    struct subscribers *subscribers;
+    struct subscriber *prev, *next; // ordered by heartbeat_due_ms
+    struct table_filter *tables;    // owned; NULL: all tables
+    struct scope_rights *rights;    // owned; NULL: all events
+    struct replay_request *joining;
+    int64_t position;
+    uint64_t cursor; // a sequence of the ring
+    uint64_t heartbeat_due_ms;
+    uint32_t pending;
+    uint16_t held_writes;
+    uint8_t state;
+    bool ping;
+    uint32_t first_visible, last_visible; // its list of visible frames during a flush, counted from 1
 };
 
-struct subscribers *subscribers_new(const struct subscribers_options *options);
-// Socket options of a listener, for the streams that are accepted from now on.
-void subscribers_tune(int listener, uint64_t heartbeat_ms);
-// Takes socket (from http_exchange_take) and tables (NULL: all; the grant's are not looked at). `head` is the HTTP
-// response head, written before anything else; the opening frames are appended to it. ping: heartbeats and the opening
-// position are events that a script sees. The stream is closed when the grant ends. ticket: what the stream holds of
-// the options' admission, given back at its end; NULL: nothing.
-void subscriber_open(struct subscribers *subscribers, uv_tcp_t *socket, struct buffer *head,
-                     const struct resume_ask *ask, const struct grant *grant, struct table_filter *tables, bool ping,
-                     const struct admission_ticket *ticket);
+struct subscriber_port {
+    // Returns how many bytes the socket took without blocking, or -1 if the peer is gone.
+    ssize_t (*write)(struct subscriber *subscriber, const struct iovec *pieces, unsigned count);
+    // Copies the bytes and sends them in order when there is room. Then it calls subscriber_on_written.
+    void (*hold)(struct subscriber *subscriber, const char *bytes, size_t length);
+    // Ends the connection. Later, never from inside this call, it calls subscriber_release.
+    void (*close)(struct subscriber *subscriber);
+};
+
+struct subscribers_options {
+    struct subscriber_port port;
+    struct random *random; // keeps
+    uint64_t heartbeat_ms, retry_ms;
+    size_t buffer; // a subscriber that is more events behind is disconnected
+    size_t max_replay;
+    bool scoped;   // every grant is by scope; otherwise every grant is `open`
+    bool unscoped; // events without a scope go to every subscriber that has a scope
+};
+
+struct subscriber_request {
+    struct buffer *head; // the HTTP response head; the opening frames are appended to it
+    struct resume_ask ask;
+    const struct grant *grant;   // borrows; gives the scopes and the end of the stream
+    struct table_filter *tables; // takes; already narrowed to the grant's tables
+    bool ping;                   // heartbeats and the opening position are events that a script sees
+};
+
+// Keeps ring and replay.
+struct subscribers *subscribers_new(const struct ring *ring, struct replay *replay,
+                                    const struct subscribers_options *options);
+void subscribers_free(struct subscribers *subscribers); // release every subscriber first; NULL is allowed
 size_t subscribers_count(const struct subscribers *subscribers);
 void subscribers_flush(struct subscribers *subscribers);
-// The ring was cut back to held (stream.h, on_rewound).
-void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum reset_reason reason);
-// Disconnects the one that has been open longest, telling it to come back after retry_ms. False when there is none.
-bool subscribers_disconnect_one(struct subscribers *subscribers, unsigned long retry_ms);
-// Disconnects all that are left and frees. NULL is allowed.
-void subscribers_close(struct subscribers *subscribers);
+void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum reset_reason reason); // see stream.h
+uint64_t subscribers_due_ms(const struct subscribers *subscribers);
+void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms);
+// Disconnects a few subscribers in each step, and all within window_ms, so that they do not reconnect at the same time.
+void subscribers_drain(struct subscribers *subscribers, uint64_t now_ms, uint64_t window_ms);
+size_t drain_quota(size_t left, uint64_t left_ms); // how many one step disconnects: an equal share, rounded up
+
+void subscriber_open(struct subscriber *subscriber, struct subscribers *subscribers,
+                     const struct subscriber_request *request, uint64_t now_ms);
+void subscriber_on_written(struct subscriber *subscriber);
+void subscriber_close(struct subscriber *subscriber, const char *reason); // no effect if it is closed
+void subscriber_release(struct subscriber *subscriber);                   // frees what a closed subscriber owns

@@ -3,7 +3,6 @@
 #include "common/base/json_read.h"
 #include "common/base/plain_text.h"
 #include "common/db/db_array.h"
-#include "gateway/stream/sql_array.h"
 #include "tests/fuzz/fuzz.h"
 
 // The one element of a literal, as PostgreSQL reads it (docs, 8.15.6).
@@ -45,11 +44,6 @@ FUZZ_TARGET(text) {
     db_array_text(&array, text);
     require_element(db_array_end(&array), text);
     db_array_each_int(text, each_int, &count);
-    buffer_clear(&array);
-    buffer_char(&array, '{');
-    sql_array_append(&array, text);
-    buffer_char(&array, '}');
-    require_element(array.bytes, text);
     buffer_free(&array);
     check_json(exact, length);
     plain_text_make(text, length);

@@ -4,19 +4,14 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <utlist.h>
 
 // A read that waits for its answer.
 struct read {
     struct read *prev, *next;
-    void (*answer)(struct source_memory *source, const struct read *read);
-    int64_t position;
-    size_t limit; // or depth
-    int64_t *positions;
-    struct stream_missed_ask missed;
-    stream_page_done *page_done;
-    stream_position_done *position_done;
-    stream_missed_done *missed_done;
+    struct stream_read ask; // owns its positions; its filters are not used
+    stream_read_done *done;
     void *done_arg;
 };
 
@@ -126,60 +121,28 @@ void source_memory_take_back(struct source_memory *source, size_t count) {
 
 // ---- answers ----
 
-static void answer_begin(struct source_memory *source, const struct read *read) {
-    size_t there = source->count - source->oldest;
-    size_t at = there > read->limit ? source->count - 1 - read->limit : source->oldest;
-    read->position_done(read->done_arg, source->kept[at].position, NULL);
-}
-
-static void answer_page(struct source_memory *source, const struct read *read) {
-    size_t at = first_above(source, read->position);
-    struct stream_page page = {
-        .holds = source_memory_holds(source, read->position), .oldest = oldest(source), .newest = newest(source)};
-    if (page.holds) {
-        page.entries = source->kept + at;
-        page.count = source->count - at < read->limit ? source->count - at : read->limit;
-    }
-    read->page_done(read->done_arg, &page, NULL);
-}
-
-static void answer_held(struct source_memory *source, const struct read *read) {
-    int64_t held = 0;
-    for (size_t i = 0; i < read->limit; i++) {
-        if (read->positions[i] > held && source_memory_holds(source, read->positions[i])) {
-            held = read->positions[i];
-        }
-    }
-    read->position_done(read->done_arg, held, NULL);
-}
-
-static void answer_missed(struct source_memory *source, const struct read *read) {
-    const struct stream_missed_ask *ask = &read->missed;
+static struct stream_page page_for(const struct source_memory *source, const struct stream_read *ask) {
     size_t at = first_above(source, ask->after);
-    struct stream_missed missed = {
+    size_t end = ask->kind == READ_MISSED ? first_above(source, ask->head) : MIN(source->count, at + ask->limit);
+    struct stream_page page = {
         .primary = true,
         .holds = source_memory_holds(source, ask->after),
         .holds_head = source_memory_holds(source, ask->head),
         .oldest = oldest(source),
         .newest = newest(source),
+        .entries = source->kept + at,
     };
-    // All of them: who asked looks at tables and scopes again anyhow, and nothing is copied.
-    if (missed.holds) {
-        size_t end = first_above(source, ask->head);
-        missed.entries = source->kept + at;
-        missed.count = end > at ? end - at : 0;
+    page.count = page.holds && end > at ? end - at : 0;
+    if (ask->kind == READ_BEGIN) {
+        bool deeper = source->count - source->oldest > ask->limit;
+        page.position = source->kept[deeper ? source->count - 1 - ask->limit : source->oldest].position;
     }
-    read->missed_done(read->done_arg, &missed, NULL);
-}
-
-static void read_fail(const struct read *read, const struct error *error) {
-    if (read->page_done) {
-        read->page_done(read->done_arg, NULL, error);
-    } else if (read->position_done) {
-        read->position_done(read->done_arg, 0, error);
-    } else {
-        read->missed_done(read->done_arg, NULL, error);
+    for (size_t i = 0; ask->positions && i < ask->limit; i++) {
+        if (source_memory_holds(source, ask->positions[i])) {
+            page.position = MAX(page.position, ask->positions[i]);
+        }
     }
+    return page;
 }
 
 bool source_memory_is_asked(const struct source_memory *source) {
@@ -193,11 +156,12 @@ bool source_memory_answer(struct source_memory *source) {
     }
     DL_DELETE(source->reads, read); // first: an answer may ask again
     if (source->down) {
-        read_fail(read, &away);
+        read->done(read->done_arg, NULL, &away);
     } else {
-        read->answer(source, read);
+        struct stream_page page = page_for(source, &read->ask);
+        read->done(read->done_arg, &page, NULL);
     }
-    free(read->positions);
+    free((void *)read->ask.positions);
     free(read);
     return true;
 }
@@ -215,47 +179,18 @@ static void on_timer(uv_timer_t *timer) {
     }
 }
 
-static void read_wait(struct source_memory *source, struct read read) {
-    struct read *kept = memory_alloc(sizeof *kept);
-    *kept = read;
-    DL_APPEND(source->reads, kept);
+static void port_read(void *arg, const struct stream_read *ask, stream_read_done *done, void *done_arg) {
+    struct source_memory *source = arg;
+    struct read *read = memory_alloc(sizeof *read);
+    *read = (struct read){.ask = *ask, .done = done, .done_arg = done_arg};
+    if (ask->positions) {
+        size_t size = ask->limit * sizeof *ask->positions;
+        read->ask.positions = memcpy(memory_alloc(size), ask->positions, size);
+    }
+    DL_APPEND(source->reads, read);
     if (source->timer) {
         uv_timer_start(source->timer, on_timer, 0, 0);
     }
-}
-
-static void port_begin(void *arg, size_t depth, stream_position_done *done, void *done_arg) {
-    read_wait(arg, (struct read){.answer = answer_begin, .limit = depth, .position_done = done, .done_arg = done_arg});
-}
-
-static void port_read_after(void *arg, int64_t position, size_t limit, stream_page_done *done, void *done_arg) {
-    read_wait(arg, (struct read){
-                       .answer = answer_page,
-                       .position = position,
-                       .limit = limit,
-                       .page_done = done,
-                       .done_arg = done_arg,
-                   });
-}
-
-static void port_newest_held(void *arg, const int64_t *positions, size_t count, stream_position_done *done,
-                             void *done_arg) {
-    int64_t *copy = memory_alloc(count * sizeof *copy);
-    memcpy(copy, positions, count * sizeof *copy);
-    read_wait(arg, (struct read){
-                       .answer = answer_held,
-                       .positions = copy,
-                       .limit = count,
-                       .position_done = done,
-                       .done_arg = done_arg,
-                   });
-}
-
-static void port_read_missed(void *arg, const struct stream_missed_ask *ask, stream_missed_done *done, void *done_arg) {
-    struct read read = {.answer = answer_missed, .missed = *ask, .missed_done = done, .done_arg = done_arg};
-    read.missed.tables = NULL; // borrowed only during the call
-    read.missed.rights = NULL;
-    read_wait(arg, read);
 }
 
 static void feed_start(void *feed, const struct stream_listener *listener) {
@@ -279,8 +214,8 @@ static void feed_close(void *feed) {
     struct source_memory *source = feed;
     struct read *read, *following;
     DL_FOREACH_SAFE(source->reads, read, following) {
-        read_fail(read, &cancelled);
-        free(read->positions);
+        read->done(read->done_arg, NULL, &cancelled);
+        free((void *)read->ask.positions);
         free(read);
     }
     for (size_t i = 0; i < source->count; i++) {
@@ -310,10 +245,7 @@ struct stream_source source_memory_port(struct source_memory *source) {
     return (struct stream_source){
         .arg = source,
         .now_ms = port_now_ms,
-        .begin = port_begin,
-        .read_after = port_read_after,
-        .newest_held = port_newest_held,
-        .read_missed = port_read_missed,
+        .read = port_read,
         .feed = source,
         .start = feed_start,
         .is_up = feed_is_up,

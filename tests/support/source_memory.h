@@ -1,6 +1,4 @@
-// source_memory: a log in memory. For unit tests, which turn it by hand, and for a program that keeps its stream in one
-// process: then appending is publishing, and nothing survives the process (clients that come back after it are told
-// id_ahead or history_expired, as after any loss).
+// source_memory: a stream source for tests, with its log in memory.
 //
 // Entries are counted from 0; the log starts with one that nobody is sent, so that it is never empty.
 #pragma once

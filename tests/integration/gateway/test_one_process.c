@@ -2,14 +2,13 @@
 // sockets. What is appended arrives; a returning client is served from the ring or from the log; what was taken back
 // resets.
 #include "common/base/clock.h"
+#include "gateway/core.h"
+#include "gateway/http/stream_socket.h"
 #include "gateway/metrics.h"
-#include "gateway/stream/replay.h"
-#include "tests/support/source_memory.h"
 #include "gateway/stream/source_redis.h"
-#include "gateway/stream/stream.h"
-#include "gateway/subscribers/subscriber.h"
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
+#include "tests/support/source_memory.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,69 +18,52 @@
 
 enum { RING = 4, FIRST = 1000 };
 
-static const struct metric metrics[] = {
-#define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
-#include "gateway/metrics.def"
-#undef METRIC
-};
-
 static uv_loop_t loop;
 static struct source_memory *source;
 static struct stream_source port;
-static struct ring *ring;
-static struct stream *stream;
-static struct replay *replay;
-static struct subscribers *subscribers;
+static struct core core;
+static struct stream_sockets sockets;
 
 static void on_entry(void *arg, const struct stream_entry *entry) {
-    stream_offer(stream, entry);
-}
-
-static void on_rewound(void *arg, int64_t held, enum reset_reason reason) {
-    subscribers_rewound(subscribers, held, reason);
+    stream_offer(core.stream, entry);
 }
 
 // What main.c does: the stream is looked after when it is due, and a turn ends with one flush.
 static void turn(void) {
-    if (clock_ms() >= stream_due_ms(stream)) {
-        stream_tick(stream);
-    }
+    core_tick(&core);
     uv_run(&loop, UV_RUN_NOWAIT);
-    subscribers_flush(subscribers);
+    subscribers_flush(core.subscribers);
 }
 
 static void start(void) {
-    metrics_init(metrics, GATEWAY_METRIC_COUNT);
+    metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
     uv_loop_init(&loop);
     source = source_memory_new(&loop, FIRST);
     port = source_memory_port(source);
-    ring = ring_new(RING);
-    replay = replay_new(&loop, &port, 100);
-    subscribers = subscribers_new(&(struct subscribers_options){.loop = &loop,
-                                                                .ring = ring,
-                                                                .replay = replay,
-                                                                .heartbeat_ms = 3600000,
-                                                                .stall_ms = 30000,
-                                                                .retry_ms = 3000,
-                                                                .buffer = 1024,
-                                                                .max_replay = 100});
-    stream = stream_new(&(struct stream_options){.source = port, .ring = ring, .on_rewound = on_rewound});
+    core = (struct core){.source = port};
+    core_init(&core, RING,
+              &(struct subscribers_options){.port = stream_socket_port,
+                                            .random = random_of_process(),
+                                            .heartbeat_ms = 3600000,
+                                            .retry_ms = 3000,
+                                            .buffer = 1024,
+                                            .max_replay = 100});
+    sockets = (struct stream_sockets){.subscribers = core.subscribers};
     port.start(port.feed, &(struct stream_listener){.on_entry = on_entry});
     uint64_t end_ms = clock_ms() + HANG_MS;
-    while (!stream_is_ready(stream)) {
+    while (!stream_is_ready(core.stream)) {
         ck_assert_uint_lt(clock_ms(), end_ms);
         turn();
     }
 }
 
 static void stop(void) {
-    subscribers_close(subscribers);
-    replay_close(replay);
+    subscribers_drain(core.subscribers, clock_ms(), 0);
+    core_tick(&core);
     port.close(port.feed);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0); // every handle was closed
-    stream_free(stream);
-    ring_free(ring);
+    core_close(&core);
     metrics_free();
 }
 
@@ -105,7 +87,8 @@ static struct client client_open(int64_t position) {
     uv_tcp_init(&loop, socket);
     ck_assert_int_eq(uv_tcp_open(socket, ends[0]), 0);
     buffer_text(&head, "HEAD\r\n\r\n");
-    subscriber_open(subscribers, socket, &head, &ask, &(struct grant){.open = true}, NULL, false, NULL);
+    struct subscriber_request request = {.head = &head, .ask = ask, .grant = &(struct grant){.open = true}};
+    stream_socket_open(&sockets, socket, &request, (struct admission_ticket){0});
     buffer_free(&head);
     return (struct client){.fd = ends[1]};
 }
@@ -225,7 +208,7 @@ static void log_close(void *feed) {
 static struct stream_source redis_start_at(const char *url, int *changes) {
     struct stream_source log = {.read_keys = log_read_keys, .start = log_start, .is_up = log_is_up, .close = log_close};
     uv_loop_init(&loop);
-    metrics_init(metrics, GATEWAY_METRIC_COUNT);
+    metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
     struct stream_source feed = source_redis_new(&loop, url, NULL, 1, log);
     feed.start(feed.feed, &(struct stream_listener){.arg = changes,
                                                     .on_entry = ignore_entry,

@@ -1,7 +1,8 @@
 // Subscribers on real sockets, without a gateway around them: what a socket that takes nothing does to itself and to
 // others (G7), and that a turn is one write.
+#include "common/base/clock.h"
+#include "gateway/http/stream_socket.h"
 #include "gateway/metrics.h"
-#include "gateway/subscribers/subscriber.h"
 #include "tests/support/fixture.h"
 #include <errno.h>
 #include <netinet/in.h>
@@ -14,35 +15,41 @@
 
 enum { STALL_MS = 1500 };
 
-static const struct metric metrics[] = {
-#define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
-#include "gateway/metrics.def"
-#undef METRIC
-};
-
 static uv_loop_t loop;
 static struct ring *ring;
 static struct subscribers *subscribers;
 static int64_t position = 1000;
+static struct stream_sockets sockets;
+static uv_timer_t timer;
+
+static void on_timer(uv_timer_t *handle) {
+    stream_sockets_close_stalled(&sockets, clock_ms());
+}
 
 static void setup(size_t buffer) {
-    metrics_init(metrics, GATEWAY_METRIC_COUNT);
+    metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
     uv_loop_init(&loop);
     ring = ring_new(100000);
     ring_start(ring, position);
-    subscribers = subscribers_new(&(struct subscribers_options){.loop = &loop,
-                                                                .ring = ring,
+    subscribers = subscribers_new(ring, NULL,
+                                  &(struct subscribers_options){.port = stream_socket_port,
+                                                                .random = random_of_process(),
                                                                 .heartbeat_ms = 3600000,
-                                                                .stall_ms = STALL_MS,
                                                                 .retry_ms = 3000,
                                                                 .buffer = buffer,
                                                                 .max_replay = 100});
+    sockets = (struct stream_sockets){.subscribers = subscribers, .stall_ms = STALL_MS};
+    uv_timer_init(&loop, &timer);
+    uv_timer_start(&timer, on_timer, 200, 200);
 }
 
 static void teardown(void) {
-    subscribers_close(subscribers);
+    subscribers_drain(subscribers, clock_ms(), 0);
+    subscribers_tick(subscribers, clock_ms());
+    uv_close((uv_handle_t *)&timer, NULL);
     uv_run(&loop, UV_RUN_DEFAULT);
     ck_assert_int_eq(uv_loop_close(&loop), 0); // every handle was closed
+    subscribers_free(subscribers);
     ring_free(ring);
     metrics_free();
 }
@@ -57,7 +64,7 @@ static int connect_tuned(uint64_t heartbeat_ms, int *ret_accepted) {
     setsockopt(client, SOL_SOCKET, SO_RCVBUF, &small, sizeof small);
     ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, size), 0);
     ck_assert_int_eq(listen(listener, 1), 0);
-    subscribers_tune(listener, heartbeat_ms);
+    stream_sockets_tune(listener, heartbeat_ms);
     ck_assert_int_eq(getsockname(listener, (struct sockaddr *)&address, &size), 0);
     ck_assert_int_eq(connect(client, (struct sockaddr *)&address, size), 0);
     *ret_accepted = accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
@@ -74,8 +81,8 @@ static int connected(void) {
     ck_assert_int_eq(uv_tcp_open(socket, fd), 0);
     struct buffer head = {0};
     buffer_text(&head, "HEAD\r\n\r\n");
-    subscriber_open(subscribers, socket, &head, &(struct resume_ask){RESUME_ASK_FRESH, 0},
-                    &(struct grant){.open = true}, NULL, false, NULL);
+    struct subscriber_request request = {.head = &head, .grant = &(struct grant){.open = true}};
+    stream_socket_open(&sockets, socket, &request, (struct admission_ticket){0});
     buffer_free(&head);
     return client;
 }

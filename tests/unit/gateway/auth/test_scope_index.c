@@ -144,7 +144,7 @@ START_TEST(tables_are_narrowed) {
     table_filter_narrow(&asked, allowed);
     ck_assert_ptr_nonnull(asked); // NULL would be every table
     ck_assert(!table_filter_holds(asked, "users") && !table_filter_holds(asked, "posts"));
-    table_filter_append_array(asked, &text);
+    table_filter_array(asked, &text);
     ck_assert_str_eq(text.bytes, "{}");
     buffer_free(&text);
     table_filter_free(asked);

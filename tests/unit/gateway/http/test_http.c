@@ -1,9 +1,8 @@
 // The small pure parts of the HTTP side.
+#include "gateway/auth/table_filter.h"
 #include "gateway/http/client_address.h"
 #include "gateway/http/cors.h"
 #include "gateway/http/events_route.h"
-#include "gateway/subscribers/drain.h"
-#include "gateway/auth/table_filter.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 
@@ -32,8 +31,7 @@ static const struct {
 };
 
 START_TEST(accept_header) {
-    ck_assert_msg(accept_allows(accepts[_i].accept, "text", "event-stream") == accepts[_i].allowed, "%s",
-                  accepts[_i].accept);
+    ck_assert_msg(accept_allows_stream(accepts[_i].accept) == accepts[_i].allowed, "%s", accepts[_i].accept);
 }
 END_TEST
 
@@ -56,7 +54,7 @@ static const struct {
 START_TEST(cors_takes_origins_only) {
     struct error error;
     struct config_list list = {.items = (const char *[]){origins[_i].origin}, .count = 1};
-    ck_assert_msg(cors_check(&list, &error) == origins[_i].good, "%s", origins[_i].origin);
+    ck_assert_msg(gateway_config_check_origins(&list, &error) == origins[_i].good, "%s", origins[_i].origin);
 }
 END_TEST
 
@@ -87,7 +85,7 @@ START_TEST(table_filter_names) {
     ck_assert(table_filter_holds(filter, "a\"b\\c, {d}"));
     ck_assert(!table_filter_holds(filter, "post"));
     ck_assert(!table_filter_holds(filter, ""));
-    table_filter_append_array(filter, &array);
+    table_filter_array(filter, &array);
     ck_assert_str_eq(array.bytes, "{\"posts\",\"a\\\"b\\\\c, {d}\"}");
     buffer_free(&array);
     table_filter_free(filter);

@@ -1,8 +1,8 @@
 // stream.c on a log in memory and a time of its own: whatever Redis loses, repeats or reorders, the ring becomes the
 // log (G5, G6).
-#include "tests/support/source_memory.h"
 #include "gateway/stream/stream.h"
 #include "tests/support/fixture.h"
+#include "tests/support/source_memory.h"
 #include "tests/unit/gateway/tests.h"
 #include <stdlib.h>
 #include <string.h>
@@ -41,10 +41,10 @@ static void append(int64_t position) {
                                  &(struct stream_entry){.position = position, .name = "t", .key = "k", .op = "update"});
 }
 
-static void counted_read_after(void *arg, int64_t position, size_t limit, stream_page_done *done, void *done_arg) {
+static void counted_read(void *arg, const struct stream_read *read, stream_read_done *done, void *done_arg) {
     ck_assert(!source_memory_is_asked(world.source)); // one read at a time
-    world.reads++;
-    world.port.read_after(arg, position, limit, done, done_arg);
+    world.reads += read->kind == READ_AFTER;
+    world.port.read(arg, read, done, done_arg);
 }
 
 static void on_ready(void *arg) {
@@ -69,7 +69,7 @@ static void setup(size_t ring_capacity, size_t log_rows) {
         append(1000 + (int64_t)i * 2);
     }
     struct stream_source source = world.port;
-    source.read_after = counted_read_after;
+    source.read = counted_read;
     world.ring = ring_new(ring_capacity);
     world.stream = stream_new(&(struct stream_options){
         .source = source,
