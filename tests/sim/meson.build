@@ -9,3 +9,9 @@ test_programs += {'sim_relay-unit': {
   'links': [relay_dependency],
   'suites': ['sim', 'relay'],
 }}
+
+test_programs += {'sim_stream-unit': {
+  'sources': files('sim.c', 'stream/model_log.c', 'stream/story.c', 'stream/test_stream.c'),
+  'links': [gateway],
+  'suites': ['sim', 'gateway'],
+}}

@@ -1,0 +1,17 @@
+// story: the frames that one client has received over all its connections, checked against the model log (G5, G6, G7).
+#pragma once
+#include "common/base/buffer.h"
+
+struct story {
+    int client;
+    const char *scope, *table; // what it may see; NULL: all
+    bool sees_unscoped;
+    size_t max_replay;
+    int last;              // the entry of its Last-Event-ID, or -1
+    bool sent_garbage;     // as its Last-Event-ID
+    int64_t behind_head;   // the gateway's head, if the client resumed beyond it and has received no id since; else 0
+    struct buffer partial; // an incomplete frame
+};
+
+void story_receive(struct story *story, const char *bytes, size_t length);
+bool story_is_complete(const struct story *story); // up to the end of the log
