@@ -1,5 +1,5 @@
-// The happy path is: RESTING until the set is due (or somebody waits), READING, RESTING. The failure mode is a set that
-// cannot be had: the old keys stay, and the next reading comes sooner, with a backoff.
+// The set is read when it is due or when a request waits for it. If a read fails, the old keys stay, and the read is
+// repeated with backoff.
 #include "gateway/auth/auth_jwks.h"
 #include "common/base/backoff.h"
 #include "common/base/buffer.h"
@@ -16,7 +16,7 @@
 
 enum {
     SET_MAX_BYTES = 256 * 1024,
-    COOLDOWN_MS = 5000, // between two readings, whoever waits
+    COOLDOWN_MS = 5000, // least time between two reads
     DEADLINE_MS = 10000,
     CONNECT_MS = 5000,
     WAITERS_MOST = 1024,
@@ -63,12 +63,12 @@ bool auth_file_read(const char *path, size_t most, struct buffer *ret_bytes, str
 
 static void arm(struct auth_jwks *jwks, uint64_t delay_ms);
 
-static void tell(struct auth_jwks *jwks, struct auth_jwks_waiter **list, bool fresh) {
-    // Whoever is told may wait again, on the other list.
-    struct auth_jwks_waiter *told = *list;
+static void wake_waiters(struct auth_jwks *jwks, struct auth_jwks_waiter **list, bool fresh) {
+    // A waiter may wait again from its callback, on the other list.
+    struct auth_jwks_waiter *woken = *list;
     struct auth_jwks_waiter *waiter, *following;
     *list = NULL;
-    DL_FOREACH_SAFE(told, waiter, following) {
+    DL_FOREACH_SAFE(woken, waiter, following) {
         jwks->waiters--;
         waiter->done(waiter, fresh);
     }
@@ -82,7 +82,7 @@ static uint64_t cooldown_left_ms(const struct auth_jwks *jwks) {
 
 static bool take_set(struct auth_jwks *jwks, const char *bytes, size_t length, struct error *ret_error) {
     struct jwt_keys keys = {0};
-    // A secret does not belong into what a URL serves.
+    // Secret keys are accepted only from a file.
     if (!jwt_keys_from_jwks(&keys, bytes, length, !jwks->is_url, ret_error)) {
         return false;
     }
@@ -108,7 +108,7 @@ static void reading_ended(struct auth_jwks *jwks, bool read, const struct error 
     }
     uint64_t delay_ms =
         read ? jitter_ms(jwks->refresh_ms, 0.1, random_unit()) : backoff_next_ms(&jwks->backoff, random_unit());
-    tell(jwks, &jwks->now, read);
+    wake_waiters(jwks, &jwks->now, read);
     if (!jwks->closing) {
         arm(jwks, jwks->next ? cooldown_left_ms(jwks) : delay_ms);
     }
@@ -192,7 +192,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
         return NULL;
     }
     if (jwks->is_url) {
-        // The operator names the place; it may well be a private one.
+        // The operator chose the URL, so private addresses are allowed.
         struct config_list anywhere = {.items = (const char *[]){"0.0.0.0/0", "::/0"}, .count = 2};
         egress_policy_init(&jwks->egress, &anywhere, NULL);
         jwks->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
@@ -200,7 +200,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
                                                                            .max_connections = 2,
                                                                            .ca_file = config->auth_ca_file});
         if (strncmp(jwks->source, "http://", 7) == 0) {
-            log_warn("jwks_without_tls", LOG_TEXT("why", "whoever is on the way can put in keys"));
+            log_warn("jwks_without_tls", LOG_TEXT("why", "an attacker on the network can insert keys"));
         }
     }
     uv_timer_init(loop, &jwks->timer);
@@ -219,7 +219,7 @@ bool auth_jwks_wait(struct auth_jwks *jwks, struct auth_jwks_waiter *waiter) {
     }
     jwks->waiters++;
     if (jwks->reading && jwks->keys.count == 0) {
-        DL_APPEND(jwks->now, waiter); // nothing was ever read: what comes is news
+        DL_APPEND(jwks->now, waiter); // there are no keys yet, so the current read is enough
         return true;
     }
     DL_APPEND(jwks->next, waiter);
@@ -253,7 +253,7 @@ void auth_jwks_close(struct auth_jwks *jwks) {
         return;
     }
     jwks->closing = true;
-    tell(jwks, &jwks->now, false);
-    tell(jwks, &jwks->next, false);
+    wake_waiters(jwks, &jwks->now, false);
+    wake_waiters(jwks, &jwks->next, false);
     uv_close((uv_handle_t *)&jwks->timer, on_timer_closed);
 }

@@ -1,6 +1,6 @@
-// auth_jwks: the keys of a JWK Set in a file or behind a URL, kept fresh: read again every --jwks-refresh, and at once
-// (but not more often than every few seconds) when a token names a key that is not there. Keys that were read stay in
-// use while the set cannot be had, up to KEYS_LAST_MS.
+// auth_jwks: the keys of a JWK Set from a file or a URL. The set is reloaded every --jwks-refresh, and when a token
+// names an unknown key (at most every few seconds). While the set is unavailable, the old keys stay valid for
+// KEYS_LAST_MS.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
@@ -12,7 +12,7 @@
 struct auth_jwks;
 struct auth_jwks_waiter {
     struct auth_jwks_waiter *prev, *next;
-    // The set was read again (or, fresh false, could not be). Not called from inside auth_jwks_wait.
+    // Called after a reload; fresh is false if it failed. Never called from inside auth_jwks_wait.
     void (*done)(struct auth_jwks_waiter *waiter, bool fresh);
 };
 
@@ -21,7 +21,7 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
 const struct jwt_keys *auth_jwks_keys(const struct auth_jwks *jwks); // view, until the loop's next turn; may have none
 // Waits for a reading that starts from now on. False when too many wait already. The waiter is the caller's.
 bool auth_jwks_wait(struct auth_jwks *jwks, struct auth_jwks_waiter *waiter);
-// Who waits is told that it failed. Frees itself later. NULL is allowed.
+// Calls the waiters with fresh = false, and frees itself later. NULL is allowed.
 void auth_jwks_close(struct auth_jwks *jwks);
 
 // A whole file of at most `most` bytes into an empty buffer; ERROR_USAGE names it.

@@ -12,11 +12,11 @@
 enum {
     SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8,
     ES256_HALF_BYTES = 32,
-    // Keys without a name of their own that one token is tried on.
+    // The most keys that are tried for one token.
     CANDIDATES_MAX = 8,
 };
 
-// Beyond the year 9999 in milliseconds: a number that is no date.
+// The end of the year 9999.
 static const double latest_ms = 253402300800000.0;
 
 struct token {
@@ -150,7 +150,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
     if (!find_algorithm(json_member_text(header, "alg"), &algorithm)) {
         return JWT_REFUSED;
     }
-    // RFC 7515, 4.1.11: whoever does not understand what is critical must refuse.
+    // RFC 7515, 4.1.11: a token with unknown critical extensions must be refused.
     *ret_problem = "the token's header has extensions that must be understood, or a kid that is no text";
     if (json_member(header, "crit") || (kid && !json_is(kid, JSON_STRING))) {
         return JWT_REFUSED;
@@ -281,7 +281,7 @@ static const char *read_scopes(const struct json_value *claims, const struct jwt
     return grant->overflow ? "the token has too many scopes" : NULL;
 }
 
-// Subjects are named by their issuer (RFC 7519, 4.1.2). A token without one is its own.
+// A subject is unique per issuer (RFC 7519, 4.1.2). Without `sub`, the token itself is the subject.
 static void set_subject(const struct json_value *claims, const char *token, struct grant *grant) {
     const char *sub = json_member_text(claims, "sub");
     const char *iss = json_member_text(claims, "iss");

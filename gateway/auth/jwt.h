@@ -1,8 +1,8 @@
 // jwt: checks one JSON Web Token (RFC 7515, 7519, 8725) and reads what it grants. Pure: the keys, the rules and the
 // time come in.
 //
-// The algorithm is the key's; a token that names another is refused, `none` with them. So is whatever two readers could
-// take for two things: members twice, other base64, more than three parts, `crit`.
+// The key determines the algorithm. A token that names another one, including `none`, is refused. So is anything
+// ambiguous: duplicate members, non-canonical base64, more than three parts, `crit`.
 #pragma once
 #include "gateway/auth/grant.h"
 #include "gateway/auth/jwt_keys.h"
@@ -12,18 +12,17 @@
 enum { JWT_MAX_BYTES = 8192 };
 
 struct jwt_rules {
-    const char
-        *audience;      // NULL: only tokens without `aud`, since those with one are for somebody else (RFC 7519, 4.1.3)
-    const char *issuer; // NULL: any
-    const char *claim;  // its name; with a leading / a JSON Pointer (RFC 6901) such as /app_metadata/tenant
-    bool every_scope;   // a scope `*` counts
-    int64_t leeway_ms;  // for clocks that differ: of exp and nbf
+    const char *audience; // NULL: tokens with `aud` are refused (RFC 7519, 4.1.3)
+    const char *issuer;   // NULL: any
+    const char *claim;    // its name; with a leading / a JSON Pointer (RFC 6901) such as /app_metadata/tenant
+    bool every_scope;     // a scope `*` counts
+    int64_t leeway_ms;    // for clocks that differ: of exp and nbf
 };
 
 enum jwt_verdict {
     JWT_VALID,
     JWT_REFUSED,
-    JWT_UNKNOWN_KEY, // of a named set: refused by the keys that there are; others may have come since
+    JWT_UNKNOWN_KEY, // no key of the JWK Set fits; a newer set may have one
 };
 
 // now_ms: milliseconds since 1970. With JWT_VALID: adds the claim's scopes to *grant (no claim: none), and *ret_end_ms

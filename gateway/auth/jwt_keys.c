@@ -170,7 +170,7 @@ static bool add_pem_block(struct jwt_keys *keys, const char *label, const unsign
         keys_add(keys, &key);
         return true;
     }
-    return true; // parameters, say
+    return true; // other blocks, such as EC PARAMETERS, are ignored
 }
 
 bool jwt_keys_from_pem(struct jwt_keys *keys, const char *pem, size_t length, struct error *ret_error) {
@@ -264,7 +264,7 @@ static bool read_p256(const struct json_value *jwk, struct jwt_key *key) {
         key->public_key = key_from_parameters("EC", builder);
     }
     OSSL_PARAM_BLD_free(builder);
-    return key->public_key != NULL; // a point that is not on the curve is none to OpenSSL
+    return key->public_key != NULL; // OpenSSL refuses a point that is not on the curve
 }
 
 static bool read_ed25519(const struct json_value *jwk, struct jwt_key *key) {

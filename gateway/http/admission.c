@@ -20,7 +20,7 @@ struct admission_share {
 struct admission {
     const struct gateway_config *config;
     struct admission_share *shares;
-    unsigned char salt[16]; // so that nobody chooses keys that collide
+    unsigned char salt[16]; // prevents keys that are chosen to collide
     uint64_t logged_ms;
 };
 
@@ -38,7 +38,7 @@ void admission_free(struct admission *admission) {
     free(admission);
 }
 
-// kind: what the bytes are, so that no two kinds are one.
+// kind separates the counters: equal bytes of different kinds give different keys.
 static void make_key(const struct admission *admission, char kind, const unsigned char *bytes, size_t length,
                      unsigned char ret_key[KEY_BYTES]) {
     unsigned char text[sizeof admission->salt + 1 + SHA256_DIGEST_LENGTH];
@@ -81,7 +81,7 @@ void admission_give_back(struct admission *admission, struct admission_ticket *t
     *ticket = (struct admission_ticket){0};
 }
 
-// Whatever their order.
+// The digest does not depend on the order of the scopes.
 static void scopes_digest(const struct grant *grant, unsigned char ret_digest[SHA256_DIGEST_LENGTH]) {
     memset(ret_digest, 0, SHA256_DIGEST_LENGTH);
     for (const char *s = grant->scopes; s < grant->scopes + grant->scopes_size; s += strlen(s) + 1) {
@@ -93,8 +93,7 @@ static void scopes_digest(const struct grant *grant, unsigned char ret_digest[SH
     }
 }
 
-// Addresses that are not public count only where the operator named the proxies, or a number: else one of them may be
-// a proxy in front of everybody.
+// A private address may be a proxy for all clients. It counts only with --trusted-proxy or --max-per-address.
 static bool address_counts(const struct admission *admission, const struct client_address *address) {
     const struct gateway_config *config = admission->config;
     return address->is_public || config->trusted_proxies.count > 0 || config->max_per_address_given;

@@ -25,7 +25,7 @@ bool allowed_host(const struct config_list *allowed, const char *host) {
     }
     memcpy(name, bracketed ? host + 1 : host, length);
     name[length] = '\0';
-    // A name can be pointed anywhere, an address cannot: whoever writes it there means this server.
+    // An IP address cannot be rebound.
     if (inet_pton(bracketed ? AF_INET6 : AF_INET, name, address) == 1) {
         return true;
     }

@@ -1,10 +1,9 @@
-// allowed_host: which Host a request may name where nobody is asked who he is (--auth none). A page of another site
-// whose name was pointed at this address (DNS rebinding) is of the same origin to its browser, but it names its own
-// host.
+// allowed_host: the Host names that are accepted with --auth none. This stops DNS rebinding: a site that points its
+// name at this address passes the browser's origin check, but its requests still carry its own name.
 #pragma once
 #include "gateway/config.h"
 #include <stdbool.h>
 
-// host: of the request, "name:port"; NULL: it has none, which no browser does. Allowed are localhost and names below
-// it, any IP address, and those of --allow-host.
+// host is "name:port", or NULL if the header is absent (browsers always send it). Accepts localhost and its subdomains,
+// IP addresses, and the names of --allow-host.
 bool allowed_host(const struct config_list *allowed, const char *host);

@@ -36,7 +36,7 @@ static void trim(const char **text, size_t *length) {
     }
 }
 
-// The address of one element: of X-Forwarded-For all of it, of Forwarded what for= names.
+// Reads one element: the whole text for X-Forwarded-For, the value of for= for Forwarded.
 static bool read_element(const char *text, size_t length, bool rfc_7239, char ret_address[ADDRESS_SIZE]) {
     while (rfc_7239 && length > 0) {
         size_t pair = 0;
@@ -89,7 +89,7 @@ struct client_address client_address_of(const char *peer, const struct egress_po
         if (strcmp(request->headers[i].name, forwarded) != 0) {
             continue;
         }
-        // From the right: a proxy appends, so that no quote of the client's opens what comes after it.
+        // Proxies append, so read from the right. An open quote from the client then cannot hide their elements.
         while (on) {
             size_t start = end;
             while (start > 0 && value[start - 1] != ',') {

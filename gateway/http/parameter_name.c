@@ -25,7 +25,7 @@ bool parameter_name_same(const char *name, const char *ours) {
     return strcmp(word_of(name).text, word_of(ours).text) == 0;
 }
 
-// One letter more, less or other, or two that changed places.
+// One letter is added, removed or replaced, or two are swapped.
 static bool one_edit_away(const char *a, const char *b) {
     while (*a && *a == *b) {
         a++, b++;

@@ -1,11 +1,11 @@
-// parameter_name: what is meant by the name of a query parameter that is not spelled as ours are. Pure. Other tools
-// (EventSource polyfills, caches, proxies) add parameters of their own, which are ignored: an answer 400 ends an
-// EventSource for good. A misspelt filter is refused all the same, since a lost filter widens the stream.
+// parameter_name: fuzzy matching of query parameter names. Pure. Polyfills, caches and proxies add their own
+// parameters. These are ignored, because a 400 ends an EventSource permanently. A misspelled filter is refused, because
+// ignoring it would widen the stream.
 #pragma once
 #include <stdbool.h>
 
-// The same letters and digits, whatever their case and what stands between them: Last-Event-ID and last_event_id.
+// Compares letters and digits, ignoring case and punctuation: Last-Event-ID equals last_event_id.
 bool parameter_name_same(const char *name, const char *ours);
-// name begins with ours, or is one letter (or two that changed places) away from it or its plural: tables, table[],
-// Table, tabel. ours: letters, lower case; one of fewer than four is near the same word alone.
+// True if name begins with ours, or is one edit away from it or its plural: tables, table[], Table, tabel. ours is in
+// lower case. If it has fewer than four letters, only the same word matches.
 bool parameter_name_near(const char *name, const char *ours);

@@ -18,7 +18,7 @@ static size_t text_size(const char *text) {
     return text ? strlen(text) + 1 : 0;
 }
 
-// All of it is one block.
+// The frame, its bytes and its strings are one allocation.
 static struct frame *frame_of(const struct stream_entry *entry, const struct buffer *text, const char *table,
                               const char *scope) {
     size_t table_size = text_size(table);
@@ -36,8 +36,8 @@ static struct frame *frame_of(const struct stream_entry *entry, const struct buf
     return frame;
 }
 
-// The op of a mark, which the dispatcher appends when it gives an entry up (dispatcher/stream/sql/stream_fault.sql).
-static bool is_mark(const struct stream_entry *entry) {
+// The dispatcher appends a damage marker when it gives up an entry (stream_fault.sql).
+static bool is_damage_marker(const struct stream_entry *entry) {
     return strcmp(entry->op, "damaged") == 0;
 }
 
@@ -46,7 +46,7 @@ struct frame *frame_new(const struct stream_entry *entry) {
     // Kept from call to call: an entry costs one allocation, its own.
     static struct buffer text;
     buffer_clear(&text);
-    if (is_mark(entry)) {
+    if (is_damage_marker(entry)) {
         frame_append_reset(&text, entry->position, reset_reason_name(RESET_STREAM_DAMAGED));
         return frame_of(entry, &text, NULL, NULL);
     }

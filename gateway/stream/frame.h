@@ -8,20 +8,19 @@
 #include <stddef.h>
 #include <stdint.h>
 
-// One entry of the stream, immutable. What decides who may see it (scope, table) travels beside the bytes: it is not
-// on the wire, except that the table is part of the data.
+// One immutable entry of the stream. Its scope and table decide who may see it. The scope is never on the wire.
 //
-// A mark (table NULL) says to everybody that an entry before it could not be told: a reset, whose id is its own.
+// A damage marker (table NULL) stands for an entry that could not be appended. It is a reset for every subscriber.
 struct frame {
     int64_t position;
     int64_t prev;
     const char *scope; // NULL: none; views into the same block
-    const char *table; // NULL: a mark
+    const char *table; // NULL: a damage marker
     size_t length;
     const char *bytes;
 };
 
-// The scope that decides who may see it: `*` for a mark.
+// The scope that decides who may see the frame: `*` for a damage marker.
 static inline const char *frame_audience(const struct frame *frame) {
     return frame->table ? frame->scope : "*";
 }
@@ -29,7 +28,7 @@ static inline const char *frame_audience(const struct frame *frame) {
 struct frame *frame_new(const struct stream_entry *entry); // returns owned; free with frame_free
 void frame_free(struct frame *frame);
 
-// What is written to one subscriber only.
+// Frames for a single subscriber.
 void frame_append_opening(struct buffer *buffer, unsigned long retry_ms); // retry and a comment, so that onopen fires
 void frame_append_retry(struct buffer *buffer, unsigned long retry_ms);   // before we close
 // Moves Last-Event-ID: an id-only block, which fires no event, or (ping) a `ping` event that a script can keep.

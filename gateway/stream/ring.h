@@ -1,9 +1,8 @@
 // ring: the newest entries of the stream, in order, shared by every subscriber.
 //
-// Entries are numbered from 0 as they are appended (their sequence, of this process only); a subscriber's cursor is
-// such a number. Invariant: begin <= end, end - begin <= capacity, and the positions of the sequences begin..end-1
-// rise. `base` is the position right before the oldest entry held: whoever has seen it misses nothing that the ring
-// cannot give.
+// Each appended entry gets a sequence number, which is local to this process. A subscriber's cursor is such a number.
+// Invariants: begin <= end, end - begin <= capacity, and positions rise. `base` is the position just before the oldest
+// entry, so the ring can serve a client that resumes from it.
 #pragma once
 #include "gateway/stream/frame.h"
 #include <stdbool.h>

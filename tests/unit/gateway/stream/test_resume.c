@@ -1,6 +1,9 @@
 #include "gateway/stream/resume.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
 static const struct {
     const char *text;
@@ -100,10 +103,33 @@ START_TEST(reasons_are_the_published_strings) {
 }
 END_TEST
 
+static void require_in_file(const char *path, const char *expected) {
+    char *text = NULL;
+    size_t size = 0;
+    FILE *file = fopen(path, "re");
+    ck_assert_ptr_nonnull(file);
+    ck_assert_int_gt(getdelim(&text, &size, '\0', file), 0);
+    ck_assert_msg(strstr(text, expected), "%s lacks %s", path, expected);
+    free(text);
+    fclose(file);
+}
+
+START_TEST(docs_openapi_and_client_have_every_reason) {
+#define REASON(id, name, meaning)                                                                                      \
+    require_in_file(SOURCE_ROOT "/docs/stream.md", "`" name "`");                                                      \
+    require_in_file(SOURCE_ROOT "/gateway/openapi.json", "\"" name "\"");                                              \
+    require_in_file(SOURCE_ROOT "/gateway/openapi.json", name ": " meaning ".");                                       \
+    require_in_file(SOURCE_ROOT "/client/rowbell.d.ts", "| \"" name "\"");
+#include "gateway/stream/reset_reasons.def"
+#undef REASON
+}
+END_TEST
+
 void resume_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "resume", 10);
     tcase_add_loop_test(tcase, what_a_client_shows, 0, sizeof asks / sizeof asks[0]);
     tcase_add_test(tcase, the_newer_of_two);
+    tcase_add_test(tcase, docs_openapi_and_client_have_every_reason);
     tcase_add_loop_test(tcase, what_it_is_owed, 0, sizeof decisions / sizeof decisions[0]);
     tcase_add_test(tcase, reasons_are_the_published_strings);
 }
