@@ -422,6 +422,20 @@ START_TEST(an_entry_of_another_history_is_looked_up_at_once) {
 }
 END_TEST
 
+START_TEST(a_lost_entry_that_arrives_during_a_read_is_rewound) { // G6
+    setup(100, 1);
+    pass(0);
+    append(5000000); // the first entry after a failover
+    stream_wake(world.stream);
+    stream_tick(world.stream);
+    stream_offer(world.stream, &(struct stream_entry){.position = 1010, .prev = 1000, .name = "t", .op = "update"});
+    pass(STREAM_CHECK_MS);
+    ck_assert_uint_eq(world.rewound, 1);
+    check_ring_is_the_logs_end();
+    teardown();
+}
+END_TEST
+
 void stream_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "stream", 30);
     tcase_add_test(tcase, starts_with_as_much_as_the_ring_holds);
@@ -439,5 +453,6 @@ void stream_tests(Suite *suite) {
     tcase_add_test(tcase, hints_that_are_true_are_followed_at_once);
     tcase_add_test(tcase, what_a_failover_took_back_is_not_brought_back);
     tcase_add_test(tcase, an_entry_of_another_history_is_looked_up_at_once);
+    tcase_add_test(tcase, a_lost_entry_that_arrives_during_a_read_is_rewound);
     tcase_add_loop_test(tcase, random_losses_end_in_the_log, 0, 30);
 }
