@@ -7,6 +7,7 @@
 #include <strings.h>
 
 enum {
+    WEBHOOK_CONNECT_MS = 5000,
     OWN_HEADERS = 4, // content type, id, timestamp, signature
 };
 

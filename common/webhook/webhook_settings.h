@@ -10,8 +10,6 @@
 #include "common/webhook/webhook_header.h"
 #include "common/webhook/webhook_signature.h"
 
-enum { WEBHOOK_CONNECT_MS = 5000 };
-
 struct webhook_settings {
     struct settings values;
     char *headers[WEBHOOK_HEADERS_MAX]; // "name: value"

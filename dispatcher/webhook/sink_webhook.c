@@ -96,7 +96,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     send->done_arg = done_arg;
 
     struct http_call call = {
-        .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = WEBHOOK_CONNECT_MS};
+        .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = SETTINGS_DEADLINE_MS};
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
     if (settings) { // else prepare failed, and the empty URL is refused
         buffer_clear(&webhook->body);
