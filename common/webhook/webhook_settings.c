@@ -7,7 +7,6 @@
 #include <strings.h>
 
 enum {
-    WEBHOOK_CONNECT_MS = 5000,
     OWN_HEADERS = 4, // content type, id, timestamp, signature
 };
 
@@ -189,7 +188,7 @@ struct http_call webhook_settings_call(const struct webhook_settings *settings, 
         .body = buffer_cstr(body),
         .body_length = body->length,
         .deadline_ms = settings->values.deadline_ms,
-        .connect_ms = WEBHOOK_CONNECT_MS,
+        .connect_ms = settings->values.connect_timeout_ms,
         .allow_http = settings->values.allow_http,
         .ca_pem = settings->values.ca,
         .certificate_pem = settings->values.client_certificate,

@@ -39,6 +39,7 @@ declare
     "url": {"type": "text"},
     "retry": {"type": "delays", "min": 0, "max": 604800000},
     "deadline_ms": {"type": "duration", "min": 100, "max": 20000},
+    "connect_timeout_ms": {"type": "duration", "min": 100, "max": 20000},
     "max_in_flight": {"type": "integer", "min": 1, "max": 64},
     "rate": {"type": "rate", "min": 0.0001, "max": 100000},
     "resume_rate": {"type": "rate", "min": 0.0001, "max": 100000},

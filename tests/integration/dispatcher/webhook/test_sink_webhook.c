@@ -526,6 +526,24 @@ START_TEST(a_slow_receiver_is_a_timeout) {
 }
 END_TEST
 
+// The deadline is shorter than the default connect timeout, so without the setting the class would be timeout.
+START_TEST(the_connect_timeout_ends_a_silent_handshake) {
+    start(false);
+    struct script_server server;
+    script_server_start(&server, &loop);
+    server.script = (struct script){0};
+    struct error error;
+    ck_assert_msg(prepare(&error, "{\"url\":\"https://127.0.0.1:%d/\",\"connect_timeout_ms\":300,\"deadline_ms\":4500}",
+                          server.port),
+                  "%s", error.text);
+    struct result result = send_delivery(&usual);
+    ck_assert_int_eq(result.outcome.verdict, VERDICT_RETRY);
+    ck_assert_int_eq(result.outcome.class, CLASS_TLS);
+    uv_close((uv_handle_t *)&server.listener, NULL);
+    stop();
+}
+END_TEST
+
 START_TEST(a_denied_address_is_rejected) {
     start(false);
     struct error error;
@@ -773,6 +791,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, an_authority_of_its_own_is_trusted_by_that_subscription_alone);
     tcase_add_test(tcase, a_client_certificate_is_shown);
     tcase_add_test(tcase, a_slow_receiver_is_a_timeout);
+    tcase_add_test(tcase, the_connect_timeout_ends_a_silent_handshake);
     tcase_add_test(tcase, a_denied_address_is_rejected);
     tcase_add_loop_test(tcase, bad_settings_are_refused, 0, (int)(sizeof refusals / sizeof *refusals));
     tcase_add_test(tcase, a_subscription_without_secrets_is_refused);
