@@ -62,7 +62,7 @@ bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_subscription_remove(struct cli *cli, struct error *ret_error) {
-    return change(cli, &sql_subscription_remove, DB_VALUES(cli->arguments[0]), ret_error) &&
+    return change(cli, &sql_subscription_remove, 1, cli->arguments, ret_error) &&
            print_state(cli, "removed", "and its jobs were removed");
 }
 
