@@ -94,6 +94,9 @@ begin
     raise exception 'rowbell.add_index: % is not the URL of a search engine', coalesce(quote_literal(left(url, 200)), 'NULL')
       using errcode = 'invalid_parameter_value', hint = 'Give https://host or https://host/path: no user name, no query.';
   end if;
+  if jsonb_typeof(options -> 'allow_http') not in ('boolean', 'null') then
+    raise exception 'rowbell.add_index: allow_http must be true or false' using errcode = 'invalid_parameter_value';
+  end if;
   if url ~* '^http:' and options -> 'allow_http' is distinct from 'true' then
     raise exception 'rowbell.add_index: % is not https', quote_literal(left(url, 200))
       using errcode = 'invalid_parameter_value', hint = 'Allow it for this index: options {"allow_http": true}.';

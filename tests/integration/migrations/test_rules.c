@@ -83,11 +83,21 @@ START_TEST(sql_and_c_accept_the_same_numbers) {
 }
 END_TEST
 
+// The dispatcher reads the settings of an index with the same table, so SQL must not store what it would reject.
+START_TEST(an_index_needs_a_boolean_for_allow_http) {
+    ck_assert_str_eq(sql_error(fixture_connect(),
+                               "select rowbell.add_index('i', '{*}', null, '{\"target\": \"opensearch\", "
+                               "\"url\": \"https://a.example/\", \"allow_http\": \"no\"}')"),
+                     "22023");
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "rules", 30);
     tcase_add_test(tcase, sql_has_the_same_classes_and_states);
     tcase_add_test(tcase, migrations_declare_our_event_types);
     tcase_add_test(tcase, sql_and_c_accept_the_same_numbers);
+    tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
 }
 
 int main(void) {
