@@ -41,7 +41,8 @@ enum chore_id {
 enum stepping {
     ONE_STEP,
     WHILE_FULL,      // another step follows if this one handled step_rows rows
-    SCAN_FROM_START, // each step returns the seq to continue after, or NULL at the end
+    SCAN_FROM_START, // each step returns the place to continue after, or NULL at the end
+    SCAN_SLOWLY,     // the same, with one step a tick
     SCAN_ONWARDS,    // the same, but the next run continues where this one ended
 };
 
@@ -58,7 +59,7 @@ static const struct chore {
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000},
     [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000},
     [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0},
-    [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, ONE_STEP, 0},
+    [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0},
 };
@@ -70,7 +71,7 @@ struct housekeeper {
         long age_ms; // the statement's first parameter; 0 if it takes no age
         uint64_t due_ms;
         int64_t rows;          // handled in this run
-        int64_t after_seq;     // progress of a scan
+        char *after;           // progress of a scan; NULL at its start
         bool success_recorded; // in rowbell.housekeeping
     } states[CHORES];
     bool locked, busy;
@@ -124,7 +125,7 @@ static void end_run(struct housekeeper *housekeeper, enum chore_id id) {
 }
 
 static bool is_scan(const struct chore *chore) {
-    return chore->stepping == SCAN_FROM_START || chore->stepping == SCAN_ONWARDS;
+    return chore->stepping >= SCAN_FROM_START;
 }
 
 // Returns true if the chore needs another step.
@@ -135,8 +136,12 @@ static bool note_progress(const struct chore *chore, struct chore_state *state, 
         return chore->stepping == WHILE_FULL && rows >= chore->step_rows;
     }
     bool more = !PQgetisnull(result, 0, 1);
-    if (more || chore->stepping == SCAN_FROM_START) {
-        state->after_seq = db_int64(result, 0, 1);
+    if (more || chore->stepping != SCAN_ONWARDS) {
+        free(state->after);
+        state->after = memory_copy_text(db_text(result, 0, 1));
+    }
+    if (chore->stepping == SCAN_SLOWLY) {
+        state->due_ms = clock_ms() + TICK_MS;
     }
     return more;
 }
@@ -165,14 +170,13 @@ static void step_done(void *arg, const struct db_reply *reply, const struct erro
 }
 
 static void take_step(struct housekeeper *housekeeper, enum chore_id id) {
-    const char *age = DB_INT(housekeeper->states[id].age_ms), *after = DB_INT(housekeeper->states[id].after_seq),
-               *values[2];
+    const char *age = DB_INT(housekeeper->states[id].age_ms), *after = housekeeper->states[id].after, *values[2];
     int count = 0;
     if (housekeeper->states[id].age_ms > 0) {
         values[count++] = age;
     }
     if (is_scan(&chores[id])) {
-        values[count++] = after;
+        values[count++] = after ? after : "0";
     }
     housekeeper->running = id;
     housekeeper->busy = true;
@@ -240,6 +244,14 @@ struct housekeeper *housekeeper_new(uv_loop_t *loop, const struct housekeeper_op
     return housekeeper;
 }
 
+static void housekeeper_free(void *arg) {
+    struct housekeeper *housekeeper = arg;
+    for (int id = 0; id < CHORES; id++) {
+        free(housekeeper->states[id].after);
+    }
+    free(housekeeper);
+}
+
 void housekeeper_close(struct housekeeper *housekeeper, void (*on_closed)(void *arg), void *arg) {
     if (!housekeeper) {
         if (on_closed) {
@@ -247,7 +259,7 @@ void housekeeper_close(struct housekeeper *housekeeper, void (*on_closed)(void *
         }
         return;
     }
-    housekeeper->closing = closing_begin(free, housekeeper, on_closed, arg);
+    housekeeper->closing = closing_begin(housekeeper_free, housekeeper, on_closed, arg);
     closing_handle(housekeeper->closing, &housekeeper->timer);
     db_conn_close(housekeeper->conn, closing_done, housekeeper->closing);
 }

@@ -49,7 +49,7 @@ grant update (timeline, system_identifier) on rowbell.streams to rowbell_dispatc
 grant execute on function rowbell.hold_jobs(int), rowbell.event_id(timestamptz, bigint), rowbell.alert(text, text, jsonb) to rowbell_dispatcher;
 grant execute on function rowbell.prune_events(bigint, bigint, int), rowbell.prune_attempts(bigint, int),
   rowbell.prune_stream_log(bigint, int) to rowbell_dispatcher;
-grant execute on function rowbell.prune_orphans(int), rowbell.disable_failing(bigint), rowbell.unblock_subjects(int),
+grant execute on function rowbell.prune_orphans(int), rowbell.disable_failing(bigint), rowbell.unblock_subjects(text, int),
   rowbell.alert_backlog(bigint, bigint), rowbell.list_set_aside(bigint, int), rowbell.follow_failover(),
   rowbell.housekeeping_result(text, text) to rowbell_dispatcher;
 grant select on rowbell.streams, rowbell.stream_log to rowbell_gateway;

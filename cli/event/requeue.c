@@ -16,14 +16,8 @@
 enum { STEP_ROWS = 1000 };
 static const char step_rows[] = "1000";
 
-// A person sees how far it is.
-static void print_progress(const struct cli *cli, const char *what, int64_t done, int64_t of) {
-    if (cli->json || !isatty(STDERR_FILENO)) {
-        return;
-    }
-    if (of > 0) {
-        fprintf(stderr, "\r%lld of %lld %s\x1b[K", (long long)done, (long long)of, what);
-    } else {
+static void print_progress(const struct cli *cli, const char *what, int64_t done) {
+    if (!cli->json && isatty(STDERR_FILENO)) {
         fprintf(stderr, "\r%lld %s\x1b[K", (long long)done, what);
     }
 }
@@ -50,41 +44,30 @@ static bool is_state(void *arg, const char *value) {
     return option_check_choice("state", value, JOB_WAITING_STATE_NAMES, arg);
 }
 
-// Calls a requeue function once.
-static bool requeue_step(struct cli *cli, bool jobs, const char **values, bool dry_run, int64_t *ret_count,
-                         struct error *ret_error) {
-    PGresult *result = NULL;
-    values[5] = dry_run ? "true" : "false";
-    values[6] = dry_run ? NULL : step_rows;
-    const char *event_values[] = {values[1], values[2], values[3], values[5], values[6]};
-    bool ok = jobs ? cli_query(cli, &sql_requeue_jobs, 7, values, &result, ret_error)
-                   : cli_query(cli, &sql_requeue_events, 5, event_values, &result, ret_error);
-    if (ok) {
-        *ret_count = db_int64(result, 0, 0);
-    }
-    PQclear(result);
-    return ok;
-}
-
+// values: the parameters of requeue_jobs.sql, with the first five filled in.
 static bool requeue_all(struct cli *cli, bool jobs, const char **values, struct error *ret_error) {
     const char *what = jobs ? "jobs" : "events";
-    int64_t total = 0, done = 0, step = STEP_ROWS;
     bool dry_run = option_given(cli, "dry-run");
-    if (dry_run || isatty(STDERR_FILENO)) {
-        if (!requeue_step(cli, jobs, values, true, &total, ret_error)) {
-            return false;
-        }
-    }
-    while (!dry_run && step == STEP_ROWS) {
-        if (!requeue_step(cli, jobs, values, false, &step, ret_error)) {
+    char after[48] = "[0, 0]";
+    values[5] = dry_run ? "true" : "false";
+    values[6] = after;
+    const char *event_values[] = {values[1], values[2], values[3], values[5], step_rows};
+    int64_t done = 0;
+    for (bool more = true; more;) {
+        PGresult *result = NULL;
+        if (!(jobs ? cli_query(cli, &sql_requeue_jobs, 7, values, &result, ret_error)
+                   : cli_query(cli, &sql_requeue_events, 5, event_values, &result, ret_error))) {
             end_progress(cli);
-            return error_wrap(ret_error, "%lld %s were requeued, then", (long long)done, what);
+            return !dry_run && error_wrap(ret_error, "%lld %s were requeued, then", (long long)done, what);
         }
-        done += step;
-        print_progress(cli, what, done, total);
+        done += db_int64(result, 0, 0);
+        more = jobs ? !PQgetisnull(result, 0, 1) : !dry_run && db_int64(result, 0, 0) == STEP_ROWS;
+        snprintf(after, sizeof after, "%s", jobs ? PQgetvalue(result, 0, 1) : "");
+        PQclear(result);
+        print_progress(cli, what, done);
     }
     end_progress(cli);
-    print_result(cli, dry_run ? total : done, what, "requeued");
+    print_result(cli, done, what, "requeued");
     return true;
 }
 
@@ -142,7 +125,7 @@ bool run_replay(struct cli *cli, struct error *ret_error) {
             queued += db_int64(result, 0, 0);
             looked_at += db_int64(result, 0, 2);
             snprintf(after, sizeof after, "%s", PQgetvalue(result, 0, 1));
-            print_progress(cli, "events looked at", looked_at, 0);
+            print_progress(cli, "events looked at", looked_at);
         }
         PQclear(result);
     }

@@ -27,7 +27,8 @@ enum store_operation {
     STORE_COUNT_LEASES,   // ids -> ids with count, owner, present: running leases of other processes
     STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
     STORE_PROMOTE,        // -> ids whose due retries are ready now, more, next_due_ms
-    STORE_HOLD,           // ids of inactive subscriptions -> more
+    STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after
+    STORE_HOLD_RETRIES,   // the same
     STORE_FIND_HELD,      // -> ids of active subscriptions that have held jobs
     STORE_RELEASE_HELD,   // ids with count -> ids with count, where it is above 0
     STORE_ROUND,          // round -> round
@@ -37,7 +38,9 @@ enum store_operation {
 struct store_item {
     int subscription_id;
     int count;
-    int64_t owner;
+    union {
+        int64_t owner, seq;
+    };
     bool present; // the owner has a session
     const char *version;
 };

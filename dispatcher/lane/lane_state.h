@@ -126,7 +126,7 @@ typedef void operation_done(struct lane *lane, const struct store_answer *answer
 operation_start ownership_survey, ownership_load, ownership_count;
 operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_counted;
 // waiting.c
-operation_start waiting_promote, waiting_hold, waiting_find, waiting_release;
+operation_start waiting_promote, waiting_hold_ready, waiting_hold_retries, waiting_find, waiting_release;
 operation_done waiting_promoted, waiting_held, waiting_found, waiting_released;
 // round.c
 operation_start round_start;

@@ -63,6 +63,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     queue->quiet_until_ms = now_ms + change->pause_ms;
     queue->release_ms = now_ms;
     queue->release_credit = 0;
+    queue->hold_ready = queue->hold_retries = (struct hold_scan){0};
     // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
     bool failing = !table->sink->paces_itself && change->failing_ms > FAILING_MS;
     health_init(&queue->health, version->max_in_flight, version->window_most, failing, now_ms);

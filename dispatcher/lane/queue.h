@@ -18,6 +18,12 @@
 #include <stdint.h>
 #include <uthash.h>
 
+// A scan that holds the jobs of an inactive subscription, step by step.
+struct hold_scan {
+    enum { SCAN_DUE, SCAN_ASKED, SCAN_DONE } state;
+    int64_t after_seq;
+};
+
 struct queue {
     UT_hash_handle hh;
     int id;                               // of the subscription
@@ -43,6 +49,7 @@ struct queue {
     int64_t highest_found;
     int64_t lowest_arrival; // of the jobs that became ready since it was made
 
+    struct hold_scan hold_ready, hold_retries;
     bool may_have_held;
     int releasing;         // held jobs that the latest request asked for
     double release_credit; // held jobs that settings.resume_rate allowed at release_ms

@@ -2,7 +2,12 @@
 // subscription are held, and released when it is active again.
 #include "dispatcher/lane/lane_state.h"
 
-enum { MOST_RELEASES = 500 }; // held jobs of one subscription in one request
+enum {
+    MOST_RELEASES = 500,  // held jobs of one subscription in one request
+    HOLD_FIRST_ROWS = 20, // in the first step of a scan, because thousands of subscriptions may be inactive
+    HOLD_ROWS = 500,      // shared by the scans that continue
+    HOLD_PAUSE_MS = 20,   // between steps; rounds use the same session
+};
 
 void waiting_promote(struct lane *lane) {
     lane_request(lane, (struct store_request){.operation = STORE_PROMOTE});
@@ -24,18 +29,51 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
     }
 }
 
-void waiting_hold(struct lane *lane) {
+static struct hold_scan *scan_of(struct queue *queue, enum store_operation operation) {
+    return operation == STORE_HOLD_READY ? &queue->hold_ready : &queue->hold_retries;
+}
+
+static void hold(struct lane *lane, enum store_operation operation) {
+    int continuing = 0;
     QUEUE_FOREACH (&lane->queues, queue) {
-        if (!queue->version->active && !queue->removed && queue_is_in(queue, lane_claimable(lane))) {
-            lane_add_item(lane, (struct store_item){.subscription_id = queue->id});
+        continuing += scan_of(queue, operation)->after_seq > 0;
+    }
+    int share = continuing > 0 ? HOLD_ROWS / continuing : 0;
+    QUEUE_FOREACH (&lane->queues, queue) {
+        struct hold_scan *scan = scan_of(queue, operation);
+        if (scan->state != SCAN_DONE && !queue->version->active && !queue->removed &&
+            queue_is_in(queue, lane_claimable(lane))) {
+            int rows = HOLD_FIRST_ROWS + (scan->after_seq > 0 ? share : 0);
+            lane_add_item(lane,
+                          (struct store_item){.subscription_id = queue->id, .count = rows, .seq = scan->after_seq});
+            scan->state = SCAN_ASKED;
         }
     }
-    lane_request_items(lane, STORE_HOLD);
+    lane_request_items(lane, operation);
+}
+
+void waiting_hold_ready(struct lane *lane) {
+    hold(lane, STORE_HOLD_READY);
+}
+
+void waiting_hold_retries(struct lane *lane) {
+    hold(lane, STORE_HOLD_RETRIES);
 }
 
 void waiting_held(struct lane *lane, const struct store_answer *answer) {
-    if (answer->more) {
-        lane_schedule(lane, STORE_HOLD, POLL_MS);
+    // Retries are scanned once. Ready jobs are scanned again, because a lease can run out later.
+    const struct hold_scan ended = {.state = answer->operation == STORE_HOLD_READY ? SCAN_DUE : SCAN_DONE};
+    QUEUE_FOREACH (&lane->queues, queue) {
+        if (scan_of(queue, answer->operation)->state == SCAN_ASKED) {
+            *scan_of(queue, answer->operation) = ended;
+        }
+    }
+    for (size_t i = 0; i < answer->item_count; i++) {
+        struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
+        if (queue) {
+            *scan_of(queue, answer->operation) = (struct hold_scan){.after_seq = answer->items[i].seq};
+            lane_schedule(lane, answer->operation, HOLD_PAUSE_MS);
+        }
     }
 }
 

@@ -16,7 +16,7 @@ enum {
     DEADLINE_MS = 10000,
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a process that is frozen for this long loses its shards
-    STEP_ROWS = 500,         // of job_promote.sql; the literal in job_hold.sql
+    STEP_ROWS = 500,         // of job_promote.sql
     MOST_PARAMETERS = 3,
 };
 
@@ -81,16 +81,12 @@ static void read_shard(const PGresult *result, int row, struct store_answer *ans
     answer->shards |= db_bool(result, row, 1) ? shard_bit(db_int(result, row, 0)) : 0;
 }
 
-static void read_moved(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
-    answer->more = answer->more || db_int(result, row, 0) >= STEP_ROWS;
-}
-
 static void add_id(void *rows, int id) {
     buffer_append(rows, &(struct store_item){.subscription_id = id}, sizeof(struct store_item));
 }
 
 static void read_promoted(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
-    read_moved(result, row, answer, rows);
+    answer->more = db_int(result, row, 0) >= STEP_ROWS;
     db_array_each_int(db_text(result, row, 1), add_id, rows);
     answer->item_count = rows->length / sizeof(struct store_item);
     if (db_text(result, row, 3)) {
@@ -100,25 +96,26 @@ static void read_promoted(const PGresult *result, int row, struct store_answer *
 
 // ---- operations
 
-// Three scalars, then arrays. The last four have one element for each item of the request.
-enum parameter { NONE, LOCK_OFFSET, OUR_OWNER, STEP, KINDS, SHARDS, IDS, VERSIONS, COUNTS, OWNERS };
+// Three scalars, then arrays. The last five have one element for each item of the request.
+enum parameter { NONE, LOCK_OFFSET, OUR_OWNER, STEP, KINDS, SHARDS, IDS, VERSIONS, COUNTS, OWNERS, SEQS };
 
 static const struct operation_sql {
     bool on_jobs; // job_mode.sql runs first
-    const struct db_statement *statements[2];
+    const struct db_statement *statement;
     enum parameter parameters[MOST_PARAMETERS];
     row_reader *read;
 } operation_table[STORE_OPERATIONS] = {
-    [STORE_LOAD] = {false, {&sql_subscription_changes}, {IDS, VERSIONS, KINDS}, read_change},
-    [STORE_SURVEY] = {false, {&sql_shard_survey}, {LOCK_OFFSET}, read_survey},
-    [STORE_TAKE_SHARDS] = {false, {&sql_shard_take}, {SHARDS, LOCK_OFFSET}, read_shard},
-    [STORE_RELEASE_SHARDS] = {false, {&sql_shard_release}, {SHARDS, LOCK_OFFSET}, read_shard},
-    [STORE_COUNT_LEASES] = {true, {&sql_lease_survey}, {IDS, OUR_OWNER}, read_item},
-    [STORE_CUT_LEASES] = {true, {&sql_lease_cut}, {IDS, OWNERS}, NULL},
-    [STORE_PROMOTE] = {true, {&sql_job_promote}, {STEP}, read_promoted},
-    [STORE_HOLD] = {true, {&sql_job_hold, &sql_job_hold_waiting}, {IDS}, read_moved},
-    [STORE_FIND_HELD] = {true, {&sql_held_survey}, {NONE}, read_item},
-    [STORE_RELEASE_HELD] = {true, {&sql_job_release}, {IDS, COUNTS}, read_item},
+    [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change},
+    [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey},
+    [STORE_TAKE_SHARDS] = {false, &sql_shard_take, {SHARDS, LOCK_OFFSET}, read_shard},
+    [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard},
+    [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item},
+    [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL},
+    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP}, read_promoted},
+    [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item},
+    [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item},
+    [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item},
+    [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS}, read_item},
     [STORE_ROUND] = {.on_jobs = true}, // round_pg.c
 };
 
@@ -141,7 +138,8 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
     }
     for (size_t i = 0; parameter >= IDS && i < request->item_count; i++) {
         const struct store_item *item = &request->items[i];
-        const int64_t numbers[] = {[IDS] = item->subscription_id, [COUNTS] = item->count, [OWNERS] = item->owner};
+        const int64_t numbers[] = {
+            [IDS] = item->subscription_id, [COUNTS] = item->count, [OWNERS] = item->owner, [SEQS] = item->seq};
         if (parameter == VERSIONS) {
             db_array_text(text, item->version);
         } else {
@@ -173,10 +171,9 @@ static void read_reply(const struct call *call, const struct db_reply *reply, st
         answer->round = round_pg_read(&store->round, reply->results + 1);
     }
     buffer_clear(&store->rows);
-    for (int i = sql->on_jobs; sql->read && i < reply->count; i++) {
-        for (int row = 0; row < PQntuples(reply->results[i]); row++) {
-            sql->read(reply->results[i], row, answer, &store->rows);
-        }
+    const PGresult *result = reply->results[reply->count - 1];
+    for (int row = 0; sql->read && row < PQntuples(result); row++) {
+        sql->read(result, row, answer, &store->rows);
     }
     answer->items = (const void *)store->rows.bytes;
     answer->changes = (const void *)store->rows.bytes;
@@ -212,8 +209,8 @@ static void send_request(void *arg, const struct store_request *request) {
     for (; count < MOST_PARAMETERS && sql->parameters[count] != NONE; count++) {
         values[count] = write_parameter(&texts[count], sql->parameters[count], store, request);
     }
-    for (int i = 0; i < 2 && sql->statements[i]; i++) {
-        db_batch_add(batch, sql->statements[i], count, values);
+    if (sql->statement) {
+        db_batch_add(batch, sql->statement, count, values);
     }
     for (int i = 0; i < count; i++) {
         buffer_free(&texts[i]);

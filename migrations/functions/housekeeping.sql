@@ -202,33 +202,56 @@ begin atomic
 end;
 
 -- Releases blocked jobs of ordered subscriptions whose predecessor disappeared without a dispatcher noticing: an event that was set
--- aside and then matched nothing, or a job that was removed by hand. Examines the first blocked job of at most `most` subjects.
-create or replace function rowbell.unblock_subjects(most int default 500) returns bigint
-language sql security definer set search_path = pg_catalog, pg_temp
+-- aside and then matched nothing, or a job that was removed by hand. Examines the first open job of at most `most` subjects after
+-- after_subject ('SUBSCRIPTION_ID SUBJECT'). Returns the number released, and the last subject examined (NULL at the end).
+create or replace function rowbell.unblock_subjects(after_subject text default '0', most int default 500)
+returns table (released bigint, last_subject text)
+language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off
 begin atomic
-  with heads as materialized (
-    select distinct on (w.subscription_id, w.subject) w.ctid as at, w.subscription_id, w.subject, w.event_seq
-      from (select k.subscription_id, k.subject from rowbell.jobs_waiting k where k.blocked and k.subject is not null limit most) few
-      join rowbell.jobs_waiting w on w.subscription_id = few.subscription_id and w.subject = few.subject and w.blocked
-     order by w.subscription_id, w.subject, w.event_seq),
+  with recursive subjects (nth, subscription_id, subject) as (
+    select 0, split_part(after_subject, ' ', 1)::int, substr(after_subject, strpos(after_subject, ' ') + 1)
+    union all
+    select s.nth + 1, n.subscription_id, n.subject
+      from subjects s
+     cross join lateral (
+       select k.subscription_id, k.subject from rowbell.jobs_waiting k
+        where (k.subscription_id, k.subject) > (s.subscription_id, s.subject) and k.subject is not null
+        order by k.subscription_id, k.subject limit 1) n
+     where s.nth < most),
+  heads as materialized (
+    select h.at, s.subscription_id, s.subject, h.event_seq
+      from subjects s
+     cross join lateral (
+       select k.ctid as at, k.event_seq, k.blocked from rowbell.jobs_waiting k
+        where (k.subscription_id, k.subject) >= (s.subscription_id, s.subject) and k.subject is not null
+          and k.subscription_id = s.subscription_id and k.subject <= s.subject and k.state <> 'cancelled'
+        order by k.subject, k.event_seq limit 1) h
+     where s.nth > 0 and h.blocked),
+  -- The lowest 1,000 ready or running jobs of each subscription. A head above them waits: it would not be claimed yet anyway.
+  fronts as materialized (
+    select i.id, f.*
+      from (select distinct h.subscription_id as id from heads h) i
+     cross join lateral (
+       select array_agg(j.subject order by j.event_seq) as subjects, array_agg(j.event_seq order by j.event_seq) as seqs
+         from (select k.event_seq, (select e.subject from rowbell.events e where e.seq = k.event_seq limit 1) as subject
+                 from rowbell.jobs k where k.subscription_id = i.id order by k.event_seq limit 1000) j) f),
   free as (
     delete from rowbell.jobs_waiting w
      where w.ctid = any (array(
-             select h.at from heads h
-              where not exists (select from rowbell.jobs_waiting k
-                                 where k.subscription_id = h.subscription_id and k.subject = h.subject and k.event_seq < h.event_seq
-                                   and k.state <> 'cancelled')
-                and not exists (select from rowbell.jobs j join rowbell.events e on e.seq = j.event_seq
-                                 where j.subscription_id = h.subscription_id and j.event_seq < h.event_seq and e.subject = h.subject)
-                and not exists (select from rowbell.events_set_aside a
-                                 where a.subject = h.subject and a.event_seq < h.event_seq)))
-       and w.blocked
+             select l.at from heads h join fronts f on f.id = h.subscription_id
+              cross join lateral (
+                select k.ctid as at from rowbell.jobs_waiting k
+                 where k.ctid = h.at and k.blocked
+                   and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
+                                           (select min(a.event_seq + 0) from rowbell.events_set_aside a where a.subject = h.subject))
+                   for update skip locked) l))
     returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
   ready as (
     insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
     select f.subscription_id, f.event_seq, f.attempts, f.uncounted from free f on conflict do nothing)
-  select count(*) from free;
+  select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
 end;
+select rowbell.replace_function('rowbell.unblock_subjects(int)', 'rowbell.unblock_subjects(text, int)');
 
 -- Raises an alert if events wait too long for a relay, or ready jobs for a dispatcher. Earlier alerts in rowbell.events limit it to one
 -- per hour and cause. Returns the number of alerts.

@@ -3,6 +3,7 @@
 -- Signatures of earlier versions.
 drop function if exists rowbell.requeue_events(bigint[], timestamptz, timestamptz, boolean);
 drop function if exists rowbell.requeue_jobs(text, bigint[], timestamptz, timestamptz, boolean);
+drop function if exists rowbell.job_is_requeuable(rowbell.jobs_waiting, rowbell.subscriptions, text[]);
 
 -- Requeues poisoned events, selected by seq or by the time of poisoning. Takes at most `most` (NULL: all), lowest seq first. Returns
 -- their number. dry_run only counts.
@@ -52,81 +53,107 @@ begin
   insert into rowbell.calls (name, arguments)
     values ('requeue_jobs', jsonb_build_object('subscription', subscription, 'ids', ids, 'since', since, 'until', until, 'dry_run', dry_run,
                                                'states', states, 'most', most)) returning result into answer;
-  return answer::bigint;
+  return answer ->> 'count';
 end $$;
 
+-- Walks the waiting jobs in key order and returns {count}. With the argument `after` ([subscription id, seq]) it takes one step of about
+-- 1,000 rows, and also returns the next `after` if rows may be left. `rowbell requeue jobs` commits after each step.
 create or replace function rowbell.requeue_jobs_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
-  ids      constant bigint[]    := rowbell.call_texts(arguments, 'ids')::bigint[];
-  since    constant timestamptz := arguments ->> 'since';
-  until    constant timestamptz := arguments ->> 'until';
-  states   constant text[]      := rowbell.call_texts(arguments, 'states');
-  most     constant int         := arguments ->> 'most';
-  -- Everything of the installation, or some subscriptions.
-  every    constant boolean     := arguments ->> 'subscription' is null and rowbell.is_operator(caller);
-  targets  int[];
-  found_count bigint;
+  step      constant int      := 1000;
+  ids       constant bigint[] := rowbell.call_texts(arguments, 'ids')::bigint[];
+  most      constant int      := arguments ->> 'most';
+  after_id  constant int      := arguments #>> '{after,0}';
+  only_id   int;
+  target    rowbell.subscriptions;
+  seqs      bigint[] := array(select distinct u from unnest(ids) u order by u);
+  after_seq bigint;
+  examined  bigint := 0;
+  requeued  bigint := 0;
+  stopped   jsonb;
 begin
-  if not coalesce(states <@ '{poisoned,cancelled,waiting,held}', false) then
+  if not coalesce(rowbell.call_texts(arguments, 'states') <@ '{poisoned,cancelled,waiting,held}', false) then
     raise exception 'rowbell.requeue_jobs: states are poisoned, cancelled, waiting and held'
       using errcode = 'invalid_parameter_value';
   end if;
   if arguments ->> 'subscription' is not null then
-    targets := array[(rowbell.subscription_require(caller, arguments ->> 'subscription')).id];
-  elsif not every then
-    targets := array(select s.id from rowbell.subscriptions s where rowbell.may_manage(caller, s.owner));
+    only_id := (rowbell.subscription_require(caller, arguments ->> 'subscription')).id;
   end if;
-  if (arguments ->> 'dry_run')::boolean then
-    select count(*) into found_count
-      from rowbell.jobs_waiting w join rowbell.subscriptions s on s.id = w.subscription_id
-      left join rowbell.events e on e.seq = w.event_seq
-     where rowbell.job_is_requeuable(w, s, states) and (every or w.subscription_id = any (targets))
-       and (ids is null or w.event_seq = any (ids))
-       and (since is null or e.occurred_at >= since) and (until is null or e.occurred_at < until);
-    return to_jsonb(found_count);
-  end if;
-  with chosen as materialized (
-    select w.ctid as at
-      from rowbell.jobs_waiting w join rowbell.subscriptions s on s.id = w.subscription_id
-      left join rowbell.events e on e.seq = w.event_seq
-     where rowbell.job_is_requeuable(w, s, states) and (every or w.subscription_id = any (targets))
-       and (ids is null or w.event_seq = any (ids))
-       and (since is null or e.occurred_at >= since) and (until is null or e.occurred_at < until)
-     order by w.subscription_id, w.event_seq limit most for update of w skip locked),
-  unwanted as materialized (
-    select w.ctid as at
-      from rowbell.jobs_waiting w join rowbell.subscriptions s on s.id = w.subscription_id
-     cross join lateral (select v as event from rowbell.events v where v.seq = w.event_seq limit 1) e
-     where w.ctid = any (array(select c.at from chosen c)) and w.state = 'poisoned' and w.last_class = 'condition'
-       and case when s.condition is null then false
-                else rowbell.condition_alone(rowbell.condition_data(e.event), s.condition) in ('false', 'null') end),
-  ended as (
-    delete from rowbell.jobs_waiting w where w.ctid = any (array(select u.at from unwanted u)) and w.state || '' = 'poisoned'
-    returning w.subscription_id, w.event_seq),
-  forgotten as (
-    update rowbell.events e
-       set fanout = array(select f.id from unnest(e.fanout) with ordinality as f (id, place)
-                           where not exists (select from ended n where n.event_seq = e.seq and n.subscription_id = f.id) order by f.place)
-     where e.seq = any (array(select n.event_seq from ended n))),
-  requeued as (
-    update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
-     where w.ctid = any (array(select c.at from chosen c except select u.at from unwanted u)) and w.state = any (states)
-    returning 1)
-  select (select count(*) from requeued) + (select count(*) from ended) into found_count;
-  if found_count > 0 then
+  <<walk>>
+  for target in
+      select * from rowbell.subscriptions s
+       where s.id between greatest(only_id, after_id, 0) and coalesce(only_id, 2147483647) and rowbell.may_manage(caller, s.owner)
+       order by s.id loop
+    after_seq := case when target.id = after_id then (arguments #>> '{after,1}')::bigint else 0 end;
+    loop
+      if after_id is not null and examined >= step then
+        stopped := jsonb_build_array(target.id, after_seq);
+        exit walk;
+      end if;
+      if ids is null then
+        seqs := array(select w.event_seq from rowbell.jobs_waiting w
+                       where (w.subscription_id, w.event_seq) > (target.id, after_seq) and w.subscription_id <= target.id
+                       order by w.subscription_id, w.event_seq limit step);
+      end if;
+      exit when seqs = '{}';
+      requeued := requeued + rowbell.requeue_seqs(target, seqs, arguments, most - requeued);
+      examined := examined + cardinality(seqs);
+      after_seq := seqs[cardinality(seqs)];
+      exit walk when requeued >= most;
+      exit when ids is not null;
+    end loop;
+  end loop;
+  if requeued > 0 and (arguments ->> 'dry_run')::boolean is not true then
     perform rowbell.notify('rowbell_jobs', 'requeue');
   end if;
-  return to_jsonb(found_count);
+  return jsonb_build_object('count', requeued, 'after', stopped);
 end $$;
 
-create or replace function rowbell.job_is_requeuable(w rowbell.jobs_waiting, s rowbell.subscriptions, states text[]) returns boolean
-language sql stable set search_path = pg_catalog, pg_temp
-return w.state = any (states)
-   and case w.state when 'waiting' then w.run_at > now()
-                    when 'held' then s.state = 'active' and not w.blocked
-                    when 'poisoned' then not (s.condition_aside and w.last_class is not distinct from 'condition')
-                    else true end;
+-- Requeues those of one subscription's jobs with these seqs that the arguments of requeue_jobs select. Returns their number.
+create or replace function rowbell.requeue_seqs(target rowbell.subscriptions, seqs bigint[], arguments jsonb, most bigint) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  since   constant timestamptz := arguments ->> 'since';
+  until   constant timestamptz := arguments ->> 'until';
+  states  constant text[]      := rowbell.call_texts(arguments, 'states');
+  dry_run constant boolean     := (arguments ->> 'dry_run')::boolean is true;
+  found_count bigint;
+begin
+  with selected as materialized (
+    select w.at
+      from unnest(seqs) as s (seq)
+     cross join lateral (
+       select k.ctid as at, k.* from rowbell.jobs_waiting k
+        where (k.subscription_id, k.event_seq) >= (target.id, s.seq) order by k.subscription_id, k.event_seq limit 1) w
+     where w.subscription_id = target.id and w.event_seq = s.seq and w.state = any (states)
+       and case w.state when 'waiting' then w.run_at > now()
+                        when 'held' then target.state = 'active' and not w.blocked
+                        when 'poisoned' then not (target.condition_aside and w.last_class is not distinct from 'condition')
+                        else true end
+       and ((since, until) is null
+            or (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
+                  from rowbell.events e where e.seq = s.seq limit 1))
+     order by s.seq limit most),
+  chosen as materialized (
+    select w.ctid as at,
+           case when w.state = 'poisoned' and w.last_class = 'condition' and target.condition is not null
+                then (select rowbell.condition_alone(rowbell.condition_data(e), target.condition) in ('false', 'null')
+                        from rowbell.events e where e.seq = w.event_seq limit 1) end is true as unwanted
+      from rowbell.jobs_waiting w
+     where not dry_run and w.ctid = any (array(select s.at from selected s)) for update of w skip locked),
+  ended as (
+    delete from rowbell.jobs_waiting w where w.ctid = any (array(select c.at from chosen c where c.unwanted)) returning w.event_seq),
+  forgotten as (
+    update rowbell.events e set fanout = array_remove(e.fanout, target.id) where e.seq = any (array(select n.event_seq from ended n))),
+  requeued as (
+    update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
+     where w.ctid = any (array(select c.at from chosen c where not c.unwanted))
+    returning 1)
+  select case when dry_run then (select count(*) from selected) else (select count(*) from requeued) + (select count(*) from ended) end
+    into found_count;
+  return found_count;
+end $$;
 
 -- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting, held, poisoned,
 -- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.

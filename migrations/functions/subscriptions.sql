@@ -481,23 +481,22 @@ begin
   return to_jsonb(true);
 end $$;
 
--- Holds the jobs that are not running, so that claims do not scan them.
+-- Holds the first 1,000 jobs that are not running. Dispatchers hold the rest in steps; claims skip an inactive subscription anyway.
 create or replace function rowbell.hold_jobs(subscription int) returns bigint
-language sql security definer set search_path = pg_catalog, pg_temp
+language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off
 begin atomic
   with taken as (
-    delete from rowbell.jobs j using (
-        select k.subscription_id, k.event_seq from rowbell.jobs k
-         where k.subscription_id = subscription and (k.lease_until is null or k.lease_until < now())
-         order by k.event_seq for update skip locked) as idle
-     where j.subscription_id = idle.subscription_id and j.event_seq = idle.event_seq
-       and (j.lease_until is null or j.lease_until < now())
+    delete from rowbell.jobs j
+     where j.ctid = any (array(
+             select k.ctid from rowbell.jobs k
+              where k.subscription_id = subscription and (k.lease_until is null or k.lease_until < now())
+              order by k.event_seq limit 1000 for update skip locked))
     returning j.*),
   held as (
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
       select t.subscription_id, t.event_seq, 'held', t.attempts, t.uncounted,
              case when s.ordered then (select e.subject from rowbell.events e where e.seq = t.event_seq) end
-        from taken t join rowbell.subscriptions s on s.id = t.subscription_id
+        from taken t join rowbell.subscriptions s on s.id = subscription
       on conflict do nothing returning 1)
   select count(*) from held;
 end;

@@ -114,6 +114,7 @@ test_programs += {'publish-integration': {
 
 test_programs += {'bounded_reads-integration': {
   'sources': files('migrations/test_bounded_reads.c'),
+  'links': [dispatcher_dependency],
 }}
 
 test_programs += {'schema_moves-integration': {

@@ -1,9 +1,22 @@
--- The same for jobs that wait for a retry of a subscription that is not active.
--- Parameters: $1 int[] subscriptions. Rows: none. Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_pkey, TID scan.
-update rowbell.jobs_waiting w
-   set state = 'held', run_at = null
- where w.ctid = any(array(
-         select k.ctid from rowbell.jobs_waiting k
-          where k.subscription_id = any($1::int[]) and k.state = 'waiting' for update skip locked))
-   and w.state = 'waiting'
-   and exists (select from rowbell.subscriptions x where x.id = w.subscription_id and x.state <> 'active');
+-- One step of holding the retries of inactive subscriptions. A retry that this scan misses is held by job_promote when it is due.
+-- Parameters and rows: as in job_hold; $2 limits the rows that are examined. Locks: jobs_waiting rows, SKIP LOCKED.
+-- Index: jobs_waiting_pkey (no other index can serve the row comparison), TID scan.
+with found as materialized (
+  select s.id, s.most, l.*
+    from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq)
+   cross join lateral (
+     select k.ctid as at, k.event_seq
+       from rowbell.jobs_waiting k
+      where (k.subscription_id, k.event_seq) > (s.id, s.after_seq) and k.subscription_id <= s.id
+        and (select x.state <> 'active' from rowbell.subscriptions x where x.id = s.id)
+      order by k.subscription_id, k.event_seq
+      limit s.most) l
+),
+held as (
+  update rowbell.jobs_waiting w
+     set state = 'held', run_at = null
+   where w.ctid = any(array(
+           select k.ctid from rowbell.jobs_waiting k
+            where k.ctid = any(array(select f.at from found f)) and k.state || '' = 'waiting' for update skip locked))
+)
+select f.id, f.most, max(f.event_seq) from found f group by f.id, f.most having count(*) = f.most;

@@ -1,19 +1,23 @@
 -- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may. Those of a subscription that is not
--- active stay, for job_hold.
+-- active are held, so the next call does not read them again.
 -- Parameters: $1 int the most to move (a parameter, since a statement without any is never planned again).
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
 -- next one is due (NULL: none waits). Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
-with moved as (
+with due as materialized (
+  select k.ctid as at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
+    from rowbell.jobs_waiting k
+   where k.state = 'waiting' and k.run_at <= now()
+   order by k.run_at
+   limit $1::int
+     for update of k skip locked
+),
+held as (
+  update rowbell.jobs_waiting w set state = 'held', run_at = null
+   where w.ctid = any(array(select d.at from due d where d.active is not true))
+),
+moved as (
   delete from rowbell.jobs_waiting w
-   where w.ctid = any(array(
-           select k.ctid
-             from rowbell.jobs_waiting k
-            where k.state = 'waiting'
-              and k.run_at <= now()
-              and exists (select from rowbell.subscriptions s where s.id = k.subscription_id and s.state = 'active')
-            order by k.run_at
-            limit $1::int
-              for update of k skip locked))
+   where w.ctid = any(array(select d.at from due d where d.active))
   returning w.subscription_id, w.event_seq, w.attempts, w.uncounted
 ),
 ready as (
@@ -21,7 +25,7 @@ ready as (
   select m.subscription_id, m.event_seq, m.attempts, m.uncounted from moved m
   on conflict (subscription_id, event_seq) do nothing
 )
-select (select count(*) from moved),
+select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
        -- Another process may own their shards.
        (select count(rowbell.notify('rowbell_jobs', n.kind || ' ' || n.shard || ' ' || n.lowest))

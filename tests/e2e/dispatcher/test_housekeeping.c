@@ -182,8 +182,23 @@ START_TEST(a_chore_that_fails_is_in_doctor_and_metrics_until_it_succeeds) {
 }
 END_TEST
 
+START_TEST(many_paused_jobs_are_held_in_steps) {
+    PGconn *conn = fresh();
+    queue(conn, webhook(conn, "w", receiver_start(), ""), 4000);
+    sql_run(conn, "with j as (delete from rowbell.jobs where event_seq % 2 = 0 returning *) "
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) "
+                  "select subscription_id, event_seq, 'waiting', now() + interval '1 day' from j;"
+                  "select rowbell.set_subscription_state('w', 'paused')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 1000);
+    start(webhook_only);
+    sql_wait(conn, WAIT_MS, "select count(*) = 4000 from rowbell.jobs_waiting where state = 'held'");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.attempts"), 0);
+}
+END_TEST
+
 void housekeeping_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "housekeeping", 60);
+    tcase_add_test(tcase, many_paused_jobs_are_held_in_steps);
     tcase_add_test(tcase, retention_takes_what_is_done_and_nothing_else);
     tcase_add_test(tcase, what_nobody_would_notice_is_noticed);
     tcase_add_test(tcase, what_an_older_relay_set_aside_is_retried_and_can_be_requeued);

@@ -1,7 +1,9 @@
 // Functions that must read only the rows they are asked about, however large the tables are. Each test runs with
 // real statistics and with statistics of empty tables (docs/decisions/0006), and counts the rows that were read.
 #include "common/db/db_session.h"
+#include "dispatcher/sql.h"
 #include "tests/support/fixture.h"
+#include <stdio.h>
 #include <stdlib.h>
 
 enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
@@ -87,9 +89,55 @@ START_TEST(a_receipt_reads_only_its_own_jobs) {
 }
 END_TEST
 
+static void prepare_statement(PGconn *conn, const char *name, const struct db_statement *statement) {
+    char *sql = NULL;
+    ck_assert_int_gt(asprintf(&sql, "prepare %s as %s", name, statement->sql), 0);
+    sql_run(conn, sql);
+    free(sql);
+}
+
+// Subscription 2 is paused, with 10,000 due retries and as many ready jobs. 3 has 10,000 poisoned jobs. 4 is ordered:
+// 5,000 subjects have a poisoned job and a blocked one, but the last subject has lost its poisoned job.
+START_TEST(a_step_through_a_backlog_reads_only_its_own_rows) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(
+        conn,
+        "select rowbell.add_webhook('w' || i, 'https://w.example/', '{*}') from generate_series(2, 4) i;"
+        "update rowbell.subscriptions set state = 'paused' where id = 2;"
+        "insert into rowbell.jobs select 2, generate_series(10001, 20000);"
+        "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) "
+        "select s, i, (array['waiting', 'poisoned'])[s - 1], now() from generate_series(2, 3) s, generate_series(1, 10000) i;"
+        "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject) "
+        "select 4, i, (array['poisoned', 'held'])[1 + i % 2], i % 2 = 1, 's ' || i / 2 "
+        "from generate_series(10000, 19999) i where i <> 19998");
+    prepare_planner(conn, _i);
+    assert_reads(conn, "select rowbell.set_subscription_state('w2', 'paused')", "t", 3000);
+    assert_reads(conn, "select rowbell.unblock_subjects('4 s 7000', 100)", "(0,\"4 s 7100\")", 500);
+    assert_reads(conn, "select rowbell.unblock_subjects('4 s 9950', 100)", "(1,)", 500);
+    assert_reads(conn,
+                 "insert into rowbell.calls (name, arguments) values ('requeue_jobs', "
+                 "'{\"states\": [\"poisoned\"], \"after\": [3, 8000]}') returning result",
+                 "{\"after\": [3, 9000], \"count\": 1000}", 3000);
+    assert_reads(conn, "select rowbell.requeue_jobs(ids => '{9000, 9000}')", "1", 50);
+    assert_reads(conn, "select rowbell.requeue_jobs('w3', most => 1500)", "1500", 5000);
+    ck_assert_int_eq(sql_int(conn, "select rowbell.requeue_jobs(dry_run => true)"), 14999);
+
+    prepare_planner(conn, _i | OUR_SESSION);
+    sql_run(conn, "set plan_cache_mode = force_generic_plan");
+    prepare_statement(conn, "hold_ready", &sql_job_hold);
+    prepare_statement(conn, "hold_retries", &sql_job_hold_waiting);
+    prepare_statement(conn, "promote", &sql_job_promote);
+    assert_reads(conn, "execute hold_ready('{2}', '{100}', '{15000}')", "2", 500);
+    assert_reads(conn, "execute hold_retries('{2}', '{100}', '{5000}')", "2", 500);
+    assert_reads(conn, "execute promote(100)", "100", 500);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "bounded_reads", 120);
     tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
+    tcase_add_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);
 }
 

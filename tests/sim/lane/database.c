@@ -181,7 +181,9 @@ static void promote(const struct model_subscription *subscription, struct row *r
         row->state = ROW_READY;
         count_item(reply, subscription->id, 0);
         database.notify(subscription->id, row - subscription->rows);
-    } else if (due_ms > 0 && (reply->answer.next_due_ms < 0 || due_ms < reply->answer.next_due_ms)) {
+    } else if (due_ms <= 0) {
+        row->state = ROW_HELD;
+    } else if (reply->answer.next_due_ms < 0 || due_ms < reply->answer.next_due_ms) {
         reply->answer.next_due_ms = due_ms;
     }
 }
@@ -202,8 +204,9 @@ static void visit_rows(const struct session *session, struct model_subscription 
                    find_item(request->items, request->item_count, id, owner)) {
             row->lease_until_ms = 0;
             database.on_cut(row->token);
-        } else if (operation == STORE_HOLD && named && subscription->paused &&
-                   (row->state == ROW_WAITING || (row->state == ROW_READY && !is_leased(row)))) {
+        } else if (named && subscription->paused &&
+                   ((operation == STORE_HOLD_RETRIES && row->state == ROW_WAITING) ||
+                    (operation == STORE_HOLD_READY && row->state == ROW_READY && !is_leased(row)))) {
             *row = (struct row){.state = ROW_HELD, .attempts = row->attempts, .uncounted = row->uncounted};
         } else if (operation == STORE_FIND_HELD && releasable) {
             count_item(reply, id, 0);

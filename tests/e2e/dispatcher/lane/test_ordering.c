@@ -138,7 +138,7 @@ START_TEST(a_poisoned_event_parks_its_subject_until_it_is_skipped) {
     receiver_wait(receiver, 2, WAIT_MS);
     sql_wait(conn, WAIT_MS, "select count(*) = 2 from rowbell.jobs_waiting where blocked and subject = 'bad'");
     ck_assert_int_eq(receiver_count(receiver), 2);
-    ck_assert_int_eq(sql_int(conn, "select rowbell.unblock_subjects()"), 0);
+    ck_assert_int_eq(sql_int(conn, "select released from rowbell.unblock_subjects()"), 0);
     ck_assert_str_eq(
         sql_text(conn, "select rowbell.cancel_event(seq) from rowbell.events where poisoned_at is not null"), "t");
     receiver_wait(receiver, 4, WAIT_MS);
@@ -164,6 +164,22 @@ START_TEST(an_event_that_was_deleted_by_hand_blocks_nobody) {
     receiver_wait(receiver, 2, WAIT_MS);
     in_order(receiver, "posts/1");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events_set_aside"), 0);
+}
+END_TEST
+
+START_TEST(a_subject_behind_many_blocked_ones_is_released) { // G4
+    PGconn *conn = fresh();
+    struct receiver *receiver = receiver_start();
+    queue(conn, webhook(conn, "w", receiver, ", \"ordered\": true"), 1);
+    sql_run(conn, "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject) "
+                  "select subscription_id, i, (array['poisoned', 'held'])[1 + i % 2], i % 2 = 1, 'a/' || i / 2 "
+                  "from rowbell.jobs, generate_series(2, 1201) i;"
+                  "with j as (delete from rowbell.jobs returning *) "
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject) "
+                  "select subscription_id, seq, 'held', true, subject from j join rowbell.events on seq = event_seq");
+    start(webhook_only);
+    receiver_wait(receiver, 1, WAIT_MS);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where blocked"), 600);
 }
 END_TEST
 
@@ -220,6 +236,7 @@ void ordering_tests(Suite *suite) {
     tcase_add_test(tcase, ordered_waits_for_what_is_not_fanned_out_yet);
     tcase_add_test(tcase, a_poisoned_job_parks_its_subject_alone);
     tcase_add_test(tcase, a_poisoned_event_parks_its_subject_until_it_is_skipped);
+    tcase_add_test(tcase, a_subject_behind_many_blocked_ones_is_released);
     tcase_add_test(tcase, an_event_that_was_deleted_by_hand_blocks_nobody);
     tcase_add_loop_test(tcase, abort_message_cancels_and_is_no_poison, 0, 2);
 }

@@ -413,6 +413,12 @@ START_TEST(renewal_return_and_loss) {
 }
 END_TEST
 
+static void hold(struct bench *bench, int subscription_id) {
+    struct store_item item = {.subscription_id = subscription_id, .count = 500};
+    ASK(bench, STORE_HOLD_READY, .items = &item, .item_count = 1);
+    ASK(bench, STORE_HOLD_RETRIES, .items = &item, .item_count = 1);
+}
+
 START_TEST(due_jobs_return_and_inactive_ones_are_held) {
     struct bench *bench = open_bench();
     char sql[500];
@@ -432,14 +438,14 @@ START_TEST(due_jobs_return_and_inactive_ones_are_held) {
         sql_int(bench->conn, "select count(*) from rowbell.jobs where attempts = 3 and lease_until is null"), 3);
     queue(bench, "b", 1); // it is in both tables now: a relay's job beside a waiting one
     int inactive = id_of(bench, "b");
-    ASK(bench, STORE_HOLD, .items = &(struct store_item){.subscription_id = inactive}, .item_count = 1);
+    hold(bench, inactive);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs_waiting where state = 'held'"), 20);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs"), 3);
     // What is in flight stays: if it were held, it would be sent again when the subscription is active.
     claim(bench, "a", 2, 51);
     sql_run(bench->conn, "update rowbell.subscriptions set state = 'paused' where name = 'a'");
     inactive = id_of(bench, "a");
-    ASK(bench, STORE_HOLD, .items = &(struct store_item){.subscription_id = inactive}, .item_count = 1);
+    hold(bench, inactive);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs where lease_token = 51"), 2);
     ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs"), 2);
     close_bench(bench);

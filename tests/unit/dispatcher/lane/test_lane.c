@@ -77,7 +77,7 @@ static void take_round(struct world *world, const struct job_round *round) {
 static void take_request(void *arg, const struct store_request *request) {
     struct world *world = arg;
     ck_assert(!world->asked[request->operation]);
-    ck_assert_int_ne(request->operation, STORE_HOLD); // nothing is paused
+    ck_assert_int_ne(request->operation, STORE_HOLD_READY); // nothing is paused
     world->asked[request->operation] = true;
     if (request->operation == STORE_ROUND) {
         take_round(world, &request->round);

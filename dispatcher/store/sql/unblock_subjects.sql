@@ -1,2 +1,0 @@
--- Parameters: none. Rows: 1: how many jobs were freed.
-select rowbell.unblock_subjects();
