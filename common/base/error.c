@@ -7,13 +7,12 @@
 
 struct code {
     const char *name;
-    enum error_class class;
     int exit_status;
 };
 
 static const struct code codes[] = {
-    [ERROR_NONE] = {"NONE", ERROR_CLASS_PERMANENT, 0},
-#define ERROR_CODE(code, class, exit_status) [ERROR_##code] = {#code, ERROR_CLASS_##class, exit_status},
+    [ERROR_NONE] = {"NONE", 0},
+#define ERROR_CODE(code, exit_status) [ERROR_##code] = {#code, exit_status},
 #include "common/base/errors.def"
 #undef ERROR_CODE
 };
@@ -81,10 +80,6 @@ bool error_wrap(struct error *error, const char *format, ...) {
     error->text[used] = '\0';
     flatten(error->text);
     return false;
-}
-
-enum error_class error_class(const struct error *error) {
-    return find(error->code)->class;
 }
 
 const char *error_code_name(enum error_code code) {

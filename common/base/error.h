@@ -8,12 +8,10 @@
 
 enum error_code {
     ERROR_NONE = 0,
-#define ERROR_CODE(code, class, exit_status) ERROR_##code,
+#define ERROR_CODE(code, exit_status) ERROR_##code,
 #include "common/base/errors.def"
 #undef ERROR_CODE
 };
-
-enum error_class { ERROR_CLASS_RETRY, ERROR_CLASS_PERMANENT };
 
 struct error {
     enum error_code code;
@@ -29,6 +27,5 @@ bool error_set(struct error *ret_error, enum error_code code, const char *format
 // Puts "context: " before the text. Always returns false.
 bool error_wrap(struct error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-enum error_class error_class(const struct error *error);
 const char *error_code_name(enum error_code code); // "CONNECT"; static
-int error_exit_status(const struct error *error);  // NAMES: 1 failed, 2 usage, 3 unreachable, 4 schema, 5 problems
+int error_exit_status(const struct error *error);  // 1 failed, 2 usage, 3 unreachable, 4 schema, 5 problems

@@ -9,12 +9,14 @@
 // call.
 #include "common/db/db_conn.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/db/db_conn_inside.h"
 #include "common/db/db_error.h"
 #include "common/db/db_target.h"
+#include "common/net/socket_watch.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -44,10 +46,8 @@ static const unsigned allowed_from[] = {
 
 // One for each socket that libpq opens; outlives its connection until libuv has let go of it.
 struct watch {
-    uv_poll_t poll;
+    struct socket_watch socket;
     struct db_conn *conn;
-    int fd;
-    int events; // 0: stopped
 };
 
 static void conn_start(struct db_conn *conn);
@@ -61,36 +61,22 @@ static void conn_move(struct db_conn *conn, enum conn_state state) {
 
 // ---- watching the socket
 
-static void on_poll(uv_poll_t *poll, int status, int events) {
-    struct watch *watch = (struct watch *)poll;
-    if (status < 0) {
-        watch->events = 0; // libuv has stopped it; libpq will find out what is wrong
-    }
-    if (watch->conn) {
-        conn_event(watch->conn);
-    }
-}
-
-static void on_watch_closed(uv_handle_t *handle) {
-    free(handle);
+static void on_socket_ready(struct socket_watch *socket, int events, bool failed) {
+    conn_event(((struct watch *)socket)->conn);
 }
 
 // Must precede whatever lets libpq close the socket, or follow it with nothing in between: libuv would go on with a
 // descriptor that is somebody else's by then.
 static void watch_close(struct db_conn *conn) {
-    struct watch *watch = conn->watch;
-    if (!watch) {
-        return;
+    if (conn->watch) {
+        socket_watch_close(&conn->watch->socket, free);
+        conn->watch = NULL;
     }
-    conn->watch = NULL;
-    watch->conn = NULL;
-    uv_poll_stop(&watch->poll);
-    uv_close((uv_handle_t *)watch, on_watch_closed);
 }
 
 static void watch_set(struct db_conn *conn, int events) {
     int fd = PQsocket(conn->pg);
-    if (conn->watch && conn->watch->fd != fd) {
+    if (conn->watch && conn->watch->socket.fd != fd) {
         watch_close(conn);
     }
     if (fd < 0) {
@@ -98,7 +84,7 @@ static void watch_set(struct db_conn *conn, int events) {
     }
     if (!conn->watch) {
         struct watch *watch = memory_alloc(sizeof *watch);
-        int status = uv_poll_init(conn->loop, &watch->poll, fd);
+        int status = socket_watch_init(&watch->socket, conn->loop, fd, on_socket_ready);
         if (status < 0) {
             free(watch);
             struct error error;
@@ -107,13 +93,9 @@ static void watch_set(struct db_conn *conn, int events) {
             return;
         }
         watch->conn = conn;
-        watch->fd = fd;
         conn->watch = watch;
     }
-    if (conn->watch->events != events) {
-        conn->watch->events = events;
-        uv_poll_start(&conn->watch->poll, events, on_poll);
-    }
+    socket_watch_want(&conn->watch->socket, events);
 }
 
 // ---- deadlines
@@ -191,8 +173,8 @@ static bool conn_flush(struct db_conn *conn) {
 
 static void conn_drop_broken(struct db_conn *conn) {
     struct error error;
-    if (conn->farewell.code != ERROR_NONE) {
-        error = conn->farewell;
+    if (conn->fatal_notice.code != ERROR_NONE) {
+        error = conn->fatal_notice;
     } else {
         db_error_from_conn(conn->pg, &error);
     }
@@ -431,7 +413,7 @@ static void on_notice(void *arg, const PGresult *result) {
     }
     db_error_from_result(result, &notice);
     if (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0) {
-        conn->farewell = notice;
+        conn->fatal_notice = notice;
     }
     log_debug("db_notice", LOG_TEXT("severity", severity), LOG_TEXT("sqlstate", notice.sqlstate),
               LOG_TEXT("text", notice.text));
@@ -483,7 +465,7 @@ void db_conn_is_set_up(struct db_conn *conn) {
 static void session_set_up(struct db_conn *conn) {
     conn_move(conn, STATE_SETTING_UP);
     PQsetErrorVerbosity(conn->pg, PQERRORS_TERSE);
-    conn->farewell.code = ERROR_NONE;
+    conn->fatal_notice.code = ERROR_NONE;
     if (PQsetnonblocking(conn->pg, 1) != 0 || !PQenterPipelineMode(conn->pg)) {
         conn_drop_broken(conn);
         return;
@@ -512,8 +494,7 @@ static void handshake_step(struct db_conn *conn, PostgresPollingStatusType polle
 
 // PQconnectPoll may close the socket and open another that gets the same number, so libuv lets go of it first.
 static void handshake_event(struct db_conn *conn) {
-    uv_poll_stop(&conn->watch->poll);
-    conn->watch->events = 0;
+    socket_watch_want(&conn->watch->socket, 0);
     handshake_step(conn, PQconnectPoll(conn->pg));
 }
 
@@ -546,22 +527,14 @@ static void conn_start(struct db_conn *conn) {
 
 // ---- losing and closing
 
-static void on_timer_closed(uv_handle_t *handle) {
-    struct db_conn *conn = handle->data;
-    if (--conn->open_handles > 0) {
-        return;
-    }
-    void (*on_closed)(void *) = conn->on_closed;
-    void *arg = conn->closed_arg;
+static void conn_free(void *arg) {
+    struct db_conn *conn = arg;
     db_target_free(conn->target);
     free((char *)conn->options.application_name);
     free((char *)conn->options.url);
     free(conn->settings_sql);
     free(conn->prepared.items);
     free(conn);
-    if (on_closed) {
-        on_closed(arg);
-    }
 }
 
 static void down_deliver(struct db_conn *conn) {
@@ -585,12 +558,14 @@ static void on_soon(uv_idle_t *soon) {
         db_batch_finish(batch);
     }
     down_deliver(conn);
-    if (conn->state != STATE_CLOSING || conn->failed.first || conn->open_handles != 3) {
+    if (conn->state != STATE_CLOSING || conn->failed.first) {
         return;
     }
-    uv_close((uv_handle_t *)&conn->timer, on_timer_closed);
-    uv_close((uv_handle_t *)&conn->keepalive, on_timer_closed);
-    uv_close((uv_handle_t *)&conn->soon, on_timer_closed);
+    struct closing *closing = closing_begin(conn_free, conn, conn->on_closed, conn->closed_arg);
+    closing_handle(closing, &conn->timer);
+    closing_handle(closing, &conn->keepalive);
+    closing_handle(closing, &conn->soon);
+    closing_done(closing);
 }
 
 // Lets go of the server and owes every batch in flight its callback.
@@ -603,7 +578,7 @@ static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     conn->pg = NULL;
     conn->prepared.count = 0;
     conn->pooled = false;
-    conn->farewell.code = conn->refused.code = ERROR_NONE;
+    conn->fatal_notice.code = conn->refused.code = ERROR_NONE;
     conn->timer_due_ms = NEVER;
     uv_timer_stop(&conn->timer);
     uv_timer_stop(&conn->keepalive);
@@ -725,7 +700,6 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
     uv_timer_init(loop, &conn->keepalive);
     uv_idle_init(loop, &conn->soon);
     conn->timer.data = conn->keepalive.data = conn->soon.data = conn;
-    conn->open_handles = 3;
     conn_start(conn);
     return conn;
 }

@@ -27,8 +27,7 @@ struct db_conn {
     struct watch *watch;
     uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: the next deadline
     uv_timer_t keepalive;
-    uv_idle_t soon; // delivers what may not be called from inside a call
-    int open_handles;
+    uv_idle_t soon;        // delivers what may not be called from inside a call
     uint64_t timer_due_ms; // of the deadline that the timer is set for
     struct backoff backoff;
     struct db_batch_list in_flight;
@@ -40,7 +39,7 @@ struct db_conn {
     bool ever_up;
     struct error refused;      // a statement, for a reason that makes this connection of no use; NONE: none was
     struct error refusal_told; // the last one that was logged
-    struct error farewell;     // a FATAL message that came between batches: the reason for the loss that follows
+    struct error fatal_notice; // a FATAL message that came between batches: the reason for the loss that follows
     // What on_down is owed.
     bool down_owed;
     bool down_told; // in this outage

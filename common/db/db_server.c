@@ -1,4 +1,5 @@
 #include "common/db/db_server.h"
+#include "common/db/db_row.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -23,17 +24,17 @@ const char db_server_sql[] =
     "current_setting('transaction_isolation')";
 
 int db_server_pid(const PGresult *result) {
-    return atoi(PQgetvalue(result, 0, PID));
+    return db_int(result, 0, PID);
 }
 
 bool db_server_gives(const PGresult *result, enum db_need need, struct error *ret_error) {
-    if (need != DB_READS && PQgetvalue(result, 0, IN_RECOVERY)[0] == 't') {
+    if (need != DB_READS && db_bool(result, 0, IN_RECOVERY)) {
         return error_set(ret_error, ERROR_READ_ONLY,
                          "the server is a hot standby (it is in recovery) and takes no %s: give the address of the "
                          "primary, or of all servers with target_session_attrs=read-write",
                          need == DB_WRITES ? "writes" : "LISTEN");
     }
-    if (need == DB_WRITES && PQgetvalue(result, 0, READ_ONLY)[0] == 't') {
+    if (need == DB_WRITES && db_bool(result, 0, READ_ONLY)) {
         return error_set(ret_error, ERROR_READ_ONLY,
                          "transactions of this login are read-only (default_transaction_read_only is on), and Rowbell "
                          "has to write: %s",

@@ -11,6 +11,7 @@
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include "common/db/db_conn_inside.h"
+#include "common/db/db_row.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"
 #include "common/db/db_url.h"
@@ -128,7 +129,7 @@ static void witness_says(struct db_conn *conn, bool shared) {
 }
 
 static int pid_of(const struct db_reply *reply) {
-    return atoi(PQgetvalue(reply->results[0], 0, 0));
+    return db_int(reply->results[0], 0, 0);
 }
 
 static void witness_ask(struct db_witness *witness);

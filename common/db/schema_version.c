@@ -1,4 +1,5 @@
 #include "common/db/schema_version.h"
+#include "common/db/db_row.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -95,8 +96,8 @@ bool schema_version_check(const PGresult *result, const struct error *sql_error,
         return error_set(ret_error, ERROR_SCHEMA,
                          "rowbell.migrations is empty, as after a dump without data was loaded: run `rowbell migrate`");
     }
-    int version = atoi(PQgetvalue(result, 0, 0));
-    int compatible_from = atoi(PQgetvalue(result, 0, 1)); // "" (NULL) is 0: any program
+    int version = db_int(result, 0, 0);
+    int compatible_from = db_int(result, 0, 1); // "" (NULL) is 0: any program
     if (compatible_from > SCHEMA_VERSION) {
         return error_set(ret_error, ERROR_SCHEMA,
                          "the schema is at version %d, which needs a program of version >= %d (this one knows %d): "

@@ -10,6 +10,7 @@
 #include "common/http/http_connection.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/http/curl_loop.h"
 #include <arpa/inet.h>
@@ -69,9 +70,6 @@ struct http_pool {
     CURL **free_easies; // they know TLS sessions
     size_t free_easy_count, easy_count;
     uv_timer_t idle_timer;
-    size_t handles; // not closed yet: the timer and the curl_loop
-    void (*on_closed)(void *arg);
-    void *on_closed_arg;
 };
 
 static double ms_since(uint64_t began_ns) {
@@ -495,31 +493,18 @@ struct http_pool *http_pool_new(uv_loop_t *loop, const struct http_pool_options 
     pool->curl = curl_loop_new(loop, on_connected);
     uv_timer_init(loop, &pool->idle_timer);
     pool->idle_timer.data = pool;
-    pool->handles = 2;
     return pool;
 }
 
-static void on_handle_closed(void *arg) {
+static void pool_free(void *arg) {
     struct http_pool *pool = arg;
-    if (--pool->handles > 0) {
-        return;
-    }
-    void (*on_closed)(void *) = pool->on_closed;
-    void *on_closed_arg = pool->on_closed_arg;
     free(pool->free_easies);
     free(pool->ca_file);
     free(pool->ca_path);
     free(pool);
-    on_closed(on_closed_arg);
-}
-
-static void on_timer_closed(uv_handle_t *handle) {
-    on_handle_closed(handle->data);
 }
 
 void http_pool_close(struct http_pool *pool, void (*on_closed)(void *arg), void *arg) {
-    pool->on_closed = on_closed;
-    pool->on_closed_arg = arg;
     while (pool->idle) {
         struct http_connection *connection = pool->idle;
         leave_idle(connection);
@@ -529,6 +514,8 @@ void http_pool_close(struct http_pool *pool, void (*on_closed)(void *arg), void 
     for (size_t i = 0; i < pool->free_easy_count; i++) {
         curl_easy_cleanup(pool->free_easies[i]);
     }
-    curl_loop_close(pool->curl, on_handle_closed, pool);
-    uv_close((uv_handle_t *)&pool->idle_timer, on_timer_closed);
+    struct closing *closing = closing_begin(pool_free, pool, on_closed, arg);
+    curl_loop_close(pool->curl, closing_done, closing_add(closing));
+    closing_handle(closing, &pool->idle_timer);
+    closing_done(closing);
 }

@@ -8,8 +8,10 @@
 // asked again. Waiters are called from a zero timer, so that no callback runs inside resolver_lookup.
 #include "common/net/resolver.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/net/socket_watch.h"
 #include <ares.h>
 #include <assert.h>
 #include <stdio.h>
@@ -67,10 +69,9 @@ struct resolver_wait {
 };
 
 struct watch {
-    uv_poll_t poll;
+    struct socket_watch socket;
     struct resolver *resolver;
     enum channel channel;
-    ares_socket_t fd;
     struct watch *prev, *next;
 };
 
@@ -90,7 +91,6 @@ struct resolver {
     uint64_t turn; // of on_ready
     struct watch *watches;
     uv_timer_t tick, ready_timer;
-    size_t handles; // not closed yet
     bool pumping;
     struct timespec conf_changed;
     ino_t conf_inode;
@@ -307,35 +307,29 @@ static void query_start(struct resolver *resolver, struct name *name, uint64_t n
 
 // ---- channels
 
-// The handle of libuv goes first, since c-ares closes the socket next.
-static void on_watch_closed(uv_handle_t *handle);
-
-static void on_readable(uv_poll_t *poll, int status, int events);
+static void on_readable(struct socket_watch *socket, int events, bool failed);
 
 static void on_socket(void *arg, ares_socket_t fd, int readable, int writable) {
     struct channel_of *channel = arg;
     struct resolver *resolver = channel->resolver;
     struct watch *watch;
-    DL_SEARCH_SCALAR(resolver->watches, watch, fd, fd);
+    DL_SEARCH_SCALAR(resolver->watches, watch, socket.fd, fd);
     int events = (readable ? UV_READABLE : 0) | (writable ? UV_WRITABLE : 0);
     if (!watch && events) {
         watch = memory_alloc(sizeof *watch);
         watch->resolver = resolver;
         watch->channel = (enum channel)(channel - resolver->channels);
-        watch->fd = fd;
-        watch->poll.data = watch;
-        if (uv_poll_init(resolver->loop, &watch->poll, fd) != 0) { // then its queries end by time
+        if (socket_watch_init(&watch->socket, resolver->loop, fd, on_readable) != 0) { // its queries will time out
             free(watch);
             return;
         }
-        resolver->handles++;
         DL_APPEND(resolver->watches, watch);
     }
     if (watch && events) {
-        uv_poll_start(&watch->poll, events, on_readable);
+        socket_watch_want(&watch->socket, events);
     } else if (watch) {
         DL_DELETE(resolver->watches, watch);
-        uv_close((uv_handle_t *)&watch->poll, on_watch_closed);
+        socket_watch_close(&watch->socket, free); // c-ares closes the socket next
     }
 }
 
@@ -429,12 +423,12 @@ static void pump(struct resolver *resolver) {
     resolver->pumping = false;
 }
 
-static void on_readable(uv_poll_t *poll, int status, int events) {
-    struct watch *watch = poll->data;
+static void on_readable(struct socket_watch *socket, int events, bool failed) {
+    struct watch *watch = (struct watch *)socket;
     struct resolver *resolver = watch->resolver;
-    ares_socket_t fd = watch->fd;
-    bool readable = events & UV_READABLE || status < 0;
-    bool writable = events & UV_WRITABLE || status < 0;
+    ares_socket_t fd = socket->fd;
+    bool readable = events & UV_READABLE;
+    bool writable = events & UV_WRITABLE;
     ares_process_fd(resolver->channels[watch->channel].ares, readable ? fd : ARES_SOCKET_BAD,
                     writable ? fd : ARES_SOCKET_BAD);
     pump(resolver);
@@ -588,23 +582,6 @@ unsigned resolver_wait_ms(struct resolver *resolver, const char *host) {
 
 // ---- its life
 
-static void resolver_free(struct resolver *resolver) {
-    if (--resolver->handles == 0) {
-        free(resolver);
-    }
-}
-
-static void on_watch_closed(uv_handle_t *handle) {
-    struct watch *watch = handle->data;
-    struct resolver *resolver = watch->resolver;
-    free(watch);
-    resolver_free(resolver);
-}
-
-static void on_timer_closed(uv_handle_t *handle) {
-    resolver_free(handle->data);
-}
-
 bool resolver_set_servers(const char *servers, struct error *ret_error) {
     ares_channel ares;
     free(given_servers);
@@ -636,7 +613,6 @@ struct resolver *resolver_get(uv_loop_t *loop) {
         ares_library_init(ARES_LIB_INIT_ALL); // counts, and on Linux does nothing else
         resolver = memory_alloc(sizeof *resolver);
         resolver->loop = loop;
-        resolver->handles = 2;
         uv_timer_init(loop, &resolver->tick);
         uv_timer_init(loop, &resolver->ready_timer);
         resolver->tick.data = resolver->ready_timer.data = resolver;
@@ -659,6 +635,8 @@ void resolver_release(struct resolver *resolver) {
     DL_FOREACH_SAFE(resolver->queries, query, next)
     query_free(query);
     name_cache_close(&resolver->cache);
-    uv_close((uv_handle_t *)&resolver->tick, on_timer_closed);
-    uv_close((uv_handle_t *)&resolver->ready_timer, on_timer_closed);
+    struct closing *closing = closing_begin(free, resolver, NULL, NULL);
+    closing_handle(closing, &resolver->tick);
+    closing_handle(closing, &resolver->ready_timer);
+    closing_done(closing);
 }

@@ -8,11 +8,13 @@
 #include "common/redis/redis_conn.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/db/db_url.h"
 #include "common/net/resolver.h"
+#include "common/net/socket_watch.h"
 #include "common/redis/redis_guard.h"
 #include "common/redis/redis_tls.h"
 #include <assert.h>
@@ -55,12 +57,10 @@ struct redis_address {
 
 // The adapter: what hiredis calls ev.data. Outlives the context until libuv has let go of the socket.
 struct watch {
-    uv_poll_t poll;
+    struct socket_watch socket;
     redisAsyncContext *context; // NULL: freed
     struct redis_guard guard;
     struct redis_conn *conn; // used only while context->data is set
-    int wanted;
-    int events; // what the poll is started for; 0: stopped
 };
 
 struct redis_conn {
@@ -75,7 +75,6 @@ struct redis_conn {
     redisAsyncContext *context;
     uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: silence
     uv_idle_t soon;   // delivers on_down outside of any call
-    int open_handles;
     struct backoff backoff;
     unsigned attempts;
     unsigned unanswered;
@@ -87,8 +86,6 @@ struct redis_conn {
     bool down_owed;
     bool down_told; // in this outage
     struct error down_error;
-    void (*on_closed)(void *arg);
-    void *closed_arg;
 };
 
 static void conn_start(struct redis_conn *conn);
@@ -208,13 +205,9 @@ static void read_more(struct watch *watch) {
     }
 }
 
-static void on_poll(uv_poll_t *poll, int status, int events) {
-    struct watch *watch = (struct watch *)poll;
-    if (status < 0) {
-        // A socket error: libuv has stopped the handle, hiredis finds out the reason by trying.
-        watch->events = 0;
-        events = UV_READABLE | UV_WRITABLE;
-    } else if (events & UV_READABLE && watch->context && watch->context->data) {
+static void on_socket_ready(struct socket_watch *socket, int events, bool failed) {
+    struct watch *watch = (struct watch *)socket;
+    if (!failed && events & UV_READABLE && watch->context && watch->context->data) {
         watch->conn->read_ms = clock_ms();
         watch->conn->pinged_ms = 0;
     }
@@ -224,47 +217,26 @@ static void on_poll(uv_poll_t *poll, int status, int events) {
     if (events & UV_READABLE && watch->context) {
         read_more(watch);
     }
-    if (watch->context && watch->events == 0 && watch->wanted) {
-        watch->events = watch->wanted;
-        uv_poll_start(&watch->poll, watch->events, on_poll);
-    }
-}
-
-static void watch_want(struct watch *watch, int wanted) {
-    watch->wanted = wanted;
-    if (watch->events == wanted) {
-        return;
-    }
-    watch->events = wanted;
-    if (wanted) {
-        uv_poll_start(&watch->poll, wanted, on_poll);
-    } else {
-        uv_poll_stop(&watch->poll);
-    }
 }
 
 static void add_read(void *arg) {
     struct watch *watch = arg;
-    watch_want(watch, watch->wanted | UV_READABLE);
+    socket_watch_want(&watch->socket, watch->socket.wanted | UV_READABLE);
 }
 
 static void del_read(void *arg) {
     struct watch *watch = arg;
-    watch_want(watch, watch->wanted & ~UV_READABLE);
+    socket_watch_want(&watch->socket, watch->socket.wanted & ~UV_READABLE);
 }
 
 static void add_write(void *arg) {
     struct watch *watch = arg;
-    watch_want(watch, watch->wanted | UV_WRITABLE);
+    socket_watch_want(&watch->socket, watch->socket.wanted | UV_WRITABLE);
 }
 
 static void del_write(void *arg) {
     struct watch *watch = arg;
-    watch_want(watch, watch->wanted & ~UV_WRITABLE);
-}
-
-static void on_watch_closed(uv_handle_t *handle) {
-    free(handle);
+    socket_watch_want(&watch->socket, watch->socket.wanted & ~UV_WRITABLE);
 }
 
 // hiredis closes the socket right after this.
@@ -275,13 +247,12 @@ static void clean_up(void *arg) {
     }
     watch->context->ev.data = NULL;
     watch->context = NULL;
-    uv_poll_stop(&watch->poll);
-    uv_close((uv_handle_t *)watch, on_watch_closed);
+    socket_watch_close(&watch->socket, free);
 }
 
 static int context_attach(struct redis_conn *conn, redisAsyncContext *context) {
     struct watch *watch = memory_alloc(sizeof *watch);
-    int status = uv_poll_init(conn->loop, &watch->poll, context->c.fd);
+    int status = socket_watch_init(&watch->socket, conn->loop, context->c.fd, on_socket_ready);
     if (status < 0) {
         free(watch);
         return status;
@@ -585,21 +556,13 @@ static void conn_disconnect(struct redis_conn *conn) {
     }
 }
 
-static void on_handle_closed(uv_handle_t *handle) {
-    struct redis_conn *conn = handle->data;
-    if (--conn->open_handles > 0) {
-        return;
-    }
-    void (*on_closed)(void *) = conn->on_closed;
-    void *arg = conn->closed_arg;
+static void conn_free(void *arg) {
+    struct redis_conn *conn = arg;
     resolver_release(conn->resolver);
     address_free(&conn->address);
     free((char *)conn->options.channel);
     free((char *)conn->options.ca_file);
     free(conn);
-    if (on_closed) {
-        on_closed(arg);
-    }
 }
 
 static void on_soon(uv_idle_t *soon) {
@@ -652,11 +615,11 @@ void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), voi
     }
     assert(conn->state != STATE_CLOSING);
     conn->state = STATE_CLOSING;
-    conn->on_closed = on_closed;
-    conn->closed_arg = arg;
     conn_disconnect(conn);
-    uv_close((uv_handle_t *)&conn->timer, on_handle_closed);
-    uv_close((uv_handle_t *)&conn->soon, on_handle_closed);
+    struct closing *closing = closing_begin(conn_free, conn, on_closed, arg);
+    closing_handle(closing, &conn->timer);
+    closing_handle(closing, &conn->soon);
+    closing_done(closing);
 }
 
 // ---- a new one, and its use
@@ -674,7 +637,6 @@ struct redis_conn *redis_conn_new(uv_loop_t *loop, const struct redis_conn_optio
     uv_timer_init(loop, &conn->timer);
     uv_idle_init(loop, &conn->soon);
     conn->timer.data = conn->soon.data = conn;
-    conn->open_handles = 2;
     conn_start(conn);
     return conn;
 }

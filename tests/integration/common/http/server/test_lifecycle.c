@@ -80,24 +80,6 @@ START_TEST(a_connection_may_be_taken_later) {
 }
 END_TEST
 
-START_TEST(several_servers_share_a_port) {
-    struct error error = {0};
-    struct http_server_options options = {.reuse_port = true, .handle = handle};
-    start_server(options);
-    char listen[64];
-    snprintf(listen, sizeof listen, "%s", http_server_address(server));
-    options.listen = listen;
-    struct http_server *second = http_server_new(&loop, &options, &error);
-    ck_assert_msg(second, "%s", error.text);
-    http_server_close(second, NULL, NULL);
-    struct client client = client_open(http_server_port(server)); // the closed one takes no client any more
-    client_send(&client, GET("/1"));
-    client_wait(&client, "GET /1", 1);
-    client_close(&client);
-    stop_server();
-}
-END_TEST
-
 START_TEST(ipv6_is_served) {
     start_server((struct http_server_options){.listen = "[::1]:0"});
     ck_assert(strncmp(http_server_address(server), "[::1]:", 6) == 0);
@@ -188,7 +170,6 @@ void lifecycle_tests(Suite *suite) {
     tcase_add_test(tcase, a_taken_connection_is_the_takers_and_no_longer_counts);
     tcase_add_test(tcase, a_taken_port_is_an_error_that_names_it);
     tcase_add_test(tcase, a_connection_may_be_taken_later);
-    tcase_add_test(tcase, several_servers_share_a_port);
     tcase_add_test(tcase, ipv6_is_served);
     tcase_add_test(tcase, a_paused_server_finishes_what_it_has);
     tcase_add_test(tcase, a_pause_during_an_answer_closes_behind_it);
