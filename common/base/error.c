@@ -22,10 +22,10 @@ static const struct code *find(enum error_code code) {
     return &codes[code];
 }
 
-// Makes one line of it: what libpq and servers say comes with newlines, and may hold anything.
+// Makes the text one line. Messages from libpq and servers may contain any control character.
 static void flatten(char *text) {
     size_t length = strlen(text);
-    // What vsnprintf cut in the middle of a UTF-8 character loses all of that character.
+    // If vsnprintf cut a UTF-8 character, remove the rest of it.
     if (length == sizeof(((struct error *)NULL)->text) - 1 && (text[length - 1] & 0x80)) {
         size_t start = length - 1;
         while (start > 0 && ((unsigned char)text[start] & 0xC0) == 0x80) {

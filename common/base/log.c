@@ -120,7 +120,7 @@ void log_write(enum log_level level, const char *event, const struct log_field *
     }
     buffer_text(&line, settings.format == LOG_JSON ? "}\n" : "\n");
     // One write a line, so that processes which share a stderr do not cut each other's lines. What cannot be written is
-    // dropped: there is nobody to tell.
+    // dropped, because the failure cannot be reported.
     for (size_t done = 0; done < line.length;) {
         ssize_t written = write(STDERR_FILENO, line.bytes + done, line.length - done);
         if (written < 0 && errno == EINTR) {

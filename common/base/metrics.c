@@ -80,7 +80,7 @@ static void append_labels(struct buffer *key, const struct metric *metric, const
     assert(names[0] == '\0');
 }
 
-// create false: NULL when there is none.
+// Returns NULL if the series does not exist and create is false.
 static struct series *series_find(int id, enum metric_kind kind, const char *label_1, const char *label_2,
                                   bool create) {
     assert(id >= 0 && id < registry.count);

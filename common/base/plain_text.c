@@ -2,7 +2,7 @@
 #include <stdbool.h>
 #include <string.h>
 
-// Length of the UTF-8 character at `text`, 0 if there is none (Unicode 15, table 3-7).
+// Length of the UTF-8 character at `text`, 0 if it is invalid (Unicode 15, table 3-7).
 static size_t utf8_length(const unsigned char *text, size_t left) {
     size_t length = text[0] < 0x80                      ? 1
                     : text[0] >= 0xc2 && text[0] < 0xe0 ? 2

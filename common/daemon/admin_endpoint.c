@@ -29,7 +29,7 @@ static void respond_text(struct http_exchange *exchange, int status, const char 
 }
 
 static void handle_health(struct admin_endpoint *admin, struct http_exchange *exchange) {
-    respond_text(exchange, 200, "ok"); // who reads this sees that the loop turns
+    respond_text(exchange, 200, "ok"); // any answer shows that the loop runs
 }
 
 static void handle_ready(struct admin_endpoint *admin, struct http_exchange *exchange) {

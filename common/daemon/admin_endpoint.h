@@ -11,7 +11,7 @@ struct admin_endpoint;
 // more.
 struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, struct error *ret_error);
 const char *admin_endpoint_address(const struct admin_endpoint *admin);
-// reason NULL: ready. Else a static text such as "database: not connected". Not ready ("starting") until told.
+// reason NULL: ready. Else a static text such as "database: not connected". Not ready ("starting") at first.
 void admin_endpoint_set_ready(struct admin_endpoint *admin, const char *reason);
 // Called before /metrics is written, so that gauges are fresh without timers. May be NULL.
 void admin_endpoint_on_scrape(struct admin_endpoint *admin, void (*on_scrape)(void *arg), void *arg);

@@ -19,7 +19,7 @@
 
 struct admin_endpoint;
 
-// First in main of whatever has secrets in memory: no core file, no debugger. Not with ROWBELL_ALLOW_CORE_DUMPS=1, nor
+// Call first in main if the program holds secrets: no core file, no debugger. Not with ROWBELL_ALLOW_CORE_DUMPS=1, nor
 // under the sanitizers. process_init does it.
 void process_keep_memory_private(void);
 

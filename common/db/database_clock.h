@@ -15,7 +15,7 @@ struct database_clock {
     int64_t sampled_us;
 };
 
-// Sent and answered by the monotonic clock; told by the database.
+// The send and answer times are monotonic. The other time is read from the database's clock.
 void database_clock_sample(struct database_clock *clock, int64_t sent_us, int64_t answered_us, int64_t told_us);
 // Since 1970. fallback_us while nothing is known.
 int64_t database_clock_us(const struct database_clock *clock, int64_t monotonic_us, int64_t fallback_us);

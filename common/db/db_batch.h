@@ -9,7 +9,7 @@
 #include "common/db/db_conn.h"
 #include <stdint.h>
 
-// One statement on one connection. ready is what the server will know when it comes to whatever is written next.
+// One statement on one connection. ready: the server will have it prepared before the next batch runs.
 struct db_prepared {
     const struct db_statement *statement;
     bool ready;
@@ -34,13 +34,13 @@ struct db_batch {
     db_done *done; // NULL allowed
     void *arg;
     bool internal; // of db_conn itself: no settings ahead of it, freed untold when the connection drops
-    // What is to be sent; the values are freed once written.
+    // The statements to send; the values are freed once written.
     struct db_batch_step *steps;
     int step_count;
     size_t *value_offsets; // into values
     size_t value_count;
     struct buffer values;
-    // What is awaited.
+    // The expected results.
     const struct db_statement **prepares;
     int prepare_count;
     int prepares_answered;

@@ -1,10 +1,10 @@
 // The happy path is: db_target_connect resolves the name and starts libpq's handshake; PQconnectPoll is driven by
-// uv_poll until the session stands; db_setup looks at what is there and sets the session up; on_up. From then on a
+// uv_poll until the session is open; db_setup checks the server and sets the session up; on_up. From then on a
 // batch is written when it is sent, and each readable event maps libpq's results to the batches in flight, in
 // order.
 //
 // The failure modes are: the handshake fails or takes too long, the set-up is refused, the peer goes away, a batch's
-// deadline passes, the owner resets. All end in db_conn_drop, which closes the socket at once and calls nobody:
+// deadline passes, the owner resets. All end in db_conn_drop, which closes the socket at once and runs no callback:
 // callbacks and on_down are delivered by `soon` in the loop's next turn. So no owner is ever called from inside its own
 // call.
 #include "common/db/db_conn.h"
@@ -29,7 +29,7 @@ enum {
     DEADLINE_MARGIN_MS = 5000, // a batch without a deadline of its own: the statement's timeout and this
     BACKOFF_FIRST_MS = 100,
     BACKOFF_MOST_MS = 5000,
-    STEADY_MS = 5000, // a connection that stood so long starts the backoff anew when it is lost
+    STEADY_MS = 5000, // losing a connection that lasted this long resets the backoff
 };
 #define NEVER UINT64_MAX
 
@@ -65,8 +65,8 @@ static void on_socket_ready(struct socket_watch *socket, int events, bool failed
     conn_event(((struct watch *)socket)->conn);
 }
 
-// Must precede whatever lets libpq close the socket, or follow it with nothing in between: libuv would go on with a
-// descriptor that is somebody else's by then.
+// Call this before libpq closes the socket, or directly after. Otherwise libuv would poll a
+// descriptor that has been reused.
 static void watch_close(struct db_conn *conn) {
     if (conn->watch) {
         socket_watch_close(&conn->watch->socket, free);
@@ -146,7 +146,7 @@ static void timer_set(struct db_conn *conn, uint64_t due_ms) {
 
 // ---- prepared statements
 
-// The server's copies are of no use any more: whatever is written from now on is prepared anew.
+// The server's prepared statements are stale. Later batches prepare them again.
 static void prepared_drop_all(struct db_conn *conn) {
     static const struct db_statement deallocate = {NULL, "deallocate all"};
     conn->prepared.epoch++;
@@ -161,7 +161,7 @@ static void prepared_drop_all(struct db_conn *conn) {
 
 // ---- writing
 
-// What did not fit the socket waits for it to be writable. libpq may read while it writes, and so find the peer gone.
+// Unsent bytes wait until the socket is writable. libpq may read while it writes, and so find the peer gone.
 static bool conn_flush(struct db_conn *conn) {
     int left = PQflush(conn->pg);
     if (left < 0 || PQstatus(conn->pg) == CONNECTION_BAD) {
@@ -392,7 +392,7 @@ static void session_event(struct db_conn *conn) {
     if (!alive) {
         watch_close(conn); // libpq may have closed it
     }
-    // What had arrived before the loss still counts.
+    // Results that arrived before the loss are still valid.
     results_read(conn);
     if (conn->pg == pg) {
         notifies_read(conn);
@@ -550,7 +550,7 @@ static void down_deliver(struct db_conn *conn) {
 static void on_soon(uv_idle_t *soon) {
     struct db_conn *conn = soon->data;
     uv_idle_stop(soon);
-    // What the callbacks send to a conn that is down is for the turn after this one.
+    // Batches that these callbacks send while the connection is down fail in the next loop iteration.
     struct db_batch_list failed = conn->failed;
     conn->failed = (struct db_batch_list){0};
     struct db_batch *batch;
@@ -568,7 +568,7 @@ static void on_soon(uv_idle_t *soon) {
     closing_done(closing);
 }
 
-// Lets go of the server and owes every batch in flight its callback.
+// Closes the connection and schedules the callback of every batch in flight.
 static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     uint64_t now = clock_ms();
     db_target_cancel(conn->target);
@@ -608,7 +608,7 @@ static bool down_is_news(const struct db_conn *conn, const struct error *error) 
                                                     error->code == ERROR_READ_ONLY || error->code == ERROR_USAGE);
 }
 
-// A start that fails is read by whoever just typed the URL.
+// A startup error is written for the person who just typed the URL.
 static void remedy_add(struct error *error) {
     const char *remedy = error->code == ERROR_CONNECT || error->code == ERROR_TIMEOUT
                              ? "is PostgreSQL running there? The address is that of --database-url"

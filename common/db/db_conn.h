@@ -54,7 +54,7 @@ struct db_conn_options {
     bool skip_schema_check;           // for migrate
     unsigned statement_timeout_ms;    // 0: 30 s
     unsigned idle_session_timeout_ms; // 0: none
-    unsigned keepalive_ms;            // a trivial query after so long without one; 0: none
+    unsigned keepalive_ms;            // a trivial query after this idle time; 0: none
     const char *const *channels;      // to LISTEN on, NULL-terminated; static; may be NULL
     void *arg;
     // Each may be NULL. on_up after every (re)connect, before any batch is accepted from elsewhere.
@@ -68,7 +68,7 @@ struct db_conn_options {
     void (*on_notify)(void *arg, const char *channel, const char *payload);
 };
 
-// Calls nobody before it has returned.
+// Runs no callback before it returns.
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options);
 bool db_conn_is_up(const struct db_conn *conn);
 uint64_t db_conn_answered_ms(const struct db_conn *conn); // clock_ms of the last answer; 0 before the first
@@ -77,7 +77,7 @@ int db_conn_backend_pid(const struct db_conn *conn);      // 0 when down
 // memory is gone; their args must live until then. on_up, on_down and on_notify are not called any more. Once only.
 // NULL conn is allowed: on_closed is called at once.
 void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg);
-// Drops the connection and connects anew, as if it had been lost: at once for the server, callbacks and on_down follow
+// Drops the connection and reconnects, as if it had been lost: at once for the server, callbacks and on_down follow
 // in the loop's next turn. No effect on a conn that is down.
 void db_conn_reset(struct db_conn *conn, const char *reason);
 

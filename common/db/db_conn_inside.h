@@ -1,5 +1,5 @@
 // db_conn_inside: what db_conn.c (a connection's life) and db_setup.c (what it is before its owner gets it) share.
-// Nobody else includes it.
+// No other file includes it.
 #pragma once
 #include "common/base/backoff.h"
 #include "common/db/db_batch.h"
@@ -40,7 +40,7 @@ struct db_conn {
     struct error refused;      // a statement, for a reason that makes this connection of no use; NONE: none was
     struct error refusal_told; // the last one that was logged
     struct error fatal_notice; // a FATAL message that came between batches: the reason for the loss that follows
-    // What on_down is owed.
+    // The pending call of on_down.
     bool down_owed;
     bool down_told; // in this outage
     struct error down_error;
@@ -53,4 +53,4 @@ void db_conn_is_set_up(struct db_conn *conn);                     // the set-up'
 
 // ---- db_setup.c
 void db_setup_start(struct db_conn *conn); // in `setting up`; ends with db_conn_is_set_up or db_conn_drop
-void db_setup_stop(struct db_conn *conn);  // whatever state it is in
+void db_setup_stop(struct db_conn *conn);  // allowed in any state

@@ -30,7 +30,7 @@ static bool has_prefix(const char *text, const char *prefix) {
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-// What an SQLSTATE means; fatal: the session has ended with it.
+// Classifies an SQLSTATE. fatal: the error ended the session.
 static enum error_code sqlstate_code(const char *sqlstate, bool fatal) {
     for (size_t i = 0; i < sizeof codes / sizeof *codes; i++) {
         if (has_prefix(sqlstate, codes[i].prefix)) {

@@ -9,7 +9,7 @@ const char db_server_settings_sql[] =
 
 enum { PID, IN_RECOVERY, READ_ONLY, REMEDY, ISOLATION };
 
-// What a setting that is on for a reason needs is a person: so it is said where it was set.
+// The setting may be intentional, so we do not override it. The error says where it was set.
 const char db_server_sql[] =
     "select pg_backend_pid(), pg_is_in_recovery(), current_setting('transaction_read_only') = 'on', "
     "case when current_setting('transaction_read_only') = 'on' then (select case s.source "

@@ -1,4 +1,4 @@
-// db_session: what every session of ours relies on, whatever the server, the database or the role says.
+// db_session: the settings that our sessions need. They override server, database and role defaults.
 #pragma once
 #include "common/db/db_conn.h"
 

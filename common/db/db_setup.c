@@ -24,7 +24,7 @@ enum { SETUP_DEADLINE_MS = 10000, WITNESS_DEADLINE_MS = 2000, WITNESS_ROUNDS = 5
 
 static const char past_it[] = "LISTEN and session locks need a session of their own";
 
-// What is added to it has to live until it is sent.
+// Statements added to the batch must stay valid until it is sent.
 static struct db_batch *batch_begin(struct db_conn *conn) {
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
@@ -96,7 +96,7 @@ static const struct db_statement ask_pid = {NULL, "select pg_catalog.pg_backend_
 
 // Outlives the connection that it is for until its own is closed.
 struct db_witness {
-    struct db_conn *of; // NULL: nobody wants to know any more
+    struct db_conn *of; // NULL: the result is no longer needed
     struct db_conn *conn;
     int rounds;
 };

@@ -37,7 +37,7 @@ struct db_target *db_target_new(uv_loop_t *loop, const char *url) {
     return target;
 }
 
-// What libpq would take where the URL says nothing: variables, and the service file.
+// libpq's defaults for values missing from the URL: environment variables and the service file.
 static PQconninfoOption *defaults_read(const struct db_target *target) {
     const char *service = db_url_value(target->options, "service");
     char *before = memory_copy_text(getenv("PGSERVICE"));

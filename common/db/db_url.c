@@ -11,7 +11,7 @@ static const char malformed[] =
 
 // ---- the query part
 
-// "a=1&b=2" behind the first question mark; NULL: none, or what stands there may belong to a password.
+// "a=1&b=2" behind the first question mark; NULL: none, or that text may belong to a password.
 static const char *query_of(const char *url) {
     const char *query = strchr(url, '?');
     return query && !strchr(query, '@') ? query + 1 : NULL;

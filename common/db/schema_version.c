@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-// What hangs on the schema is found by pg_depend, which has an index for that; there may be many other tables.
+// The schema's objects are found by pg_depend, which has an index for that; there may be many other tables.
 //
 // A view instead of the table would run its owner's code while the next statement is planned, so this reads the catalog
 // and raises. The owner may change whatever the schema holds, so it has to be rowbell_owner, or a role that may do

@@ -1,7 +1,7 @@
 // libcurl tells which sockets to watch and when to call again (on_socket, on_set_timer); it is entered from the poll
 // and timer callbacks only, and what ended is taken after each entry (drain_messages), so that it is never entered from
 // its own callbacks. The failure mode is a socket in error: libuv stops the handle and reports a negative status;
-// whoever has the socket is told so, and either closes it or waits for it again.
+// the socket's owner is notified, and either closes it or waits for it again.
 #include "common/http/curl_loop.h"
 #include "common/base/memory.h"
 #include "common/net/socket_watch.h"
@@ -17,7 +17,7 @@ struct curl_watch {
     struct curl_loop *owner;
     CURL *easy;                              // whose connection it may become
     bool ours;                               // from curl_loop_open_socket, so curl_loop_close_socket will come
-    void (*on_event)(void *arg, int events); // of who took it; NULL: libcurl has it
+    void (*on_event)(void *arg, int events); // set by curl_loop_take; NULL: libcurl has it
     void *event_arg;
     void (*connected)(void *arg); // NULL once called
     void *connected_arg;
@@ -64,7 +64,7 @@ static void wake(CURL *easy) {
 static void on_watch_closed(void *arg) {
     struct curl_watch *watch = arg;
     struct curl_loop *curl = watch->owner;
-    if (watch->connected && !curl->on_closed) { // TCP never stood
+    if (watch->connected && !curl->on_closed) { // TCP never connected
         wake(watch->easy);
     }
     free(watch);
@@ -85,7 +85,7 @@ static struct curl_watch *watch_new(struct curl_loop *curl, curl_socket_t fd, bo
         memset(curl->watches + curl->watch_slots, 0, (slots - curl->watch_slots) * sizeof *curl->watches);
         curl->watch_slots = slots;
     }
-    if (curl->watches[fd]) { // of a descriptor that is no more
+    if (curl->watches[fd]) { // left from a closed descriptor
         watch_close(curl->watches[fd]);
     }
     struct curl_watch *watch = memory_alloc(sizeof *watch);
@@ -147,7 +147,7 @@ static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *so
         return 0;
     }
     if (what == CURL_POLL_REMOVE) {
-        // It stands, and will be taken; or libcurl closed it without a word, as it does with one that did not connect.
+        // Either the socket connected and will be taken, or it failed and libcurl closed it without a callback.
         if (watch && watch->ours && fcntl(fd, F_GETFD) >= 0) {
             socket_watch_want(&watch->socket, 0);
         } else if (watch) {
@@ -205,7 +205,7 @@ curl_socket_t curl_loop_open_socket(struct curl_loop *curl, CURL *easy, const st
     return fd;
 }
 
-// The poll handle goes before the descriptor does: libuv would else watch whatever gets that number next.
+// Close the watch first. Otherwise libuv would poll the next socket that gets this number.
 int curl_loop_close_socket(void *curl, curl_socket_t fd) {
     struct curl_watch *watch = watch_at(curl, fd);
     if (watch && watch->on_event) {

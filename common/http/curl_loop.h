@@ -1,5 +1,5 @@
 // curl_loop: libcurl makes connections (CURLOPT_CONNECT_ONLY) on a libuv loop, by one multi handle. It owns the
-// sockets: one that is connected can be taken out of libcurl's hands and watched by whoever speaks on it, and a watch
+// sockets: one that is connected can be taken out of libcurl's hands and watched by its new owner, and a watch
 // always ends before its descriptor.
 #pragma once
 #include <curl/curl.h>
@@ -18,8 +18,8 @@ struct curl_loop *curl_loop_new(uv_loop_t *loop, void (*connected)(void *easy_pr
 void curl_loop_add(struct curl_loop *curl, CURL *easy);
 void curl_loop_remove(struct curl_loop *curl, CURL *easy);
 
-// For CURLOPT_OPENSOCKETFUNCTION. connected is called at most once, when TCP stands: libcurl itself tells that only
-// when TLS stands as well. It is not called any more once the socket is taken or closed. CURL_SOCKET_BAD on failure. A
+// For CURLOPT_OPENSOCKETFUNCTION. connected is called at most once, when TCP is up: libcurl itself tells that only
+// when TLS is up as well. It is not called any more once the socket is taken or closed. CURL_SOCKET_BAD on failure. A
 // handle that opens sockets is not freed before curl_loop_close.
 curl_socket_t curl_loop_open_socket(struct curl_loop *curl, CURL *easy, const struct curl_sockaddr *address,
                                     void (*connected)(void *arg), void *arg);

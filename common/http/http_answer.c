@@ -3,7 +3,7 @@
 //   head --> interim (1xx) --> head ...
 //     \----> body ----------> DONE
 //
-// What can go wrong: too many bytes of headers or of body, bytes that are not HTTP, an upgrade that nobody asked for,
+// What can go wrong: too many bytes of headers or of body, bytes that are not HTTP, an unrequested upgrade,
 // an end in the middle.
 #include "common/http/http_answer.h"
 #include "common/base/memory.h"

@@ -40,7 +40,7 @@ struct http_answer {
     size_t name_length, value_length;
 };
 
-// A zeroed one, or one that was read before, whose memory is kept. whole_max_bytes: keep the body, up to so many bytes;
+// A zeroed one, or one that was read before, whose memory is kept. whole_max_bytes: keep the body, up to this size;
 // 0: its head only.
 void http_answer_start(struct http_answer *answer, size_t whole_max_bytes);
 // To be called until it is not MORE; bytes that follow a whole answer make it one that is not keep_alive.

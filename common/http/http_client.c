@@ -58,7 +58,7 @@ struct call {
     struct buffer request;
     size_t sent;
     struct http_connection *connection; // NULL: none yet, or no more
-    bool sending_failed;                // what the peer still says may be an answer
+    bool sending_failed;                // the peer may still send an answer
     struct http_answer answer;
     struct http_outcome outcome;
 };

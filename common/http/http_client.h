@@ -35,7 +35,7 @@ struct http_call {
     const char *ca_pem;          // certificates that this call trusts instead of the client's; NULL. Copied
     const char *certificate_pem; // of the client, with key_pem; NULL. Copied
     const char *key_pem;
-    size_t answer_max_bytes; // keep the body of the answer, up to so many bytes; 0: its head only
+    size_t answer_max_bytes; // keep the body of the answer, up to this size; 0: its head only
 };
 
 // Where it failed; the first of NONE when an answer came (whatever its status). HTTP_REFUSED: the call itself is not
@@ -75,8 +75,8 @@ typedef void http_done(void *arg,
 
 struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_options *options);
 void http_client_send(struct http_client *client, const struct http_call *call, http_done *done, void *arg);
-// 0: the address of the URL's host is known, or why there is none: a call would not wait for it. Else it is being
-// looked up, and it is worth asking again in so many milliseconds.
+// 0: the address of the URL's host is cached, or its lookup error is: a call would not wait for it. Else it is being
+// looked up, and the result is the number of milliseconds to wait before asking again.
 unsigned http_client_wait_ms(struct http_client *client, const char *url);
 size_t http_client_in_flight(const struct http_client *client);
 uint64_t http_client_connections_opened(const struct http_client *client); // since the start

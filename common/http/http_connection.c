@@ -52,7 +52,7 @@ struct http_connection {
     struct curl_watch *watch;                        // once connected
     uint64_t began_ns, opened_ms, idle_since_ms;
     struct http_connection_facts facts;
-    const char *egress_rule; // what opening a socket was denied for
+    const char *egress_rule; // the rule that denied opening a socket
     bool secure;
     struct buffer pin;
     struct curl_slist pins;
@@ -136,7 +136,7 @@ static void easy_release(struct http_connection *connection) {
 
 // ---- origins
 
-// Those who show or trust other certificates have connections of their own.
+// Calls with different client or CA certificates do not share connections.
 static void origin_key(const struct http_connect *to, char *ret_key, size_t size) {
     int length = snprintf(ret_key, size, "%s", to->target->origin);
     if (!to->ca_pem && !to->certificate_pem && !to->key_pem) {
@@ -224,7 +224,7 @@ void http_connection_release(struct http_connection *connection, bool keep) {
 
 // ---- reading and writing
 
-// What libcurl says of a send or a read.
+// Translates libcurl's result of a send or a read.
 static ptrdiff_t judge_curl(struct http_connection *connection, CURLcode code, size_t count, const char **ret_error) {
     if (code == CURLE_AGAIN) {
         return 0;
@@ -398,7 +398,7 @@ static void on_connected(void *easy_private, CURLcode code) {
     connection->pool->options.opened(connection->user);
 }
 
-// What was judged is what is connected to: libcurl looks nothing up.
+// libcurl connects only to the checked addresses. It resolves no names.
 static void set_pins(struct http_connection *connection, const struct http_connect *to) {
     struct buffer *pin = &connection->pin;
     if (to->target->literal) {

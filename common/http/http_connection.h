@@ -21,7 +21,7 @@ struct http_pool_options {
     void (*ready)(void *user, int events);
 };
 
-// What to connect to; two with equal ones share connections.
+// The destination. Calls with equal destinations share connections.
 struct http_connect {
     const struct http_target *target;
     const struct resolver_answer *addresses;        // not asked for where the host is an address
@@ -29,7 +29,7 @@ struct http_connect {
     unsigned connect_ms;
 };
 
-// What is known of a connection.
+// Facts about a connection.
 struct http_connection_facts {
     enum http_failure failure; // when it is not open and opened came
     char error[256];           // one line when it failed
@@ -51,7 +51,7 @@ ptrdiff_t http_connection_send(struct http_connection *connection, const void *b
 ptrdiff_t http_connection_read(struct http_connection *connection, void *bytes, size_t length, const char **ret_error);
 // Right after a send. Reading is always waited for, and may be what a write of TLS waits for.
 void http_connection_want_write(struct http_connection *connection, bool want);
-// Its user is done with it, at any time. keep: for the next who goes there.
+// Releases the connection, in any state. keep: leave it in the pool for the next call.
 void http_connection_release(struct http_connection *connection, bool keep);
 
 uint64_t http_pool_connections_opened(const struct http_pool *pool);                   // since the start

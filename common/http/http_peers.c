@@ -20,8 +20,8 @@ struct http_peer {
 struct http_peers {
     struct http_peer *all;
     size_t most;
-    size_t highest;           // nobody holds more
-    struct http_peer *rank[]; // by how many they hold; the last: so many or more
+    size_t highest;           // no peer holds more
+    struct http_peer *rank[]; // by how many they hold; the last rank includes higher counts
 };
 
 struct http_peers *http_peers_new(size_t most_connections) {

@@ -27,7 +27,7 @@ enum {
     CHUNK_SIZE_MAX_DIGITS = 8,
     CHUNK_LINE_MAX_BYTES = 256,
     TRAILER_MAX_BYTES = 4096,
-    // What a chunked body may take on the wire: one-byte chunks cost six bytes each.
+    // The size limit of a chunked body on the wire: one-byte chunks cost six bytes each.
     BODY_WIRE_MAX_BYTES = 8 * HTTP_BODY_MAX_BYTES,
     QUERY_MAX_PAIRS = 256,
     QUERY_MAX_REPEATS = 64,
@@ -629,7 +629,7 @@ enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, 
     if (status == 0 && parser->head_done && parser->scan != SCAN_END) {
         size_t scanned = 0;
         status = scan_body(parser, bytes + at, length - at, &scanned);
-        // What comes before the offending byte is llhttp's to judge first, however the bytes were cut.
+        // llhttp first checks the bytes before the invalid one, so the result does not depend on read sizes.
         if (!llhttp_takes(parser, bytes + at, scanned) || parser->complete != (parser->scan == SCAN_END)) {
             status = 400;
         }

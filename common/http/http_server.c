@@ -32,14 +32,14 @@
 // readers are held back by TCP. LINGERING reads and drops what the client still sends: closing with unread bytes would
 // send a reset, which can destroy the response on its way. Between requests a connection holds no parser.
 //
-// At the cap a new client gets the place of a connection that waits for nobody but its client (a head half sent, an
+// At the cap a new client gets the place of a connection that waits only for its client (a head half sent, an
 // idle keep-alive, an answer not read): the oldest of the address that holds most. So nobody is kept out by heads that
-// never end. Only when every connection is being handled is the new one told 503.
+// never end. Only when every connection is being handled does the new one get 503.
 //
 // The listener is a plain socket under uv_poll instead of uv_listen, since libuv cannot pause a listener: out of
 // descriptors, it calls back in a loop for ever once its own reserve is gone.
 //
-// What a connection costs is mostly system calls. The kernel wakes us when the request is there (DEFER_S), it is read
+// A connection's cost is mostly system calls. The kernel wakes us when the request is there (DEFER_S), it is read
 // at once, and only what remains open after that is watched.
 
 enum {
@@ -93,7 +93,7 @@ struct http_connection {
     uv_write_t write;
     struct http_exchange exchange;
     union peer_address address;
-    char peer[INET6_ADDRSTRLEN]; // written when somebody asks
+    char peer[INET6_ADDRSTRLEN]; // formatted on first use
 };
 
 struct http_server {
@@ -702,7 +702,7 @@ static bool listener_bind(struct http_server *server, const struct http_server_o
     int fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     server->listen_fd = fd;
     if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) != 0 ||
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes) != 0 || // what is accepted inherits it
+        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &yes, sizeof yes) != 0 || // accepted sockets inherit it
         setsockopt(fd, IPPROTO_TCP, TCP_DEFER_ACCEPT, &defer_s, sizeof defer_s) != 0 ||
         bind(fd, (struct sockaddr *)&address, size) != 0 || listen(fd, BACKLOG) != 0 ||
         getsockname(fd, (struct sockaddr *)&address, &size) != 0) {

@@ -1,5 +1,5 @@
 // http_target: where a URL of a webhook, a search engine, a callout or a key set leads. http_url_check is declared in
-// http_client.h, for those who store URLs.
+// http_client.h, for code that stores URLs.
 //
 // Only what every reader reads alike is a URL here: printable ASCII, no backslash, no user, no fragment; a host that is
 // an address in its usual form (192.0.2.1, [2001:db8::1]) or a name that cannot be taken for one. The same rule in SQL:

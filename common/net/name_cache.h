@@ -30,7 +30,7 @@ enum {
     NAME_QUICK_MOST = 256,
     NAME_SUSPECT_MOST = 256,
     NAME_LOOKUPS_MOST = 4096,
-    NAMES_MOST = 16384, // the oldest that nobody used goes first
+    NAMES_MOST = 16384, // the oldest unused name is evicted first
 };
 
 union resolver_address {

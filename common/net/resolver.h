@@ -1,7 +1,7 @@
 // resolver: names to addresses by c-ares on the loop, for endpoints, Redis and PostgreSQL alike. No thread waits for a
-// name server, and no name for another. What is kept, for how long and who goes first: common/net/name_cache.h.
+// name server, and no name for another. For caching and the order of lookups, see common/net/name_cache.h.
 //
-// One resolver for each loop, shared by all who use it there.
+// One resolver for each loop, shared by all its users.
 #pragma once
 #include "common/base/error.h"
 #include "common/net/name_cache.h"
@@ -26,8 +26,8 @@ void resolver_release(struct resolver *resolver); // waits of this user must hav
 struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *host, bool ours, resolver_done *done,
                                       void *arg);
 void resolver_cancel(struct resolver_wait *wait); // NULL is allowed
-// What resolver_lookup would answer at once: an address, or a known name. False: a look-up is needed.
+// Answers without waiting for an IP address or a cached name. False: a look-up is needed.
 bool resolver_peek(struct resolver *resolver, const char *host, struct resolver_answer *ret_answer);
 // 0: resolver_lookup would answer at once, with addresses or a fault. Else the name is being looked up from now on, and
-// it is worth asking again in so many milliseconds.
+// the result is the number of milliseconds to wait before asking again.
 unsigned resolver_wait_ms(struct resolver *resolver, const char *host);

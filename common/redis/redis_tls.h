@@ -13,5 +13,5 @@ bool redis_tls_is_possible(struct error *ret_error);
 // context's, and goes with it.
 bool redis_tls_start(redisAsyncContext *context, const char *host, const char *ca_file, struct ssl_st **ret_handle,
                      struct error *ret_error);
-// What is wrong with the certificate, static; NULL: nothing, as far as it was seen. hiredis does not say.
+// Returns the certificate error as static text, or NULL. hiredis does not report it.
 const char *redis_tls_problem(const struct ssl_st *handle);

@@ -11,10 +11,10 @@
 
 static const char magic[] = "rowbell-stream 2 ";
 enum { SIGNATURE_BYTES = 16, SIGNATURE_DIGITS = 2 * SIGNATURE_BYTES, KEY_ID_DIGITS = 10 };
-// What is written before it is signed: the first line, always of one length.
+// The first line before signing. Its length is fixed.
 enum { FIRST_LINE_BYTES = sizeof magic - 1 + KEY_ID_DIGITS + 1 + SIGNATURE_DIGITS + 1 };
 
-// What is escaped, and the letter behind the backslash (PostgreSQL docs, COPY, text format).
+// The escaped characters, and the letter after the backslash (PostgreSQL docs, COPY, text format).
 static const struct {
     char byte;
     char letter;
@@ -166,7 +166,7 @@ const char *stream_message_fault_name(enum stream_message_fault fault) {
 
 // ---- reading
 
-// What is still unread.
+// The unread bytes.
 struct reader {
     char *at;
     const char *end;

@@ -1,5 +1,5 @@
 // stream_message: the bytes on the Redis channel `rowbell:<installation>:stream:<id>`. Written by the dispatcher after
-// an append commits, read by every gateway. What does not verify is dropped, and the log is read instead.
+// an append commits, read by every gateway. An invalid message is dropped, and the log is read instead.
 //
 //   rowbell-stream 2 <key id> <signature>\n
 //   <prev> <first> <count>\n
@@ -34,7 +34,7 @@ struct stream_keys {
     int count;
 };
 
-// One more, from texts: "7", and 64 hex digits. What is no key, or one too many, is left out.
+// Adds a key from texts: "7", and 64 hex digits. Invalid keys and keys above the limit are ignored.
 void stream_keys_add(struct stream_keys *keys, const char *id, const char *hex);
 void stream_keys_clear(struct stream_keys *keys);
 
