@@ -28,7 +28,7 @@ port=$(free_port)
 "$build_directory/gateway/rowbell-gateway" --database-url "$database_url" --redis-url "$redis_url" \
     --auth none --listen "127.0.0.1:$port" >"$run/gateway.log" 2>&1 &
 background+=($!)
-until grep -q redis_up "$run/gateway.log" && grep -q stream_ready "$run/gateway.log"; do sleep 0.05; done
+until grep -q redis_connected "$run/gateway.log" && grep -q stream_ready "$run/gateway.log"; do sleep 0.05; done
 
 value() { sed -n "s/^$2=//p" <<<"$1"; }
 printf '%-10s %12s %12s %12s %12s\n' 'pause ms' 'bare p50 us' 'bare p99 us' 'SSE p50 us' 'SSE p99 us'

@@ -105,7 +105,7 @@ static void update_readiness(struct gateway *gateway) {
 
 static void on_source_up(void *arg, const char *installation) {
     struct gateway *gateway = arg;
-    log_info("database_up");
+    log_info("database_connected");
     stream_wake(gateway->core.stream);
     update_readiness(gateway);
 }
@@ -119,7 +119,7 @@ static void on_source_down(void *arg, const struct error *error, bool first) {
         process_fail(&gateway->process, error);
         return;
     }
-    log_warn("database_down", LOG_TEXT("error", error->text));
+    log_warn("database_lost", LOG_TEXT("error", error->text));
     update_readiness(gateway);
 }
 

@@ -125,7 +125,7 @@ static void on_down(void *arg, struct db_conn *conn, const struct error *error, 
     } else if (pooler) {
         set_working(wake, false);
     } else if (first) {
-        log_warn("listen_down", LOG_TEXT("error", error->text));
+        log_warn("listen_lost", LOG_TEXT("error", error->text));
     }
     wake->working = false;
     wake->logged = pooler;

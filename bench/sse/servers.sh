@@ -74,7 +74,7 @@ start_rowbell() {
     # The gateway fills its ring from the log, whose length differs at each start.
     on_server_core "$build_directory/gateway/rowbell-gateway" --database-url "$database_url" --redis-url "$redis_url" \
         --listen "127.0.0.1:$port" --max-connections 100000 "${way[@]}"
-    until grep -q redis_up "$run/server.log" && grep -q stream_ready "$run/server.log"; do
+    until grep -q redis_connected "$run/server.log" && grep -q stream_ready "$run/server.log"; do
         kill -0 "$server_group" 2>/dev/null || { cat "$run/server.log" >&2 && die 'the gateway did not start'; }
         sleep 0.02
     done

@@ -588,7 +588,7 @@ static void conn_drop(struct redis_conn *conn, const struct error *why) {
     conn->state = STATE_WAITING;
     conn_disconnect(conn);
     uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
-    log_write(conn->down_told ? LOG_DEBUG : LOG_WARN, "redis_disconnected",
+    log_write(conn->down_told ? LOG_DEBUG : LOG_WARN, "redis_lost",
               LOG_FIELDS(LOG_TEXT("role", conn->options.channel ? "subscriber" : "publisher"),
                          LOG_TEXT("reason", error.text), LOG_INT("retry_ms", retry_ms)));
     if (!conn->down_told) {

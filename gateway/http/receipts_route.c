@@ -182,7 +182,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 }
 
 static void on_conn_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    log_warn("receipts_database_down", LOG_TEXT("error", error->text));
+    log_warn("receipts_database_lost", LOG_TEXT("error", error->text));
 }
 
 static void on_conn_up(void *arg, struct db_conn *conn) {

@@ -66,7 +66,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 
 static void on_read_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
     // If the first attempt fails, the process exits and logs that error itself.
-    log_write(first ? LOG_DEBUG : LOG_WARN, "replay_database_down", LOG_FIELDS(LOG_TEXT("error", error->text)));
+    log_write(first ? LOG_DEBUG : LOG_WARN, "replay_database_lost", LOG_FIELDS(LOG_TEXT("error", error->text)));
 }
 
 static struct db_conn *connect_for_reads(struct source_log *source, bool primary) {

@@ -81,14 +81,12 @@ static void on_message(void *arg, const char *bytes, size_t length) {
 static void on_redis_up(void *arg) {
     struct source_redis *source = arg;
     source->misses = 0;
-    log_info("redis_up");
     metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 1);
     report_change(source);
 }
 
 static void on_redis_down(void *arg, const struct error *error) {
     struct source_redis *source = arg;
-    log_warn("redis_down", LOG_TEXT("error", error->text));
     metric_set(METRIC_REDIS_CONNECTED, NULL, NULL, 0);
     report_change(source);
 }

@@ -22,7 +22,7 @@ static struct gateway gateway_on(struct redis *redis) {
     redis_start(redis);
     stream_channel(channel, sizeof channel, sql_text(db, "select id from rowbell.installation"), 1);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis->url));
-    daemon_wait_log(gateway.daemon, "redis_up", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     return gateway;
 }
 

@@ -35,7 +35,7 @@ START_TEST(redis_carries_and_the_log_completes) { // G5, G9
     struct redis redis = {0};
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url));
-    daemon_wait_log(gateway.daemon, "redis_up", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     struct sse_client *client = sse_open(gateway.port, "/events", NULL);
     int64_t start = log_newest();
     wait_position(client, start);
@@ -61,7 +61,7 @@ START_TEST(redis_carries_and_the_log_completes) { // G5, G9
     wait_position(client, newest);
 
     redis_kill(&redis);
-    daemon_wait_log(gateway.daemon, "redis_down", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_lost", SOON_MS);
     newest = log_append_quietly("posts", "without", 4, 9);
     wait_position(client, newest);
 
@@ -87,7 +87,7 @@ START_TEST(a_message_larger_than_the_ring_loses_nothing) { // G5
     struct redis redis = {0};
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url, "--ring", "10"));
-    daemon_wait_log(gateway.daemon, "redis_up", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     struct sse_client *client = sse_open(gateway.port, "/events", NULL);
     int64_t start = log_newest();
     wait_position(client, start);
@@ -113,7 +113,7 @@ START_TEST(garbage_on_the_channel_changes_nothing) {
     struct redis redis = {0};
     redis_start(&redis);
     struct gateway gateway = gateway_start(WITH("--redis-url", redis.url));
-    daemon_wait_log(gateway.daemon, "redis_up", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     struct sse_client *client = sse_open(gateway.port, "/events", NULL);
     int64_t start = log_newest();
     wait_position(client, start);
@@ -152,7 +152,7 @@ START_TEST(database_away_and_back_loses_nothing) { // G5
     wait_position(client, log_newest());
     sql_run(db, "select pg_terminate_backend(pid) from pg_stat_activity"
                 " where application_name = 'rowbell-gateway' and datname = current_database()");
-    daemon_wait_log(gateway.daemon, "database_down", SOON_MS);
+    daemon_wait_log(gateway.daemon, "database_lost", SOON_MS);
     int64_t newest = log_append("posts", "p", 3);
     wait_position(client, newest);
     ck_assert_int_eq(count_of(body_of(client), "event: change"), 3);

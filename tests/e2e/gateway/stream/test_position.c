@@ -161,7 +161,7 @@ START_TEST(a_redis_link_that_lives_and_delivers_nothing) { // G5, G9
     redis_start(&real);
     world_relay_and_dispatcher(real.url);
     struct gateway gateway = gateway_start(WITH("--redis-url", deaf.url)); // as after a failover behind it
-    daemon_wait_log(gateway.daemon, "redis_up", SOON_MS);
+    daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     struct watcher watcher = {0};
     watcher_open(&watcher, &gateway, "/events");
     watcher_wait_open(&watcher);
