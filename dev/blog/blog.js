@@ -57,6 +57,15 @@ function section(tenant) {
     if (part(".heard").children.length > HEARD_MOST) part(".heard").lastElementChild.remove();
   };
 
+  const search = part(".search");
+  search.addEventListener("input", async () => {
+    const words = search.value;
+    const titles = await (await fetch(`/api/${tenant}/search?${encodeURIComponent(words)}`)).json();
+    if (words !== search.value) return;
+    if (words && titles.length === 0) titles.push("No post has these words.");
+    part(".found").replaceChildren(...titles.map((textContent) => Object.assign(document.createElement("li"), { textContent })));
+  });
+
   part("form").addEventListener("submit", (event) => {
     event.preventDefault();
     save("", "POST", event.target.elements.title.value);

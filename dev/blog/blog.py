@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
-"""A small blog with two tenants, as an application beside Rowbell: its own pages, its own API, its own idea of who may read
-what. It knows Rowbell only as the stream that its pages follow. dev/up starts it.
+"""A small blog with two tenants: an example application with its own pages, API and access rules. Its pages follow the
+stream, and its search box reads an index. The same server also plays the partner (partner.py). dev/up starts it.
 
-Environment: DATABASE_URL; BLOG_GATEWAYS, URLs of gateways with blanks between; BLOG_TICKET_SECRET, the HS256 secret of
-gateways that run with --auth jwt (without it the gateways let everybody hear everything); BLOG_TICKET_SECONDS, how long a
-ticket is good. Argument: the port, 0 for any; or --ticket SCOPE, which writes a ticket for a developer.
+Arguments: a port (0 for any), or --ticket SCOPE to print a ticket.
+Environment:
+  DATABASE_URL
+  BLOG_GATEWAYS         URLs of the gateways, separated by spaces
+  BLOG_TICKET_SECRET    the HS256 secret of gateways that run with --auth jwt
+  BLOG_TICKET_SECONDS   how long a ticket is valid
+  BLOG_PARTNER_SECRET   the secret of the partner's webhook
 
-A visitor's tenant is a part of the path here. A real application takes it from the session of who is logged in.
+The tenant is part of the path here. A real application takes it from the user's session.
 """
 import base64
 import hashlib
@@ -20,17 +24,22 @@ import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import unquote, urlsplit
 
+from partner import Partner
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 FILES = {
     "/": ("text/html; charset=utf-8", f"{HERE}/index.html"),
     "/blog.js": ("text/javascript; charset=utf-8", f"{HERE}/blog.js"),
+    "/partner.js": ("text/javascript; charset=utf-8", f"{HERE}/partner.js"),
     "/blog.css": ("text/css; charset=utf-8", f"{HERE}/blog.css"),
     "/rowbell.js": ("text/javascript; charset=utf-8", f"{HERE}/../../client/rowbell.js"),
 }
 TENANTS = ("acme", "globex")
 TITLE_MAX = 200
 TICKET_SECONDS = int(os.environ.get("BLOG_TICKET_SECONDS", 300))
+PARTNER = Partner(os.environ.get("BLOG_PARTNER_SECRET", ""))
 
+SEARCH = "select coalesce(json_agg(d.document ->> 'title'), '[]') from rowbell.search_documents(:'words', :'tenant') d"
 LIST = "select coalesce(json_agg(p order by p.id), '[]') from posts p where tenant = :'tenant'"
 READ = "select row_to_json(p) from posts p where tenant = :'tenant' and id = :'id'"
 ADD = "insert into posts (id, tenant, title) values (gen_random_uuid()::text, :'tenant', :'title') returning to_json(id)"
@@ -85,8 +94,21 @@ class Handler(BaseHTTPRequestHandler):
     def do_DELETE(self):
         self.api("DELETE", urlsplit(self.path).path)
 
+    def partner(self, method, path):
+        if (method, path) == ("POST", "/partner/hook"):
+            self.answer(PARTNER.receive(self.headers, self.rfile.read(int(self.headers.get("Content-Length") or 0))))
+        elif (method, path) == ("GET", "/partner/inbox"):
+            self.answer(200, json.dumps(PARTNER.inbox()).encode())
+        elif method in ("PUT", "DELETE") and path == "/partner/down":
+            PARTNER.down = method == "PUT"
+            self.answer(200)
+        else:
+            self.answer(404)
+
     def api(self, method, path):
-        match = re.fullmatch(r"/api/([a-z]+)/(stream|posts)(?:/([^/]+))?", path)
+        if path.startswith("/partner/"):
+            return self.partner(method, path)
+        match = re.fullmatch(r"/api/([a-z]+)/(stream|posts|search)(?:/([^/]+))?", path)
         if not match or match[1] not in TENANTS:
             return self.answer(404)
         tenant, what, key = match[1], match[2], match[3]
@@ -99,6 +121,9 @@ class Handler(BaseHTTPRequestHandler):
         }.get((method, key is not None))
         if what == "stream" and method == "GET" and key is None:
             self.answer(200, json.dumps(stream_urls(tenant)).encode())
+        elif what == "search" and method == "GET":
+            words = unquote(urlsplit(self.path).query).replace("\0", "")[:TITLE_MAX]
+            self.answer(200, query(SEARCH, tenant=tenant, words=words).encode())
         elif what == "posts" and statement and "\0" not in "".join(values.values()):
             found = query(statement, **values)
             self.answer(200 if found else 404, found.encode())

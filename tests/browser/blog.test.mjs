@@ -1,6 +1,7 @@
 // The blog of dev/up: two tenants, edits that arrive in other tabs, a gateway that is killed and pages that converge.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, listenPort, programStart, psql } from './harness.mjs';
@@ -17,7 +18,7 @@ before(async () => {
                 insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
                 set client_min_messages = warning; select rowbell.publish('posts', scope => 'tenant')`);
     daemonStart('relay');
-    daemonStart('dispatcher');
+    daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
     [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
     const secret = randomBytes(32).toString('hex');
     const flags = ['--listen', '127.0.0.1:0', '--cors-origin', origin, '--cors-origin', hasty, '--auth', 'jwt', '--jwt-secret', secret, '--jwt-leeway', '1s'];
@@ -25,7 +26,9 @@ before(async () => {
     const ports = await Promise.all(gateways.map(listenPort));
     const urls = ports.map((port) => `http://127.0.0.1:${port}`).join(' ');
     const blog = new URL('../../dev/blog/blog.py', import.meta.url).pathname;
-    const environment = { BLOG_GATEWAYS: urls, BLOG_TICKET_SECRET: secret };
+    const subscriptions = readFileSync(new URL('../../dev/blog/subscriptions.sql', import.meta.url), 'utf8');
+    const partnerSecret = (await psql(subscriptions.replace(":'url'", `'${origin}/partner/hook'`))).trim();
+    const environment = { BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
     await listenPort(programStart(blog, [new URL(origin).port], environment));
     await listenPort(programStart(blog, [new URL(hasty).port], { ...environment, BLOG_TICKET_SECONDS: 3 }));
     browser = await chromiumStart();
@@ -90,6 +93,27 @@ test('an edit in one tab is in the other; each tenant reads its own posts', { ti
         await page.waitForFunction(() => document.querySelectorAll('[data-tenant="acme"] .posts li').length === 1);
         assert.deepEqual(page.problems, []);
     }
+    await context.close();
+});
+
+test('the partner gets its webhook after an outage, and the search finds the post for its tenant only', { timeout: 300_000 }, async () => {
+    const context = await browser.newContext();
+    context.setDefaultTimeout(60_000);
+    const page = await open(context, origin);
+    await Promise.all([page.waitForResponse('**/partner/down'), page.locator('#down').click()]);
+    await psql(`insert into posts values ('p9', 'About zebras', 'acme')`);
+    await page.locator('#inbox [data-status="503"]').first().waitFor();
+    await page.locator('#down').click();
+    await page.locator('#inbox [data-status="200"]', { hasText: 'posts/p9' }).first().waitFor();
+    const headers = { 'webhook-id': '1', 'webhook-timestamp': Math.floor(Date.now() / 1000), 'webhook-signature': 'v1,AAAA' };
+    assert.equal((await fetch(`${origin}/partner/hook`, { method: 'POST', headers, body: '{}' })).status, 401);
+
+    while ((await psql(`select key from rowbell.search_documents('zebra')`)) === '');
+    for (const [tenant, found] of [['acme', 'About zebras'], ['globex', 'No post has these words.']]) {
+        await page.locator(`[data-tenant="${tenant}"] .search`).fill('zebra');
+        assert.equal(await page.locator(`[data-tenant="${tenant}"] .found li`).innerText(), found);
+    }
+    assert.deepEqual(page.problems, []);
     await context.close();
 });
 

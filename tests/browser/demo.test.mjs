@@ -44,4 +44,9 @@ test('a rolled back change never appears, and the next committed one does', asyn
     assert.doesNotMatch(await pageText(), /rolled-back-row/);
 });
 
+test('the statements on the demo page work in any database', async () => {
+    await psql(await page.locator('pre').innerText());
+    await page.locator('#changes li', { hasText: 'demo_notes' }).first().waitFor({ timeout: 60_000 });
+});
+
 test('the page logs no error', () => assert.deepEqual(problems, []));
