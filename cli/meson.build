@@ -10,6 +10,7 @@ cli_sql = custom_target('cli-sql',
     'sql/event_show.sql',
     'sql/generate_client.sql',
     'sql/job_cancel.sql',
+    'sql/inbox_add.sql',
     'sql/index_progress.sql',
     'sql/index_rebuild.sql',
     'sql/index_status.sql',
@@ -48,6 +49,8 @@ cli_sql = custom_target('cli-sql',
     'sql/subscription_show.sql',
     'sql/subscription_test.sql',
     'sql/time_parse.sql',
+    'sql/uninstall.sql',
+    'sql/uninstall_plan.sql',
     'sql/unpublish.sql',
     '../migrations/verify.sql',
   ),
@@ -73,7 +76,8 @@ cli_dependency = declare_dependency(
     'console/console.c',
     'console/console_child.c',
     'doctor.c',
-    'dev.c',
+    'run/dev.c',
+    'run/inbox.c',
     'event/event.c',
     'generate.c',
     'subscription/index.c',
@@ -98,4 +102,4 @@ cli_dependency = declare_dependency(
     c_args: strict, dependencies: common),
   dependencies: common)
 
-executable('rowbell', 'main.c', c_args: strict, dependencies: cli_dependency, install: true)
+cli_program = executable('rowbell', 'main.c', c_args: strict, dependencies: cli_dependency, install: true)

@@ -4,7 +4,8 @@
 #include "common/base/log.h"
 #include "common/base/metrics.h"
 #include "common/daemon/admin_endpoint.h"
-#include "common/daemon/process.h"
+#include "common/daemon/process_check.h"
+#include "common/daemon/supervisor.h"
 #include "common/net/egress.h"
 #include "common/redis/redis_conn.h"
 #include "dispatcher/config.h"
@@ -122,6 +123,7 @@ static void on_up(void *arg) {
         return;
     }
     dispatcher->started = true;
+    supervisor_notify("READY=1");
     const bool *wanted = dispatcher->lanes.wanted;
     log_info("dispatcher_started", LOG_TEXT("admin", admin_endpoint_address(dispatcher->process.admin)),
              LOG_BOOL("webhook", wanted[LANE_WEBHOOK]), LOG_BOOL("index", wanted[LANE_INDEX]),
@@ -267,6 +269,14 @@ static bool open_sinks(struct dispatcher *dispatcher, struct error *ret_error) {
     return true;
 }
 
+static void close_sinks(struct dispatcher *dispatcher) {
+    for (int i = 0; i < LEASED_LANES; i++) {
+        if (dispatcher->sinks[i].close) {
+            dispatcher->sinks[i].close(dispatcher->sinks[i].arg, NULL, NULL);
+        }
+    }
+}
+
 static struct session *session_begin(struct dispatcher *dispatcher, enum lane_kind lane) {
     dispatcher->sessions[lane] = (struct session){.dispatcher = dispatcher, .lane = lane, .state = SESSION_DOWN};
     return &dispatcher->sessions[lane];
@@ -338,15 +348,14 @@ int main(int argc, char **argv) {
     }
     metrics_init(metrics, METRIC_COUNT);
     struct error error;
-    if (check_config(&dispatcher, &error) && open_sinks(&dispatcher, &error)) {
-        start(&dispatcher);
-    } else {
+    if (!check_config(&dispatcher, &error) || !open_sinks(&dispatcher, &error)) {
         process_fail(&dispatcher.process, &error);
-        for (int i = 0; i < LEASED_LANES; i++) {
-            if (dispatcher.sinks[i].close) {
-                dispatcher.sinks[i].close(dispatcher.sinks[i].arg, NULL, NULL);
-            }
-        }
+        close_sinks(&dispatcher);
+    } else if (dispatcher.config.common.check) {
+        process_check(&dispatcher.process, (struct process_needs){.writes = true, .session = true});
+        close_sinks(&dispatcher);
+    } else {
+        start(&dispatcher);
     }
     int status = process_run(&dispatcher.process);
     egress_policy_close(&dispatcher.egress);

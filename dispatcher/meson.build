@@ -90,5 +90,5 @@ dispatcher_library = static_library('dispatcher',
   dispatcher_sql,
   include_directories: root, c_args: strict, dependencies: common)
 dispatcher_dependency = declare_dependency(link_with: dispatcher_library, sources: dispatcher_sql, dependencies: common)
-executable('rowbell-dispatcher', 'main.c', include_directories: root, c_args: strict,
+dispatcher_program = executable('rowbell-dispatcher', 'main.c', include_directories: root, c_args: strict,
   dependencies: dispatcher_dependency, install: true)

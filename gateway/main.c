@@ -4,7 +4,8 @@
 #include "common/base/clock.h"
 #include "common/base/log.h"
 #include "common/daemon/admin_endpoint.h"
-#include "common/daemon/process.h"
+#include "common/daemon/process_check.h"
+#include "common/daemon/supervisor.h"
 #include "gateway/config.h"
 #include "gateway/core.h"
 #include "gateway/http/receipts_route.h"
@@ -95,6 +96,7 @@ static void update_readiness(struct gateway *gateway) {
     admin_endpoint_set_ready(gateway->process.admin, reason);
     if (!reason && !gateway->started) {
         gateway->started = true;
+        supervisor_notify("READY=1");
         const struct gateway_config *config = &gateway->config;
         log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
                  LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
@@ -209,6 +211,16 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
     routes->auth = auth_new(loop, config, ret_error);
     if (!routes->auth) {
         return false;
+    }
+    if (config->common.check) {
+        auth_close(routes->auth);
+        char host[64];
+        int port;
+        if (!config_parse_address(config->listen, host, sizeof host, &port, ret_error)) {
+            return error_wrap(ret_error, "--listen");
+        }
+        process_check(&gateway->process, (struct process_needs){.session = true});
+        return true;
     }
     struct http_server_options server = {
         .listen = config->listen, .max_connections = SPARE_CONNECTIONS, .arg = routes, .handle = router_handle};

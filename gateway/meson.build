@@ -55,4 +55,4 @@ gateway_library = static_library('rowbell-gateway',
   include_directories: root, dependencies: common, c_args: strict)
 gateway = declare_dependency(link_with: gateway_library, sources: gateway_sql[1], dependencies: common)
 
-executable('rowbell-gateway', 'main.c', dependencies: gateway, c_args: strict, install: true)
+gateway_program = executable('rowbell-gateway', 'main.c', dependencies: gateway, c_args: strict, install: true)

@@ -36,5 +36,6 @@ begin
   end if;
 exception when insufficient_privilege then
   raise exception '%', case when command like 'grant rowbell_owner to %' then 'this login cannot become rowbell_owner: ' || sqlerrm else sqlerrm end
-    using hint = format('run this once as who may (a superuser, or CREATEROLE), then migrate again: %s', command);
+    using hint = format('%shave an administrator run this statement, then migrate again: %s',
+                        case when to_regnamespace('rowbell') is null then 'use rowbell migrate --no-roles, or ' end, command);
 end $$;

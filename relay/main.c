@@ -2,7 +2,8 @@
 #include "common/base/log.h"
 #include "common/base/metrics.h"
 #include "common/daemon/admin_endpoint.h"
-#include "common/daemon/process.h"
+#include "common/daemon/process_check.h"
+#include "common/daemon/supervisor.h"
 #include "relay/config.h"
 #include "relay/metrics.h"
 #include "relay/relay.h"
@@ -45,6 +46,7 @@ static void on_up(void *arg) {
         log_info("relay_started", LOG_TEXT("admin", admin_endpoint_address(daemon->process.admin)),
                  LOG_INT("poll_ms", daemon->config.poll_ms));
         daemon->started = true;
+        supervisor_notify("READY=1");
     }
 }
 
@@ -91,6 +93,10 @@ int main(int argc, char **argv) {
     struct error error;
     if (!check_config(&daemon.config, &error)) {
         process_fail(&daemon.process, &error);
+        return process_run(&daemon.process);
+    }
+    if (daemon.config.common.check) {
+        process_check(&daemon.process, (struct process_needs){.writes = true});
         return process_run(&daemon.process);
     }
     daemon.store = relay_store_pg_new(&daemon.process.loop, &(struct relay_store_pg_options){

@@ -8,5 +8,5 @@ relay_sql = custom_target('relay-sql',
 relay_library = static_library('relay', 'condition_watch.c', 'low_water.c', 'relay.c', 'relay_store_pg.c', 'relay_wake.c', relay_sql,
   include_directories: root, c_args: strict, dependencies: common)
 relay_dependency = declare_dependency(link_with: relay_library, sources: relay_sql, dependencies: common)
-executable('rowbell-relay', 'main.c', include_directories: root, c_args: strict,
+relay_program = executable('rowbell-relay', 'main.c', include_directories: root, c_args: strict,
   dependencies: relay_dependency, install: true)

@@ -79,4 +79,5 @@ bool run_status(struct cli *cli, struct error *ret_error);
 bool run_generate_client(struct cli *cli, struct error *ret_error);
 bool run_tail(struct cli *cli, struct error *ret_error);
 bool run_console(struct cli *cli, struct error *ret_error);
+bool run_check(struct cli *cli, struct error *ret_error);
 bool run_dev(struct cli *cli, struct error *ret_error);

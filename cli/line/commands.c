@@ -7,6 +7,8 @@ static const struct command_option migrate_options[] = {
     FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
     FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
+    FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
+    FLAG("yes", NULL, "confirm --uninstall"),
     FLAG("trust", "ROLE,...", "roles that may run code with the rights of this login: see docs/operating.md"),
     {0},
 };
@@ -177,6 +179,7 @@ static const struct command_option console_options[] = {
 };
 
 static const struct command_option dev_options[] = {
+    FLAG("inbox", "PATTERN,...", "receive these events as webhooks, verify them and print them: 'posts.*'"),
     FLAG("listen", "ADDRESS:PORT", "where the gateway serves GET /events and its demo page (127.0.0.1:8080)"),
     FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
     FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; can be repeated"),
@@ -228,6 +231,8 @@ const struct command commands[] = {
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},
     {"status", "", 0, 0, "Show an overview of the installation", status_options, run_status},
     {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if there are any", NULL, run_doctor},
+    {"check", "relay|dispatcher|gateway", 1, 1, "Check the variables and the database of a process before it starts",
+     NULL, run_check},
     {"tail", "", 0, 0, "Follow the stream of a gateway as a client does", tail_options, run_tail},
     {"console", "", 0, 0,
      "Show events, jobs and subscriptions as a web page, until Ctrl-C; prints its address, with a token",

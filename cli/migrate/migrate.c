@@ -374,14 +374,65 @@ static void print_sql(const struct migration_plan *plan, bool roles, const char 
     buffer_free(&sql);
 }
 
+// Readers and writers wait while the triggers are dropped. The statement timeout limits that wait for all tables
+// together.
+static bool drop_schema(struct cli *cli, struct error *ret_error) {
+    if (!cli_script(cli, "set local statement_timeout = '800ms'", ret_error)) {
+        return false;
+    }
+    if (cli_script(cli, sql_uninstall.sql, ret_error)) {
+        return cli_script(cli, "set local statement_timeout = 0; commit", ret_error);
+    }
+    if (strcmp(ret_error->sqlstate, "57014") == 0) {
+        error_set(ret_error, ERROR_SQL,
+                  "migrate: the tables are busy (stop Rowbell's processes, or unpublish each table first)");
+        memcpy(ret_error->sqlstate, "55P03", sizeof "55P03"); // retried like a lock timeout
+    }
+    return false;
+}
+
+static bool uninstall(struct cli *cli, const struct database *database, struct error *ret_error) {
+    if (!database->has_tables) {
+        puts(cli->json ? "[]" : "nothing to do: Rowbell is not installed in this database");
+        return true;
+    }
+    PGresult *plan = NULL;
+    if ((database->owned_by_role && !cli_script(cli, "set local role rowbell_owner", ret_error)) ||
+        !cli_query(cli, &sql_uninstall_plan, 0, NULL, &plan, ret_error)) {
+        return false;
+    }
+    bool blocked = strcmp(PQgetvalue(plan, 0, 0), "drop") != 0, dry_run = option_given(cli, "dry-run");
+    bool drops = !blocked && !dry_run && option_given(cli, "yes");
+    if (drops && !drop_schema(cli, ret_error)) {
+        PQclear(plan);
+        return false;
+    }
+    output_rows(plan, cli->json);
+    PQclear(plan);
+    if (blocked) {
+        return error_set(ret_error, ERROR_REFUSED,
+                         "migrate: nothing was dropped: first remove the objects listed as \"blocked by\"");
+    }
+    if (drops && !cli->json) {
+        printf("Rowbell was removed from this database%s\n",
+               database->owned_by_role ? "; its roles remain, because other databases may use them" : "");
+    }
+    return drops || dry_run || error_set(ret_error, ERROR_USAGE, "migrate: nothing was dropped: add --yes to confirm");
+}
+
 static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
     bool status = option_given(cli, "status"), changes = !status && !option_given(cli, "dry-run");
+    bool uninstalls = option_given(cli, "uninstall");
     struct database database = {0};
     struct migration_plan plan = {0};
     bool ok = begin(cli, changes, ret_error) && read_schema(cli, &database, ret_error) &&
-              verify(cli, status && database.exists ? database.owned_by_role : roles, ret_error) &&
+              verify(cli, uninstalls || (status && database.exists) ? database.owned_by_role : roles, ret_error) &&
               (!database.recorded || read_records(cli, &database, ret_error));
     if (!ok) {
+        goto done;
+    }
+    if (uninstalls) {
+        ok = uninstall(cli, &database, ret_error);
         goto done;
     }
     migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
@@ -429,6 +480,9 @@ bool run_migrate(struct cli *cli, struct error *ret_error) {
     bool roles = !option_given(cli, "no-roles");
     if (option_given(cli, "print") + option_given(cli, "status") + option_given(cli, "dry-run") > 1) {
         return error_set(ret_error, ERROR_USAGE, "--print, --status and --dry-run exclude each other: give one");
+    }
+    if (option_given(cli, "uninstall") && (option_given(cli, "print") || option_given(cli, "status"))) {
+        return error_set(ret_error, ERROR_USAGE, "--uninstall cannot be used with --print or --status");
     }
     if (!option_given(cli, "print")) {
         return with_database(cli, roles, ret_error);

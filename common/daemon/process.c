@@ -1,6 +1,7 @@
 #include "common/daemon/process.h"
 #include "common/base/log.h"
 #include "common/daemon/admin_endpoint.h"
+#include "common/daemon/supervisor.h"
 #include "common/db/db_url.h"
 #include "common/net/resolver.h"
 #include <assert.h>
@@ -76,7 +77,8 @@ void process_stop(struct process *process) {
     }
     process->stopping = true;
     // A failed start is one line on stderr, for the person who just typed the command.
-    if (process->exit_status == 0) {
+    if (process->exit_status == 0 && !process->config->check) {
+        supervisor_notify("STOPPING=1");
         log_info("process_stopping", LOG_INT("drain_ms", process->config->drain_ms));
     }
     uv_timer_start(&process->drain_timer, on_drain_over, (uint64_t)process->config->drain_ms + drain_grace_ms, 0);
@@ -132,6 +134,17 @@ static void close_loop(struct process *process) {
     uv_loop_close(&process->loop);
 }
 
+// --check opens no port, so that it can run beside the process that it checks.
+static bool start_admin(struct process *process, struct error *ret_error) {
+    if (process->config->check) {
+        char host[64];
+        int port;
+        return config_parse_address(process->config->admin_listen, host, sizeof host, &port, ret_error);
+    }
+    process->admin = admin_endpoint_new(&process->loop, process->config->admin_listen, ret_error);
+    return process->admin != NULL;
+}
+
 bool process_init(struct process *process, const struct config_program *program, int argc, char **argv, void *config) {
     *process = (struct process){.program = program, .config = config};
     process_keep_memory_private();
@@ -169,8 +182,7 @@ bool process_init(struct process *process, const struct config_program *program,
         goto failed;
     }
     start_signals(process);
-    process->admin = admin_endpoint_new(&process->loop, process->config->admin_listen, &error);
-    if (!process->admin) {
+    if (!start_admin(process, &error)) {
         error_wrap(&error, "--admin-listen");
         close_loop(process);
         goto failed;

@@ -102,6 +102,9 @@ static const struct {
     {{"prune"}, 0},
     {{"status"}, 0},
     {{"doctor"}, 5},
+    {{"check", "relay"}, 0},
+    {{"check", "dispatcher"}, 2}, // it needs a direct address
+    {{"migrate", "--uninstall", "--dry-run"}, 0},
     {{"generate", "client"}, 0},
     {{"unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},

@@ -1,4 +1,5 @@
 // dev: runs relay, dispatcher and gateway as child processes, for application development.
+// check: runs one of them with --check.
 //
 // Each child has its own process group, so Ctrl-C reaches only this process, which signals each child once. The first
 // signal drains them; the second ends them at once. If one child exits, the others are stopped. If this process is
@@ -6,6 +7,7 @@
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
+#include "cli/run/inbox.h"
 #include "common/base/memory.h"
 #include <errno.h>
 #include <libgen.h>
@@ -15,12 +17,13 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/signalfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 enum { CHILDREN = 3, MAX_ARGUMENTS = 40 };
 
-static const char *const names[CHILDREN] = {"relay", "dispatcher", "gateway"};
+static const char *const names[] = {"relay", "dispatcher", "gateway"};
 
 struct child {
     const char *arguments[MAX_ARGUMENTS];
@@ -142,21 +145,62 @@ static void reap(struct child children[CHILDREN], bool stopping, bool *ret_ok, s
     }
 }
 
-static bool watch(struct child children[CHILDREN], const sigset_t *signals, bool ok, struct error *ret_error) {
-    bool stopping = !ok;
-    if (stopping) {
+struct watch {
+    struct child *children;
+    int signal_fd;
+    bool ok, stopping;
+    struct error *error;
+};
+
+static void on_signal(uv_poll_t *poll, int status, int events) {
+    struct watch *watch = poll->data;
+    struct signalfd_siginfo received;
+    if (read(watch->signal_fd, &received, sizeof received) < 0) {
+        return;
+    }
+    reap(watch->children, watch->stopping, &watch->ok, watch->error);
+    if (received.ssi_signo != SIGCHLD || (!watch->ok && !watch->stopping)) {
+        watch->stopping = true;
+        stop_all(watch->children);
+    }
+}
+
+// Runs the loop until all children have exited.
+static bool run_children(uv_loop_t *loop, struct child children[CHILDREN], struct error *ret_error) {
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGINT);
+    sigaddset(&signals, SIGTERM);
+    sigaddset(&signals, SIGCHLD);
+    struct watch watch = {children, signalfd(-1, &signals, SFD_CLOEXEC), .ok = true, .error = ret_error};
+    if (watch.signal_fd < 0) {
+        return error_set(ret_error, ERROR_IO, "signalfd: %m");
+    }
+    sigprocmask(SIG_BLOCK, &signals, NULL);
+    for (int i = 0; i < CHILDREN && watch.ok; i++) {
+        watch.ok = child_start(&children[i], names[i], &signals, ret_error);
+    }
+    if (!watch.ok) {
+        watch.stopping = true;
         stop_all(children);
     }
+    uv_poll_t poll = {.data = &watch};
+    uv_poll_init(loop, &poll, watch.signal_fd);
+    uv_poll_start(&poll, UV_READABLE, on_signal);
     while (running(children) > 0) {
-        siginfo_t info;
-        int signal = sigwaitinfo(signals, &info);
-        reap(children, stopping, &ok, ret_error);
-        if (signal == SIGINT || signal == SIGTERM || (!ok && !stopping)) {
-            stopping = true;
-            stop_all(children);
-        }
+        uv_run(loop, UV_RUN_ONCE);
     }
-    return ok;
+    uv_close((uv_handle_t *)&poll, NULL);
+    uv_run(loop, UV_RUN_NOWAIT); // finishes the close
+    close(watch.signal_fd);
+    return watch.ok;
+}
+
+// The URL is passed in the environment, because other users can see command lines.
+static void export_database_url(const struct cli *cli) {
+    if (option_given(cli, "database-url")) {
+        setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
+    }
 }
 
 bool run_dev(struct cli *cli, struct error *ret_error) {
@@ -164,33 +208,44 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // one clear error instead of one from each child
         return false;
     }
-    cli_disconnect(cli);
     for (int i = 0; i < CHILDREN; i++) {
         if (!find_program(names[i], children[i].path, ret_error)) {
             return false;
         }
     }
-    // Passed in the environment, because other users can see command lines.
-    if (option_given(cli, "database-url")) {
-        setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
-    }
+    export_database_url(cli);
     command_lines(cli, children);
 
-    sigset_t signals;
-    sigemptyset(&signals);
-    sigaddset(&signals, SIGINT);
-    sigaddset(&signals, SIGTERM);
-    sigaddset(&signals, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &signals, NULL);
-    bool ok = true;
-    for (int i = 0; i < CHILDREN && ok; i++) {
-        ok = child_start(&children[i], names[i], &signals, ret_error);
-    }
-    ok = watch(children, &signals, ok, ret_error);
+    uv_loop_t loop;
+    uv_loop_init(&loop);
+    signal(SIGPIPE, SIG_IGN);
+    struct inbox inbox = {0};
+    bool ok = !option_given(cli, "inbox") || inbox_init(&inbox, &loop, cli, ret_error);
+    cli_disconnect(cli);
+    ok = ok && run_children(&loop, children, ret_error);
+    inbox_close(&inbox, cli);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    uv_loop_close(&loop);
     for (int i = 0; i < CHILDREN; i++) {
         for (int k = 0; k < children[i].argument_count; k++) {
             free((char *)children[i].arguments[k]);
         }
     }
     return ok;
+}
+
+bool run_check(struct cli *cli, struct error *ret_error) {
+    for (int i = 0; i < CHILDREN; i++) {
+        if (strcmp(cli->arguments[0], names[i]) != 0) {
+            continue;
+        }
+        char path[PATH_MAX];
+        if (!find_program(names[i], path, ret_error)) {
+            return false;
+        }
+        export_database_url(cli);
+        execl(path, path, "--check", (char *)NULL);
+        return error_set(ret_error, ERROR_IO, "%s: %m", path);
+    }
+    return error_set(ret_error, ERROR_USAGE, "check %s: expected relay, dispatcher or gateway", cli->arguments[0]);
 }
