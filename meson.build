@@ -39,6 +39,7 @@ subdir('relay')
 subdir('dispatcher')
 subdir('gateway')
 subdir('cli')
+subdir('packaging')
 if get_option('tests')
   subdir('tests')
 endif

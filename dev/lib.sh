@@ -25,6 +25,11 @@ packages_for() {
     bench_webhook) printf '%s\n' nginx-light ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
+    package) printf '%s\n' build-essential debhelper ;;
+    package_lint) printf '%s\n' lintian zsh fish ;;
+    package_server) printf '%s\n' systemd systemd-sysv postgresql ;;
+    package_boot) printf '%s\n' systemd-container ;;
+    kubernetes) printf '%s\n' kubernetes-client ;;
     on) printf '%s\n' debootstrap ;;
     lint) printf '%s\n' clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
@@ -47,6 +52,8 @@ package_installed() {
     nodejs) command -v node >/dev/null && return ;;
     npm | chromium | docker-compose | redis-server) command -v "$1" >/dev/null && return ;;
     nginx-light) command -v nginx >/dev/null && return ;;
+    kubernetes-client) command -v kubectl >/dev/null && return ;;
+    systemd-container) command -v systemd-nspawn >/dev/null && return ;;
     docker.io) command -v dockerd >/dev/null && return ;;
     postgresql) pg_bin_find >/dev/null && return ;;
     esac

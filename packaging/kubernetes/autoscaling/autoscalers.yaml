@@ -1,0 +1,32 @@
+# One relay for every 5,000 waiting events. Each relay reports the whole backlog, so the adapter must use max(), not sum().
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: rowbell-relay
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: rowbell-relay}
+  minReplicas: 2
+  maxReplicas: 4
+  metrics:
+    - type: External
+      external:
+        metric: {name: rowbell_events_pending}
+        target: {type: AverageValue, averageValue: "5000"}
+---
+# Dispatchers scale with their requests in flight. More of them cannot reduce the backlog of an endpoint that is down.
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata:
+  name: rowbell-dispatcher
+spec:
+  scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: rowbell-dispatcher}
+  minReplicas: 2
+  maxReplicas: 8
+  metrics:
+    - type: Pods
+      pods:
+        metric:
+          name: rowbell_jobs
+          selector:
+            matchLabels: {lane: webhook, state: running}
+        target: {type: AverageValue, averageValue: "100"}

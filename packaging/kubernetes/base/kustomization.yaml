@@ -1,0 +1,15 @@
+# Use this base from an overlay that sets the namespace and the image. See docs/installing.md.
+apiVersion: kustomize.config.k8s.io/v1beta1
+kind: Kustomization
+resources:
+  - relay.yaml
+  - dispatcher.yaml
+  - gateway.yaml
+  - admin.yaml
+  - network.yaml
+labels:
+  - pairs: {app.kubernetes.io/name: rowbell}
+    includeSelectors: true
+patches:
+  - path: process.yaml
+    target: {kind: Deployment}

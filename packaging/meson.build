@@ -1,0 +1,28 @@
+# What `meson install` adds to the programs.
+config_directory = get_option('prefix') / get_option('sysconfdir') / 'rowbell'
+data_directory = get_option('datadir')
+man_directory = get_option('mandir') / 'man1'
+unit_directory = 'lib/systemd/system'
+
+foreach process : ['relay', 'dispatcher', 'gateway']
+  configure_file(input: 'systemd/process.service.in', output: 'rowbell-' + process + '@.service',
+    configuration: {'PROCESS': process, 'BIN': get_option('prefix') / get_option('bindir'), 'CONFIG': config_directory},
+    install_dir: unit_directory)
+endforeach
+install_data('systemd/rowbell.target', install_dir: unit_directory)
+install_data('systemd/sysusers.conf', rename: 'rowbell.conf', install_dir: 'lib/sysusers.d')
+install_data('../migrations/roles.sql', install_dir: data_directory / 'rowbell')
+# systemd reads the environment files as root, so no other user needs access to them.
+install_emptydir(config_directory, install_mode: 'rwx------')
+
+if meson.can_run_host_binaries()
+  foreach program : [cli_program, relay_program, dispatcher_program, gateway_program]
+    name = program.name()
+    custom_target(name + '-manual',
+      input: 'manual.py', output: [name + '.1', name + '.bash', '_' + name, name + '.fish'],
+      command: [find_program('python3'), '@INPUT@', program, '@OUTPUT@'],
+      install: true,
+      install_dir: [man_directory, data_directory / 'bash-completion/completions', data_directory / get_option('zsh_completions'),
+                    data_directory / 'fish/vendor_completions.d'])
+  endforeach
+endif

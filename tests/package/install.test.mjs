@@ -1,0 +1,150 @@
+// Installing, checking and removing Rowbell, as a database owner without other privileges.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+
+const root = new URL('../../', import.meta.url).pathname;
+const server = process.env.ROWBELL_TEST_PG;
+const bin = process.env.ROWBELL_TEST_BIN;
+const PROCESSES = ['relay', 'dispatcher', 'gateway'];
+const HANG = { timeout: 300_000 };
+
+const output = (program, ...words) => execFileSync(program, words, { encoding: 'utf8', stdio: 'pipe' }).trim();
+const psql = (url, sql) => output('psql', '-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql);
+
+let worlds = 0;
+// With `migrated`, the login is the superuser and Rowbell is installed with its roles.
+function world(t, { migrated = false } = {}) {
+  const name = `t_install_${process.pid}_${worlds++}`;
+  const url = migrated ? `${server}/${name}` : `postgres://${name}:x@${new URL(server).host}/${name}`;
+  psql(`${server}/postgres`, `create role ${name} login password 'x'`);
+  psql(`${server}/postgres`, `create database ${name} ${migrated ? 'template rowbell_template' : `owner ${name}`}`);
+  psql(url, 'create table posts (id int primary key, title text)');
+  const PATH = [...PROCESSES, 'cli'].map(part => `${bin}/${part}:`).join('') + process.env.PATH;
+  const env = { ...process.env, PATH, DATABASE_URL: url, ROWBELL_LISTEN: '127.0.0.1:0' };
+  const children = [];
+  t.after(() => {
+    for (const child of children) child.kill('SIGKILL');
+    psql(`${server}/postgres`, `drop database ${name} with (force)`);
+    psql(`${server}/postgres`, `drop role ${name}`);
+  });
+  return {
+    sql: statement => psql(url, statement),
+    run(command, status = 0, pattern = /^/) {
+      const result = spawnSync('bash', ['-ec', command], { env, encoding: 'utf8', timeout: 120_000 });
+      assert.equal(result.status, status, `${command}\n${result.stdout}${result.stderr}`);
+      assert.match(result.stdout + result.stderr, pattern);
+    },
+    start(command) {
+      const child = spawn('bash', ['-c', `exec 2>&1 ${command}`], { env });
+      children.push(child);
+      let text = '';
+      child.stdout.on('data', bytes => { text += bytes; });
+      child.ended = once(child, 'close').then(([status]) => status);
+      child.prints = async pattern => {
+        while (!pattern.test(text)) assert.ok(await Promise.race([once(child.stdout, 'data'), child.ended.then(() => false)]), text);
+        return pattern.exec(text);
+      };
+      return child;
+    },
+  };
+}
+
+test('install: the README leads to a verified webhook, and uninstall leaves only the application', HANG, async t => {
+  const { sql, run, start } = world(t);
+  const commands = /## Install\n.*?```sh\n(.*?)\n```/s.exec(readFileSync(`${root}README.md`, 'utf8'))[1].split('\n');
+  assert.equal(commands.length, 5);
+  run('rowbell check relay', 4, /rowbell migrate/);
+  run('rowbell migrate', 1, /--no-roles/);
+  run(commands.slice(2, 4).join('\n'));
+  sql(`select rowbell.add_webhook('rowbell-dev-inbox', 'https://left.example/', '{*}', all_scopes => true)`); // from a killed run
+  const dev = start(commands[4]);
+  const [, inbox] = await dev.prints(/inbox: .* (http:\S+)\n/);
+  sql(`insert into posts values (1, 'a')`);
+  await dev.prints(/signature verified: .*"subject":"posts\/1"/);
+  const headers = { 'webhook-id': '1', 'webhook-timestamp': '1', 'webhook-signature': `v1,${'A'.repeat(43)}=` };
+  assert.equal((await fetch(inbox, { method: 'POST', headers, body: '{}' })).status, 401);
+  await dev.prints(/gateway_started/);
+  dev.kill('SIGINT');
+  assert.equal(await dev.ended, 0);
+  assert.equal(sql(`select count(*) from rowbell.subscriptions where kind = 'webhook'`), '0');
+
+  sql(`insert into posts values (2, 'b')`);
+  run('rowbell migrate --uninstall --dry-run --yes', 0, /capture triggers on public.posts\n.*waiting events: 1,/);
+  run('rowbell migrate --uninstall', 2, /add --yes/);
+  run('rowbell migrate --uninstall --yes', 0, /was removed/);
+  assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_trigger), count(*) from posts`), '|0|2');
+  run('rowbell migrate --uninstall --yes', 0, /not installed/);
+});
+
+test('install: uninstall keeps objects of the application, and gives way to its transactions', HANG, async t => {
+  const { sql, run, start } = world(t, { migrated: true });
+  sql(`select rowbell.publish('posts'), rowbell.follow_ddl(); create view report as select seq from rowbell.events;
+       create table archive (event rowbell.events, receipt text default rowbell.receipt())`);
+  run('rowbell migrate --uninstall --yes', 1, /blocked by +column event .*\nblocked by +default .*\nblocked by .*view public.report/);
+  sql('drop view report; drop table archive');
+  const writer = start('psql -X $DATABASE_URL');
+  writer.stdin.write(`begin; insert into posts values (1, 'a');\n`);
+  await writer.prints(/INSERT/);
+  const uninstall = start('rowbell migrate --uninstall --yes');
+  await uninstall.prints(/trying again/);
+  assert.equal(sql(`insert into posts values (2, 'b'); select count(*) from rowbell.events`), '1');
+  writer.stdin.end('commit;\n');
+  await uninstall.prints(/was removed/);
+  assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_event_trigger), count(*) from posts`), '|0|2');
+});
+
+test('install: check finds what would stop a process, and does no work', HANG, t => {
+  const { sql, run } = world(t, { migrated: true });
+  sql(`select rowbell.publish('posts'); insert into posts values (1, 'a')`);
+  const taken = new URL(server).host;
+  for (const name of PROCESSES) {
+    run(`ROWBELL_AUTH=none ROWBELL_LISTEN=${taken} ROWBELL_ADMIN_LISTEN=${taken} rowbell check ${name}`, 0, /is valid/);
+  }
+  assert.equal(sql('select count(*) from rowbell.events where fanned_out_at is null'), '1');
+  run('rowbell check relais', 2, /expected relay/);
+  run('ROWBELL_POLL=1ms rowbell check relay', 2, /--poll/);
+  run('ROWBELL_ADMIN_LISTEN=x rowbell check relay', 2, /--admin-listen/);
+  run('ROWBELL_SECRET_KEY=x rowbell check dispatcher', 2, /key/i);
+  run('ROWBELL_AUTH=jwt ROWBELL_JWT_KEY=/missing rowbell check gateway', 2, /missing/);
+  run(`ROWBELL_AUTH=jwt ROWBELL_JWT_SECRET=${'s'.repeat(32)} ROWBELL_LISTEN=x rowbell check gateway`, 2, /--listen/);
+  run('rowbell check relay --database-url postgres://127.0.0.1:1/x', 3);
+  run('ROWBELL_DIRECT_DATABASE_URL=postgres://127.0.0.1:1/x rowbell check relay', 3);
+});
+
+test('install: each process tells systemd when it is ready and when it stops', HANG, async t => {
+  const { start } = world(t, { migrated: true });
+  await Promise.all(PROCESSES.map(async name => {
+    const socket = `rowbell-${name}-${process.pid}`;
+    const systemd = start(`python3 -uISc 'from socket import *
+s = socket(AF_UNIX, SOCK_DGRAM); s.bind("\\0${socket}"); print("bound"); print(s.recv(99)); print(s.recv(99))'`);
+    await systemd.prints(/bound/);
+    const daemon = start(`env NOTIFY_SOCKET=@${socket} ROWBELL_AUTH=none rowbell-${name}`);
+    await systemd.prints(/READY=1/);
+    daemon.kill('SIGTERM');
+    await systemd.prints(/STOPPING=1/);
+    assert.equal(await daemon.ended, 0);
+  }));
+});
+
+test('install: the man pages have every command and flag, and bash completes them', () => {
+  const helps = PROCESSES.map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
+  for (const [program, help] of [...helps, ['rowbell', readFileSync(`${root}docs/cli.md`, 'utf8')]]) {
+    const page = readFileSync(`${bin}/packaging/${program}.1`, 'utf8').replaceAll('\\-', '-');
+    for (const [, flag] of help.matchAll(/^ {2}(--\S+)/gm)) assert.ok(page.includes(`\\fB${flag}\\fR`), `${program} ${flag}`);
+    for (const [, usage] of help.matchAll(/^Usage: (.*)/gm)) assert.ok(page.includes(usage), usage);
+  }
+  for (const [line, expected] of [
+    ['rowbell subscription add w', 'webhook'],
+    ['rowbell --database-url status pub', 'publish'],
+    ['rowbell publish posts --scope t --ca', '--capture'],
+    ['rowbell check d', 'dispatcher'],
+    ['rowbell-gateway --demo --auth j', 'jwt'],
+  ]) {
+    const words = line.split(' ');
+    assert.equal(output('bash', '-c', `. "$0"; COMP_WORDS=(${line}) COMP_CWORD=${words.length - 1}
+      _${words[0].replace('-', '_')} ${words[0]} ${words.at(-1)}; echo "\${COMPREPLY[*]}"`, `${bin}/packaging/${words[0]}.bash`), expected);
+  }
+});

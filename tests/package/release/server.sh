@@ -1,0 +1,74 @@
+#!/usr/bin/env bash
+# Runs inside the booted root of debian.sh. Follows README.md and docs/installing.md, then upgrades and removes the package.
+set -euo pipefail
+trap 'echo "failed: line $LINENO: $BASH_COMMAND"; journalctl -n 30 --no-pager -u "rowbell*"' ERR
+
+url=postgres://app:x@localhost/app
+# commands FILE HEADING: the first shell block below the heading.
+commands() { sed -n "/^## $2\$/,/^\`\`\`\$/p" "$1" | sed "1,/^\`\`\`sh/d; \$d; s/sudo //; s|postgres://you@host/app|$url|"; }
+wait_for() {
+    local end=$((SECONDS + 90))
+    until "$@"; do
+        [ $SECONDS -lt $end ] || return 1
+        sleep 0.1
+    done
+}
+is_true() { [ "$(psql -XAt $url -c "$1")" = t ]; }
+
+pg_createcluster --start --locale C.UTF-8 "$(ls /usr/lib/postgresql)" main -- --no-sync >/dev/null
+runuser -u postgres -- psql -q -c "create role app login password 'x'" -c 'create database app owner app'
+psql -q $url -c 'create table posts (id serial primary key)'
+
+echo '== from the second command of the README to a verified webhook'
+time {
+    eval "$(commands README.md Install | sed -n 2,4p)" >/dev/null
+    bash -c "exec $(commands README.md Install | sed -n 5p)" >dev.log 2>&1 &
+    wait_for grep -s 'inbox: subscription' dev.log
+    psql -q $url -c 'insert into posts default values'
+    wait_for grep 'signature verified' dev.log
+}
+
+echo '== the services deliver to the same inbox'
+wait_for grep -q gateway_started dev.log
+mapfile -t children < <(sed -n 's/.* runs as process //p' dev.log)
+kill -STOP "${children[@]}"
+psql -q $url -c "select pg_terminate_backend(pid) from pg_stat_activity where application_name like 'rowbell-%'" >/dev/null
+echo ROWBELL_ALLOW_EGRESS=127.0.0.1 >/etc/rowbell/dispatcher.env
+eval "$(commands installing.md systemd)"
+psql -q $url -c 'insert into posts default values'
+wait_for grep 'signature verified.*posts/2' dev.log
+kill -CONT "${children[@]}"
+kill $!
+wait $!
+
+echo '== a wrong configuration is reported before the start'
+if systemctl start rowbell-gateway@1 2>/dev/null; then false; fi
+wait_for bash -c 'journalctl -t rowbell | grep -m 1 -e --auth'
+echo ROWBELL_AUTH=none >/etc/rowbell/gateway-1.env
+systemctl restart rowbell-gateway@1
+units=(rowbell-{relay,dispatcher,gateway}@1)
+processes() { systemctl show --property MainPID --value "${units[@]}" | xargs; }
+
+echo '== hardening'
+for unit in "${units[@]}"; do
+    systemctl is-active "$unit"
+    systemd-analyze security --threshold 15 "$unit" | tail -1
+done
+runuser -u rowbell -- test ! -r /etc/rowbell/rowbell.env
+ls /usr/share/man/man1/rowbell{,-relay,-dispatcher,-gateway}.1.gz >/dev/null
+
+echo '== an upgrade leaves the processes running; the target restarts them'
+before=$(processes)
+dpkg --install rowbell_*.deb >/dev/null
+[ "$(processes)" = "$before" ]
+systemctl is-enabled rowbell.target
+systemctl restart rowbell.target
+systemctl start "${units[@]}"
+[ "$(processes)" != "$before" ]
+
+echo '== removal'
+eval "$(commands installing.md Uninstalling | sed 's/^apt /apt-get -qqy /')"
+is_true "select to_regnamespace('rowbell') is null and count(*) = 2 from posts"
+[ "$(processes)" = '0 0 0' ]
+[ ! -e /usr/bin/rowbell ]
+touch passed
