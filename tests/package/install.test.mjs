@@ -66,7 +66,7 @@ test('install: the README leads to a verified webhook, and uninstall leaves only
   await dev.prints(/signature verified: .*"subject":"posts\/1"/);
   const headers = { 'webhook-id': '1', 'webhook-timestamp': '1', 'webhook-signature': `v1,${'A'.repeat(43)}=` };
   assert.equal((await fetch(inbox, { method: 'POST', headers, body: '{}' })).status, 401);
-  await dev.prints(/gateway_started/);
+  for (const name of PROCESSES) await dev.prints(new RegExp(`${name}_started`));
   dev.kill('SIGINT');
   assert.equal(await dev.ended, 0);
   assert.equal(sql(`select count(*) from rowbell.subscriptions where kind = 'webhook'`), '0');

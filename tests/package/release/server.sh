@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs inside the booted root of debian.sh. Follows README.md and docs/installing.md, then upgrades and removes the package.
 set -euo pipefail
-trap 'echo "failed: line $LINENO: $BASH_COMMAND"; journalctl -n 30 --no-pager -u "rowbell*"' ERR
+trap 'echo "failed: line $LINENO: $BASH_COMMAND"; journalctl -n 12 --no-pager -u "rowbell*"' ERR
 
 url=postgres://app:x@localhost/app
 # commands FILE HEADING: the first shell block below the heading.
@@ -23,13 +23,14 @@ echo '== from the second command of the README to a verified webhook'
 time {
     eval "$(commands README.md Install | sed -n 2,4p)" >/dev/null
     bash -c "exec $(commands README.md Install | sed -n 5p)" >dev.log 2>&1 &
+    dev=$!
     wait_for grep -s 'inbox: subscription' dev.log
     psql -q $url -c 'insert into posts default values'
     wait_for grep 'signature verified' dev.log
 }
 
 echo '== the services deliver to the same inbox'
-wait_for grep -q gateway_started dev.log
+for name in relay dispatcher gateway; do wait_for grep -q "${name}_started" dev.log; done
 mapfile -t children < <(sed -n 's/.* runs as process //p' dev.log)
 kill -STOP "${children[@]}"
 psql -q $url -c "select pg_terminate_backend(pid) from pg_stat_activity where application_name like 'rowbell-%'" >/dev/null
@@ -38,8 +39,8 @@ eval "$(commands installing.md systemd)"
 psql -q $url -c 'insert into posts default values'
 wait_for grep 'signature verified.*posts/2' dev.log
 kill -CONT "${children[@]}"
-kill $!
-wait $!
+kill $dev
+wait $dev
 
 echo '== a wrong configuration is reported before the start'
 if systemctl start rowbell-gateway@1 2>/dev/null; then false; fi
