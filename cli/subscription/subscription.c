@@ -39,7 +39,7 @@ bool run_subscription_show(struct cli *cli, struct error *ret_error) {
 static bool change(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
                    struct error *ret_error) {
     PGresult *result = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+    bool ok = (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
               cli_query(cli, statement, value_count, values, &result, ret_error) &&
               (db_bool(result, 0, 0) || no_such_subscription(cli, ret_error));
     PQclear(result);
@@ -71,11 +71,24 @@ bool run_subscription_pause(struct cli *cli, struct error *ret_error) {
            print_state(cli, "paused", "is paused: its jobs are held");
 }
 
+// A pause leaves most of a large backlog for the dispatchers to hold. Jobs that are not held yet would ignore the rate.
+static bool finish_pause(struct cli *cli, struct error *ret_error) {
+    bool ok = true;
+    for (bool more = true; more;) {
+        PGresult *result = NULL;
+        ok = cli_query(cli, &sql_subscription_hold, 1, cli->arguments, &result, ret_error);
+        more = ok && PQntuples(result) > 0 && db_bool(result, 0, 0);
+        PQclear(result);
+    }
+    return ok;
+}
+
 bool run_subscription_resume(struct cli *cli, struct error *ret_error) {
     json_object *settings = json_object_new_object();
     bool ok = setting_flag_read(cli, "rate", setting_find("resume_rate"), settings, ret_error);
     const char *rate = json_object_get_string(json_object_object_get(settings, "resume_rate"));
-    ok = ok && change(cli, &sql_subscription_resume, DB_VALUES(cli->arguments[0], rate), ret_error) &&
+    ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) && (!rate || finish_pause(cli, ret_error)) &&
+         change(cli, &sql_subscription_resume, DB_VALUES(cli->arguments[0], rate), ret_error) &&
          print_state(cli, "active", "is active");
     json_object_put(settings);
     return ok;

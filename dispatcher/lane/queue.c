@@ -239,7 +239,9 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
         for (size_t i = 0; i < wanting && count < most; i++) {
             struct queue *queue = table->wanting[i];
             if (table->wants[i].granted > 0 && (table->wants[i].holds > 0) == holding) {
-                int64_t lowest = now_ms >= queue->full_claim_ms ? 0 : queue->claim_from;
+                // An ordered claim must see every earlier job, also those in flight.
+                bool full = queue->version->subscription.ordered || now_ms >= queue->full_claim_ms;
+                int64_t lowest = full ? 0 : queue->claim_from;
                 ret_claims[count++] = queue_claim(queue, table->wants[i].granted, lowest, INT64_MAX);
             }
         }

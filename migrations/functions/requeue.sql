@@ -84,6 +84,7 @@ begin
   for target in
       select * from rowbell.subscriptions s
        where s.id between greatest(only_id, after_id, 0) and coalesce(only_id, 2147483647) and rowbell.may_manage(caller, s.owner)
+         and (ids is null or s.id = any (array(select distinct w.subscription_id from rowbell.jobs_waiting w where w.event_seq = any (ids))))
        order by s.id loop
     after_seq := case when target.id = after_id then (arguments #>> '{after,1}')::bigint else 0 end;
     loop

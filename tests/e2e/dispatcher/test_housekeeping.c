@@ -196,8 +196,19 @@ START_TEST(many_paused_jobs_are_held_in_steps) {
 }
 END_TEST
 
+START_TEST(the_resume_at_a_rate_holds_the_whole_backlog_first) {
+    PGconn *conn = fresh();
+    const char *out, *err;
+    queue(conn, webhook(conn, "w", receiver_start(), ""), 2500);
+    ck_assert_int_eq(program_run("rowbell", WITH("subscription", "pause", "w"), &out, &err), 0);
+    ck_assert_int_eq(program_run("rowbell", WITH("subscription", "resume", "w", "--rate", "10"), &out, &err), 0);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state = 'held'"), 2500);
+}
+END_TEST
+
 void housekeeping_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "housekeeping", 60);
+    tcase_add_test(tcase, the_resume_at_a_rate_holds_the_whole_backlog_first);
     tcase_add_test(tcase, many_paused_jobs_are_held_in_steps);
     tcase_add_test(tcase, retention_takes_what_is_done_and_nothing_else);
     tcase_add_test(tcase, what_nobody_would_notice_is_noticed);

@@ -146,8 +146,19 @@ START_TEST(entries_are_published_on_redis) {
 }
 END_TEST
 
+START_TEST(a_stream_job_that_is_held_after_the_resume_is_appended) {
+    PGconn *conn = fresh();
+    queue(conn, stream_subscription(conn), 3);
+    sql_run(conn, "with j as (delete from rowbell.jobs returning *) insert into rowbell.jobs_waiting "
+                  "(subscription_id, event_seq, state) select subscription_id, event_seq, 'held' from j");
+    start(sse_only);
+    sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.stream_log where event_seq > 0");
+}
+END_TEST
+
 void append_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "append", 60);
+    tcase_add_test(tcase, a_stream_job_that_is_held_after_the_resume_is_appended);
     tcase_add_test(tcase, the_chain_has_no_gap_with_two_appenders);
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
     tcase_add_test(tcase, a_bad_entry_does_not_block_the_others);

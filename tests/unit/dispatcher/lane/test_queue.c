@@ -377,8 +377,27 @@ START_TEST(who_waits_for_a_name_holds_no_slot) {
 }
 END_TEST
 
+START_TEST(an_ordered_claim_sees_the_jobs_in_flight) {
+    for (int ordered = 0; ordered < 2; ordered++) {
+        struct queue_table table;
+        queue_table_init(&table, &sink);
+        struct subscription_change row = change(1, "active", "{}");
+        row.ordered = ordered;
+        queue_table_apply(&table, &row, 1000);
+        struct queue *queue = queue_find(&table, 1);
+        ck_assert_int_gt(slots(&table, 1000), 0);
+        queue_claim_found(queue, 10);
+        queue_claim_answered(queue, 1000, 1000);
+        ck_assert_int_gt(slots(&table, 1001), 0);
+        ck_assert_int_eq(queue->claim.lowest, ordered ? 0 : 11);
+        queue_table_close(&table);
+    }
+}
+END_TEST
+
 void add_queue_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "queue", 10);
+    tcase_add_test(tcase, an_ordered_claim_sees_the_jobs_in_flight);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);
