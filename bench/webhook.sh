@@ -2,38 +2,42 @@
 # Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
 # [--jobs N] per run (20000; tripled when the receiver has no delay, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
+# [--only https] runs only the https rows; [--baseline PROGRAM] alternates them with another build of the dispatcher.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usual=20000 rounds=3 seconds=15
+usual=20000 rounds=3 seconds=15 only='' baseline=''
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) usual=$2 ;;
     --rounds) rounds=$2 ;;
     --seconds) seconds=$2 ;;
+    --only) only=$2 && [ "$only" = https ] || die '--only takes https' 2 ;;
+    --baseline) baseline=$2 ;;
     *) die "there is no option $1" 2 ;;
     esac
     shift 2
 done
 packages_need bench_webhook
-bench_npm
+[ -n "$only" ] || bench_npm
 bench_start
 pg_psql -c 'create database graphile'
 sql "create table posts (id int primary key); select rowbell.publish('posts')" >/dev/null
 in_flight=256
 
-# receiver DELAY: sets receiver_url. Without a delay it uses nginx, so that the receiver is not the bottleneck.
+# receiver DELAY [REQUESTS]: sets receiver_url. Without a delay it uses nginx, so that the receiver is not the bottleneck.
+# With REQUESTS it speaks https and closes a connection after that many requests.
 receiver() {
     if [ -n "${receiver_pid:-}" ]; then kill "$receiver_pid" 2>/dev/null && wait "$receiver_pid" 2>/dev/null || true; fi
-    local port
+    local port tls=${2:+"ssl_certificate $run/cert.pem; ssl_certificate_key $run/key.pem; ssl_protocols TLSv1.3;"}
     if [ "$1" = 0 ]; then
         port=$(free_port)
         cat >"$run/nginx.conf" <<END_CONF
 daemon off; worker_processes 1; pid $run/nginx.pid; error_log stderr crit;
 events { worker_connections 4096; }
 http {
-    access_log off; keepalive_requests 10000000; client_body_temp_path $run/body; proxy_temp_path $run/proxy;
+    access_log off; keepalive_requests ${2:-10000000}; client_body_temp_path $run/body; proxy_temp_path $run/proxy;
     fastcgi_temp_path $run/fastcgi; uwsgi_temp_path $run/uwsgi; scgi_temp_path $run/scgi;
-    server { listen 127.0.0.1:$port backlog=4096; location / { return 204; } }
+    server { listen 127.0.0.1:$port ${tls:+ssl} backlog=4096; $tls location / { return 204; } }
 }
 END_CONF
         nginx -p "$run" -c "$run/nginx.conf" 2>/dev/null &
@@ -47,7 +51,7 @@ END_CONF
         port=$(cat "$run/port")
     fi
     background+=("$receiver_pid")
-    receiver_url=http://127.0.0.1:$port
+    receiver_url=http${tls:+s}://127.0.0.1:$port
 }
 # endpoints N: creates N subscriptions, and gives the same URLs to the other queues.
 endpoints() {
@@ -71,11 +75,11 @@ fill() {
 dispatcher=("$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --lanes webhook --allow-egress 127.0.0.1
     --concurrency webhook=$in_flight --log-level error)
 # Each sets speed and cpu (microseconds a delivery).
-ours() {
+ours() { # [PROGRAM [OPTION...]]
     fill "$jobs" && sql checkpoint
     local since spent
     since=$(sql 'select clock_timestamp()')
-    spent=$( { TIMEFORMAT='%U %S'; time "${dispatcher[@]}" --once; } 2>&1)
+    spent=$( { TIMEFORMAT='%U %S'; time "${1:-${dispatcher[0]}}" "${dispatcher[@]:1}" "${@:2}" --once; } 2>&1)
     [ "$(sql "select count(*) from rowbell.attempts where class = 'delivered' and started_at >= '$since'")" = "$jobs" ] || die 'deliveries are missing'
     speed=$(sql "select count(*) / extract(epoch from max(started_at + total_ms * interval '1 ms') - min(started_at)) from rowbell.attempts where started_at >= '$since'")
     cpu=$(awk -v n="$jobs" '{print ($1 + $2) * 1e6 / n}' <<<"$spent")
@@ -86,6 +90,29 @@ theirs() {
     read -r speed cpu < <("$node" "$root/bench/queues.mjs" graphile run "$url" --jobs "$jobs" --urls "$run/urls" --concurrency $in_flight | tail -n 1)
     cpu=$(awk -v n="$jobs" -v s="$cpu" 'BEGIN {print s * 1e6 / n}')
 }
+
+# https_rows LABEL REQUESTS ENDPOINTS JOBS
+https_rows() {
+    receiver 0 "$2" && endpoints "$3"
+    jobs=$4
+    for ((round = 0; round < rounds; round++)); do
+        ours "${dispatcher[0]}" --ca-file "$run/cert.pem"
+        printf '%-22s %10s %10.0f %14.1f' "$1" "$3" "$speed" "$cpu"
+        if [ -n "$baseline" ]; then
+            ours "$baseline" --ca-file "$run/cert.pem"
+            printf ' %14.1f' "$cpu"
+        fi
+        echo
+    done
+}
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
+    -keyout "$run/key.pem" -out "$run/cert.pem" 2>/dev/null
+printf '%-22s %10s %10s %14s %14s\n' 'https connections' endpoints rowbell/s 'rowbell us' "${baseline:+baseline us}"
+https_rows kept 10000000 1 $((3 * usual))
+https_rows kept 10000000 1000 $((3 * usual))
+https_rows 'one per delivery' 1 1 $((usual / 10))
+[ -z "$only" ] || exit 0
+echo
 
 results=()
 printf '%-22s %10s %10s %10s %14s %14s\n' receiver endpoints rowbell/s graphile/s 'rowbell us' 'graphile us'

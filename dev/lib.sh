@@ -22,7 +22,7 @@ packages_for() {
     test) printf '%s\n' pgbouncer faketime php-cli php-pgsql ;;
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
     node) printf '%s\n' nodejs npm ;;
-    bench_webhook) printf '%s\n' nginx-light ;;
+    bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
     package) printf '%s\n' build-essential debhelper ;;
