@@ -11,6 +11,7 @@
 #include "common/http/http_client.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
 #include "common/http/http_answer.h"
@@ -75,11 +76,8 @@ struct http_client {
     struct call *free_calls;
     struct call *failed;
     size_t in_flight;
-    size_t handles; // not closed yet: ours of libuv, and the pool
-    bool closing, cancelled, torn_down;
-    void (*on_closed)(void *arg);
-    void *on_closed_arg;
-    char bytes[READ_BYTES]; // that were read last
+    struct closing *closing; // set by http_client_close
+    char bytes[READ_BYTES];  // that were read last
 };
 
 static double ms_since(uint64_t started_ns) {
@@ -111,9 +109,6 @@ static void call_release(struct call *call) {
     DL_DELETE(client->active, call);
     call->next_free = client->free_calls;
     client->free_calls = call;
-    if (client->closing) {
-        wake_deferred(client);
-    }
 }
 
 static void call_finish(struct call *call) {
@@ -158,7 +153,7 @@ static void finish_later(struct call *call) {
     wake_deferred(call->client);
 }
 
-static void let_go(struct call *call, bool keep) {
+static void release_connection(struct call *call, bool keep) {
     struct http_connection *connection = call->connection;
     call->connection = NULL;
     if (connection) {
@@ -195,7 +190,7 @@ static void exchange_begin(struct call *call) {
 }
 
 // The peer closed the connection, or it broke.
-static void broke_off(struct call *call, const char *text) {
+static void handle_end_of_stream(struct call *call, const char *text) {
     struct http_answer *answer = &call->answer;
     if (answer->header_bytes == 0) {
         set_failure(call, HTTP_CONNECT, "%s", *text ? text : "the connection was closed before an answer");
@@ -214,7 +209,7 @@ static bool read_more(struct call *call) {
     }
     bool keep = false;
     if (count < 0) {
-        broke_off(call, text);
+        handle_end_of_stream(call, text);
     } else {
         if (call->outcome.first_byte_ms < 0) {
             call->outcome.first_byte_ms = ms_since(call->started_ns);
@@ -228,7 +223,7 @@ static bool read_more(struct call *call) {
         }
         keep = state == HTTP_ANSWER_DONE && call->answer.keep_alive && call->sent == call->request.length;
     }
-    let_go(call, keep);
+    release_connection(call, keep);
     call_finish(call);
     return false;
 }
@@ -257,7 +252,7 @@ static void on_opened(void *user) {
     } else {
         set_failure(call, facts->failure, "%s", facts->error);
     }
-    let_go(call, false);
+    release_connection(call, false);
     call_finish(call);
 }
 
@@ -274,7 +269,7 @@ static void on_deadline(uv_timer_t *timer) {
                                                           : "connecting";
         copy_facts(call);
         set_failure(call, HTTP_TIMEOUT, "no result after %u ms, %s", call->deadline_ms, phase);
-        let_go(call, false);
+        release_connection(call, false);
     }
     call_finish(call);
 }
@@ -286,7 +281,6 @@ static struct call *call_new(struct http_client *client) {
     call->client = client;
     uv_timer_init(client->loop, &call->deadline);
     call->deadline.data = call;
-    client->handles++;
     return call;
 }
 
@@ -484,13 +478,8 @@ uint64_t http_client_connections_opened(const struct http_client *client) {
 
 // ---- the client's life
 
-static void on_handle_closed(void *arg) {
+static void client_free(void *arg) {
     struct http_client *client = arg;
-    if (--client->handles > 0 || !client->torn_down) {
-        return;
-    }
-    void (*on_closed)(void *) = client->on_closed;
-    void *on_closed_arg = client->on_closed_arg;
     while (client->free_calls) {
         struct call *call = client->free_calls;
         client->free_calls = call->next_free;
@@ -506,39 +495,24 @@ static void on_handle_closed(void *arg) {
     }
     free(client->user_agent);
     free(client);
-    if (on_closed) {
-        on_closed(on_closed_arg);
-    }
 }
 
-static void on_call_timer_closed(uv_handle_t *handle) {
-    on_handle_closed(((struct call *)handle->data)->client);
-}
-
-static void on_client_timer_closed(uv_handle_t *handle) {
-    on_handle_closed(handle->data);
-}
-
-static void cancel_calls(struct http_client *client) {
-    client->cancelled = true;
+static void tear_down(struct http_client *client) {
     client->failed = NULL; // they are active too
     struct call *call;
     struct call *next;
     DL_FOREACH_SAFE(client->active, call, next) {
-        let_go(call, false);
+        release_connection(call, false);
         set_failure(call, HTTP_CANCELLED, "the process is closing");
         call_finish(call);
     }
-}
-
-static void tear_down(struct http_client *client) {
-    client->torn_down = true;
-    for (struct call *call = client->free_calls; call; call = call->next_free) {
-        uv_close((uv_handle_t *)&call->deadline, on_call_timer_closed);
+    LL_FOREACH2(client->free_calls, call, next_free) {
+        closing_handle(client->closing, &call->deadline);
     }
-    http_pool_close(client->pool, on_handle_closed, client);
+    http_pool_close(client->pool, closing_done, closing_add(client->closing));
     resolver_release(client->resolver);
-    uv_close((uv_handle_t *)&client->deferred, on_client_timer_closed);
+    closing_handle(client->closing, &client->deferred);
+    closing_done(client->closing);
 }
 
 static void on_deferred(uv_timer_t *timer) {
@@ -550,10 +524,7 @@ static void on_deferred(uv_timer_t *timer) {
         next = call->next_failed;
         call_finish(call);
     }
-    if (client->closing && !client->cancelled) {
-        cancel_calls(client);
-    }
-    if (client->closing && !client->active && !client->torn_down) {
+    if (client->closing) {
         tear_down(client);
     }
 }
@@ -581,14 +552,11 @@ struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_op
                             });
     uv_timer_init(loop, &client->deferred);
     client->deferred.data = client;
-    client->handles = 2;
     return client;
 }
 
 void http_client_close(struct http_client *client, void (*on_closed)(void *arg), void *arg) {
     assert(!client->closing);
-    client->closing = true;
-    client->on_closed = on_closed;
-    client->on_closed_arg = arg;
+    client->closing = closing_begin(client_free, client, on_closed, arg);
     wake_deferred(client);
 }

@@ -6,13 +6,15 @@
 // asks for) are read; nothing is decompressed, since nothing compressed is asked for.
 #pragma once
 #include "common/base/error.h"
+#include "common/http/http_failure.h"
+#include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <uv.h>
 
-enum { HTTP_CALL_MAX_HEADERS = 48, HTTP_URL_MAX_BYTES = 2048 };
+enum { HTTP_CALL_MAX_HEADERS = 48 };
 
 struct http_client;
 
@@ -36,20 +38,6 @@ struct http_call {
     const char *certificate_pem; // of the client, with key_pem; NULL. Copied
     const char *key_pem;
     size_t answer_max_bytes; // keep the body of the answer, up to this size; 0: its head only
-};
-
-// Where it failed; the first of NONE when an answer came (whatever its status). HTTP_REFUSED: the call itself is not
-// allowed (the URL, or a header with a line break); nothing was sent.
-enum http_failure {
-    HTTP_OK,
-    HTTP_DNS,
-    HTTP_EGRESS_DENIED,
-    HTTP_CONNECT,
-    HTTP_TLS,
-    HTTP_TIMEOUT,
-    HTTP_BAD_ANSWER,
-    HTTP_CANCELLED,
-    HTTP_REFUSED,
 };
 
 struct http_outcome {
@@ -82,7 +70,3 @@ size_t http_client_in_flight(const struct http_client *client);
 uint64_t http_client_connections_opened(const struct http_client *client); // since the start
 void http_client_close(struct http_client *client, void (*on_closed)(void *arg),
                        void *arg); // calls in flight: HTTP_CANCELLED
-
-// https (or http when allowed), a host that every reader reads alike (common/http/http_target.h), no user, no fragment,
-// at most 2,048 bytes: else ERROR_USAGE saying what and why.
-bool http_url_check(const char *url, bool allow_http, struct error *ret_error);

@@ -2,7 +2,7 @@
 // pinned addresses only, each judged by the egress policy when its socket is opened) and kept while they idle. What is
 // said on them is their user's.
 #pragma once
-#include "common/http/http_client.h"
+#include "common/http/http_failure.h"
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include "common/net/resolver.h"

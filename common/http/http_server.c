@@ -12,13 +12,16 @@
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
+#include <utlist.h>
 
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
+#include "common/base/closing.h"
 #include "common/base/config.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/http/http_peers.h"
+#include "common/net/socket_watch.h"
 
 // A connection's states:
 //
@@ -114,14 +117,11 @@ struct http_server {
     uint64_t shed_logged_ms;
     int port;
     char address[INET6_ADDRSTRLEN + 10];
-    uv_poll_t listener;
+    struct socket_watch *listener; // NULL once paused
     uv_timer_t accept_pause;
     uv_timer_t sweep;
-    int open_handles;
     bool paused;
-    bool closing;
-    void (*on_closed)(void *arg);
-    void *closed_arg;
+    struct closing *closing;     // set by http_server_close
     char read_bytes[READ_BYTES]; // shared: what is read is used before the next read
 };
 
@@ -226,25 +226,13 @@ static void connection_uncount(struct http_connection *connection) {
     }
 }
 
-static void connection_unlink(struct http_connection *connection) {
+static void connection_free(struct http_connection *connection) {
     struct http_server *server = connection->server;
-    if (connection->prev) {
-        connection->prev->next = connection->next;
-    } else {
-        server->connections = connection->next;
-    }
-    if (connection->next) {
-        connection->next->prev = connection->prev;
-    }
+    DL_DELETE(server->connections, connection);
     if (connection->turned_away) {
         server->turned_away_count--;
     }
     connection_uncount(connection);
-}
-
-static void connection_free(struct http_connection *connection) {
-    struct http_server *server = connection->server;
-    connection_unlink(connection);
     parser_give_back(server, connection->parser);
     buffer_free(&connection->rest);
     buffer_free(&connection->output);
@@ -597,11 +585,7 @@ static void connection_new(struct http_server *server, int fd, const union peer_
     connection->address = *address;
     connection->tcp = memory_alloc(sizeof *connection->tcp);
     connection->tcp->data = connection;
-    connection->next = server->connections;
-    if (connection->next) {
-        connection->next->prev = connection;
-    }
-    server->connections = connection;
+    DL_PREPEND(server->connections, connection);
     if (turned_away) {
         server->turned_away_count++;
     } else {
@@ -623,11 +607,9 @@ static void connection_new(struct http_server *server, int fd, const union peer_
     }
 }
 
-static void on_listener_readable(uv_poll_t *poll, int status, int events);
-
 static void on_accept_pause_over(uv_timer_t *timer) {
     struct http_server *server = timer->data;
-    uv_poll_start(&server->listener, UV_READABLE, on_listener_readable);
+    socket_watch_want(server->listener, UV_READABLE);
 }
 
 // No descriptor (or memory) is left. The reserve pays for accepting and closing one client, which so learns of it at
@@ -646,7 +628,7 @@ static void listener_shed(struct http_server *server, int error) {
         }
     }
     server->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    uv_poll_stop(&server->listener);
+    socket_watch_want(server->listener, 0);
     uv_timer_start(&server->accept_pause, on_accept_pause_over, ACCEPT_PAUSE_MS, 0);
 }
 
@@ -663,8 +645,8 @@ static unsigned listener_waiting(const struct http_server *server) {
     return info.tcpi_unacked < ACCEPTS_A_TURN ? info.tcpi_unacked : ACCEPTS_A_TURN;
 }
 
-static void on_listener_readable(uv_poll_t *poll, int status, int events) {
-    struct http_server *server = poll->data;
+static void on_listener_readable(struct socket_watch *listener, int events, bool failed) {
+    struct http_server *server = listener->poll.data;
     unsigned waiting = listener_waiting(server);
     for (unsigned i = 0; i < waiting && !server->paused; i++) { // a handler may have paused it
         union peer_address address = {0};
@@ -678,9 +660,6 @@ static void on_listener_readable(uv_poll_t *poll, int status, int events) {
             listener_shed(server, errno);
             return;
         } // else that client went away while it waited (ECONNABORTED and the network errors of accept(2))
-    }
-    if (status < 0 && !server->paused) { // libuv has stopped the handle
-        uv_poll_start(&server->listener, UV_READABLE, on_listener_readable);
     }
 }
 
@@ -740,11 +719,11 @@ struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_op
     server->reserve_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     uv_timer_init(loop, &server->accept_pause);
     uv_timer_init(loop, &server->sweep);
-    int error = uv_poll_init(loop, &server->listener, server->listen_fd);
+    server->listener = memory_alloc(sizeof *server->listener);
+    int error = socket_watch_init(server->listener, loop, server->listen_fd, on_listener_readable);
     assert(error == 0); // a socket that we made
-    server->accept_pause.data = server->sweep.data = server->listener.data = server;
-    server->open_handles = 3;
-    uv_poll_start(&server->listener, UV_READABLE, on_listener_readable);
+    server->accept_pause.data = server->sweep.data = server->listener->poll.data = server;
+    socket_watch_want(server->listener, UV_READABLE);
     return server;
 }
 
@@ -760,25 +739,19 @@ const char *http_server_address(const struct http_server *server) {
     return server->address;
 }
 
-static void on_handle_closed(uv_handle_t *handle) {
-    struct http_server *server = handle->data;
-    if (--server->open_handles > 0) {
-        return;
-    }
-    void (*on_closed)(void *arg) = server->on_closed;
-    void *arg = server->closed_arg;
+static void server_free(void *arg) {
+    struct http_server *server = arg;
     http_parser_free(server->spare_parser);
     http_peers_free(server->peers);
     free(server);
-    if (on_closed) {
-        on_closed(arg);
-    }
 }
 
 // The timer is the last to go: connections that are being answered still need their deadlines.
 static void server_free_if_done(struct http_server *server) {
     if (server->closing && !server->connections && !uv_is_closing((uv_handle_t *)&server->sweep)) {
-        uv_close((uv_handle_t *)&server->sweep, on_handle_closed);
+        closing_handle(server->closing, &server->accept_pause);
+        closing_handle(server->closing, &server->sweep);
+        closing_done(server->closing);
     }
 }
 
@@ -787,8 +760,9 @@ void http_server_pause(struct http_server *server) {
         return;
     }
     server->paused = true;
-    uv_close((uv_handle_t *)&server->listener, on_handle_closed);
-    uv_close((uv_handle_t *)&server->accept_pause, on_handle_closed);
+    socket_watch_close(server->listener, free);
+    server->listener = NULL;
+    uv_timer_stop(&server->accept_pause);
     close(server->listen_fd);
     if (server->reserve_fd >= 0) {
         close(server->reserve_fd);
@@ -809,9 +783,7 @@ void http_server_close(struct http_server *server, void (*on_closed)(void *arg),
     }
     assert(!server->closing);
     http_server_pause(server);
-    server->closing = true;
-    server->on_closed = on_closed;
-    server->closed_arg = arg;
+    server->closing = closing_begin(server_free, server, on_closed, arg);
     uint64_t latest_ms = clock_ms() + LINGER_MS;
     for (struct http_connection *connection = server->connections; connection; connection = connection->next) {
         if (connection->state == READING || connection->state == LINGERING) {

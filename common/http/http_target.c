@@ -1,5 +1,4 @@
 #include "common/http/http_target.h"
-#include "common/http/http_client.h"
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <stdio.h>

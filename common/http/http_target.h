@@ -1,13 +1,13 @@
-// http_target: where a URL of a webhook, a search engine, a callout or a key set leads. http_url_check is declared in
-// http_client.h, for code that stores URLs.
+// http_target: parses the URL of a webhook, a search engine, a callout or a key set.
 //
-// Only what every reader reads alike is a URL here: printable ASCII, no backslash, no user, no fragment; a host that is
-// an address in its usual form (192.0.2.1, [2001:db8::1]) or a name that cannot be taken for one. The same rule in SQL:
-// rowbell.url_problem.
+// It accepts only URLs that all parsers read in the same way: printable ASCII, no backslash, no user, no fragment. The
+// host is an IP address in its usual form (192.0.2.1, [2001:db8::1]) or a name that cannot be mistaken for an address.
+// rowbell.url_problem has the same rules in SQL.
 #pragma once
 #include "common/base/error.h"
-#include "common/http/http_client.h"
 #include <stdbool.h>
+
+enum { HTTP_URL_MAX_BYTES = 2048 };
 
 struct http_target {
     char host[256]; // in lower case, without brackets
@@ -19,5 +19,6 @@ struct http_target {
     char resource[HTTP_URL_MAX_BYTES + 2]; // path and query: what a request asks for
 };
 
-// The rules are those of http_url_check.
+// The scheme must be https, or http if allowed. An invalid URL is ERROR_USAGE, with the reason.
 bool http_target_parse(const char *text, bool allow_http, struct http_target *ret_target, struct error *ret_error);
+bool http_url_check(const char *url, bool allow_http, struct error *ret_error); // only validates
