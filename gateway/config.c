@@ -52,7 +52,7 @@ static bool check_auth_none(const struct gateway_config *config, struct error *r
     if (!is_loopback(host) && !config->allow_anonymous) {
         return error_set(ret_error, ERROR_USAGE,
                          "--listen %s is not a loopback address and --auth none lets everybody in: listen on "
-                         "127.0.0.1, choose another --auth, or pass --allow-anonymous if that is meant",
+                         "127.0.0.1, choose another --auth, or pass --allow-anonymous if this is intended",
                          config->listen);
     }
     return true;
@@ -83,7 +83,7 @@ static bool is_header_name(const char *name) {
 static bool check_auth_header(const struct gateway_config *config, struct error *ret_error) {
     if (config->trusted_peers.count == 0) {
         return error_set(ret_error, ERROR_USAGE,
-                         "--auth header needs --trusted-peer, the addresses of the proxies that are believed");
+                         "--auth header needs --trusted-peer, the addresses of the trusted proxies");
     }
     if (!is_header_name(config->scopes_header)) {
         return error_set(ret_error, ERROR_USAGE, "--scopes-header takes the name of a header");
@@ -105,7 +105,7 @@ static bool check_auth(const struct gateway_config *config, struct error *ret_er
     if (!config->auth) {
         return error_set(
             ret_error, ERROR_USAGE,
-            "--auth must be said: jwt, callout or header; or none, with which everybody who reaches --listen "
+            "--auth is required: jwt, callout or header; or none, with which everybody who reaches --listen "
             "receives every change");
     }
     for (size_t i = 0; i < sizeof checks / sizeof checks[0]; i++) {

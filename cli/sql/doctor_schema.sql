@@ -1,6 +1,7 @@
--- What somebody did to our own tables, from the catalog alone: rowbell.doctor() may be unable to read them. Programs refuse
--- the first three where they would be told less than there is (schema_owner_sql in common/db/schema_version.c).
--- Rows: one a problem, as of doctor.sql. Locks: none.
+-- Finds manual changes to Rowbell's tables. Reads only the catalog, because rowbell.doctor() may be unable to read the
+-- tables. Programs refuse the first three problems, which can hide rows (schema_owner_sql in
+-- common/db/schema_version.c).
+-- Rows: one per problem, as in doctor.sql. Locks: none.
 select 'row security' as problem, c.oid::regclass::text as subject, 'it hides rows from programs of ours' || case when c.relforcerowsecurity then ', and from the owner' else '' end as detail,
        format('alter table %s disable row level security', c.oid::regclass) as remedy
   from pg_class c where c.relnamespace = 'rowbell'::regnamespace and c.relrowsecurity

@@ -1,6 +1,7 @@
 -- The newest events. $1 limit, $2 state (pending, retrying, poisoned, cancelled, fanned-out) or NULL, $3 type or NULL.
--- Rows: newest first; of a type, cancelled or fanned-out ones: among the newest million. Locks: none. Indexes: events_claim for what is
--- pending, rowbell.events_set_aside for what failed, events_pkey backward for the rest.
+-- Rows: newest first; a search by type, or for cancelled or fanned-out events, reads only the newest million. Locks:
+-- none. Indexes: events_claim for pending events, rowbell.events_set_aside for failed events, events_pkey backward for
+-- the rest.
 with wanted as (select t.id from rowbell.event_types t where t.type = $3),
 found as (
   (select v.seq from rowbell.events v

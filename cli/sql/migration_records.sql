@@ -1,4 +1,5 @@
--- What was applied, in order; where rows are missing, as after a dump without data was loaded, what a comment says. Rows: one a file. Locks: none.
+-- The applied migrations, in order. After a schema-only restore, missing rows are taken from a comment. Rows: one per
+-- file. Locks: none.
 -- Reads the whole table, a few dozen rows.
 select m.name, m.version, m.checksum, m.applied_at from rowbell.migrations m
 union all

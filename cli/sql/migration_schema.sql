@@ -1,6 +1,6 @@
--- Is there a schema, whose is it, is there a record of migrations, may who asks make a schema? missing_grant: what lets them become
--- rowbell_owner; NULL: they may. One row. Locks: none. The catalog
--- only: what is named here may be somebody else's.
+-- Checks the schema, its owner, the migrations table, and the caller's right to create a schema. missing_grant: the
+-- grant that the caller needs to become rowbell_owner, or NULL. One row. Locks: none. Reads only the catalog, because
+-- an untrusted role may own these objects.
 select n.nspname is not null as schema_exists,
        coalesce(pg_get_userbyid(n.nspowner) = 'rowbell_owner', false) as owned_by_role,
        exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations') as recorded,

@@ -1,2 +1,3 @@
--- Puts sequences that are behind their tables above them. One row for each: sequence, next. Locks: rowbell.installation, if there is one.
+-- Advances sequences that are behind their tables. One row for each: sequence, next. Locks: rowbell.installation, if
+-- there is one.
 select r.sequence::text, r.next from rowbell.raise_sequences() r;

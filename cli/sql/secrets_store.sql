@@ -1,5 +1,6 @@
--- Stores secrets sealed anew, if they are still those that were read. $1 id, $2 secrets before, $3 after (JSON arrays), $4
--- client key before or NULL, $5 after. One row: how many. Locks: the subscription. Index: subscriptions_pkey.
+-- Stores resealed secrets, unless they have changed since they were read. $1 id, $2 secrets before, $3 after (JSON
+-- arrays), $4 client key before or NULL, $5 after. One row: how many. Locks: the subscription. Index:
+-- subscriptions_pkey.
 with stored as (
   update rowbell.subscriptions s
      set secrets = array(select json_array_elements_text($3::json)),

@@ -1,5 +1,5 @@
--- The largest tables, with dead rows told apart: what retention, a held snapshot or a missing vacuum leaves. Rows: by size, with
--- indexes; all numbers as statistics and the last vacuum or analyze know them, so that no table has to be opened. Locks: none.
+-- The largest tables, with live and dead rows. Shows the effect of retention, old snapshots and missing vacuums. Rows:
+-- by size, with indexes; all numbers come from statistics, so no table is opened. Locks: none.
 select c.relname as table, pg_stat_get_live_tuples(c.oid) as rows, pg_stat_get_dead_tuples(c.oid) as dead,
        (c.relpages + coalesce((select sum(p.relpages) from pg_class p
                                 where p.oid = c.reltoastrelid or p.oid in (select i.indexrelid from pg_index i

@@ -1,6 +1,6 @@
--- What a test event for an endpoint needs. $1 name. One row or none: settings, secrets as stored (JSON array, newest first;
--- NULL where this login may not read one), id and time of the event, whether this login may read all that a request needs,
--- seal_id, the time in seconds since 1970. Locks: none. Index: subscriptions_name_key.
+-- The data needed to send a test event. $1 name. One row or none: settings, secrets as stored (JSON array, newest
+-- first; NULL where this login may not read one), id and time of the event, whether this login may read all that a
+-- request needs, seal_id, the time in seconds since 1970. Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        (select json_agg(case when c.ends_at is null then '' else 'until=' || extract(epoch from c.ends_at)::bigint || ';' end
                         || c.form)

@@ -1,2 +1,2 @@
--- Stops capturing a table. $1 oid. One row: was it published? Locks: ACCESS EXCLUSIVE on the table, shortly.
+-- Stops capturing a table. $1 oid. One row: was it published? Locks: ACCESS EXCLUSIVE on the table, briefly.
 select rowbell.unpublish($1::oid::regclass) as unpublished;

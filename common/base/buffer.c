@@ -42,7 +42,7 @@ void buffer_char(struct buffer *buffer, char c) {
 }
 
 void buffer_int(struct buffer *buffer, int64_t value) {
-    char digits[21]; // of the lowest number, with its sign
+    char digits[21]; // fits INT64_MIN, including its sign
     char *first = digits + sizeof digits;
     uint64_t left = value < 0 ? -(uint64_t)value : (uint64_t)value;
     do {
@@ -54,7 +54,7 @@ void buffer_int(struct buffer *buffer, int64_t value) {
     buffer_append(buffer, first, (size_t)(digits + sizeof digits - first));
 }
 
-// Written where there is room already, and once more if there was too little.
+// Formats into the free space. If the text does not fit, grows the buffer and formats again.
 void buffer_format(struct buffer *buffer, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
@@ -82,8 +82,8 @@ static const struct utf8_row {
     {0xF0, 0xF0, 0x90, 0xBF, 4}, {0xF1, 0xF3, 0x80, 0xBF, 4}, {0xF4, 0xF4, 0x80, 0x8F, 4},
 };
 
-// The length of the character at the start of bytes; *ret_valid false: of the damaged part that one U+FFFD stands for
-// (Unicode 15, section 3.9: the longest start of a character, at least one byte).
+// Returns the length of the first character. If *ret_valid is false, it is the length of the invalid sequence that one
+// U+FFFD replaces (Unicode 15, section 3.9: the longest valid prefix, at least one byte).
 static size_t utf8_next(const unsigned char *bytes, size_t length, bool *ret_valid) {
     *ret_valid = false;
     for (size_t row = 0; row < sizeof utf8_rows / sizeof utf8_rows[0]; row++) {

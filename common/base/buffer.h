@@ -1,5 +1,5 @@
-// buffer: growing bytes. Invariant: bytes[length] is a NUL that is not counted, so .bytes is also a C string once
-// anything was appended (before that bytes is NULL; buffer_text gives "").
+// buffer: a growing byte array. bytes[length] is always NUL, so bytes is also a C string. Before the first append,
+// bytes is NULL and buffer_cstr returns "".
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -20,6 +20,6 @@ void buffer_format(struct buffer *buffer, const char *format, ...) __attribute__
 void buffer_json_string(struct buffer *buffer, const char *text, size_t length);
 void buffer_consume(struct buffer *buffer, size_t length); // drops the first bytes
 void buffer_clear(struct buffer *buffer);                  // keeps the memory
-void buffer_free(struct buffer *buffer);                   // gives it back; the buffer is empty and usable again
+void buffer_free(struct buffer *buffer);                   // frees the memory; the buffer can be reused
 const char *buffer_cstr(const struct buffer *buffer);      // view, "" when empty
 bool utf8_is_valid(const char *text, size_t length);       // RFC 3629: no surrogates, nothing overlong

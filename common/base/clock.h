@@ -1,4 +1,4 @@
-// clock: monotonic time for deadlines; wall time only for what leaves the process.
+// clock: monotonic time for deadlines; wall time only for timestamps that leave the process.
 #pragma once
 #include <stdint.h>
 

@@ -339,7 +339,7 @@ static void help_write(const struct config_program *program, struct buffer *out)
                   program->name);
 }
 
-// --help and --version are answered whatever else is wrong.
+// --help and --version work even if other arguments are invalid.
 static bool wants(int argc, char **argv, const char *flag) {
     for (int i = 1; i < argc; i++) {
         if (strcmp(argv[i], flag) == 0) {

@@ -44,7 +44,7 @@ def statements(out_c, out_h, files):
     header = ['#pragma once', '#include "common/db/db_conn.h"', ""]
     source = [f'#include "{include_name(out_h)}"', ""]
     names = []
-    # Of the first file: others may be of the checkout's own directory, whose name can be anything.
+    # Use the first file: others may be in the checkout's own directory, whose name can be anything.
     directory = os.path.basename(os.path.dirname(os.path.dirname(os.path.abspath(files[0]))))
     for path in files:
         name = re.sub(r"\W", "_", os.path.splitext(os.path.basename(path))[0])

@@ -48,7 +48,7 @@ bool error_set(struct error *ret_error, enum error_code code, const char *format
     if (!ret_error) {
         return false;
     }
-    struct error error = {.code = code}; // apart, since an argument may be the old text
+    struct error error = {.code = code}; // a copy, because an argument may point to the old text
     va_list arguments;
     va_start(arguments, format);
     vsnprintf(error.text, sizeof error.text, format, arguments);
@@ -69,7 +69,7 @@ bool error_wrap(struct error *error, const char *format, ...) {
     va_start(arguments, format);
     vsnprintf(context, sizeof context, format, arguments);
     va_end(arguments);
-    // Cut on purpose when both are long: the context, which says what was tried, stays.
+    // If the result is too long, its end is truncated and the context is kept.
     size_t used = 0;
     const char *const parts[] = {context, ": ", inner};
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++) {

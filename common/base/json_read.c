@@ -1,5 +1,5 @@
-// One pass over the text. Values and decoded strings go into one block that is made beforehand: there are at most as
-// many values as commas and opening brackets, plus one, and decoding never makes a string longer.
+// One pass over the text. Values and decoded strings go into one block that is allocated in advance: there are at most
+// as many values as commas and opening brackets, plus one, and decoding never makes a string longer.
 #include "common/base/json_read.h"
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
@@ -10,7 +10,7 @@
 struct json_document {
     const struct json_value *root;
     struct json_value *values; // the next free one
-    char *text;                // likewise
+    char *text;                // the next free byte
     // Parsing.
     const char *start;
     const char *at;
@@ -204,7 +204,7 @@ static bool read_array(struct json_document *document, struct json_value *array)
             return false;
         }
     } while (take(document, ','));
-    return take(document, ']') || fail(document, "no , and no ]");
+    return take(document, ']') || fail(document, "expected , or ]");
 }
 
 static bool read_object(struct json_document *document, struct json_value *object) {
@@ -221,7 +221,7 @@ static bool read_object(struct json_document *document, struct json_value *objec
             return false;
         }
         if (json_member(object, name)) {
-            return fail(document, "a member that is there twice");
+            return fail(document, "a duplicate member");
         }
         if (object->count == JSON_MEMBERS_MAX) {
             return fail(document, "too many members");
@@ -236,7 +236,7 @@ static bool read_object(struct json_document *document, struct json_value *objec
             return false;
         }
     } while (take(document, ','));
-    return take(document, '}') || fail(document, "no , and no }");
+    return take(document, '}') || fail(document, "expected , or }");
 }
 
 static bool read_word(struct json_document *document, struct json_value *value) {
@@ -309,7 +309,7 @@ struct json_document *json_read(const char *bytes, size_t length, struct error *
     document->error = ret_error;
     bool read = read_value(document, root);
     if (read && document->at != document->end) {
-        read = fail(document, "something after the value");
+        read = fail(document, "extra data after the value");
     }
     document->error = NULL;
     if (!read) {

@@ -1,6 +1,6 @@
-// json_read: a JSON text from a stranger (a token, an answer), read strictly by RFC 8259 and RFC 7493 (I-JSON): one
-// value and nothing after it, UTF-8, no NUL, no lone surrogate, and no member twice in one object, since two readers of
-// such a text may disagree about what it says. Numbers stay as they were written: nothing is rounded or clamped.
+// json_read: parses untrusted JSON (a token, a response) strictly by RFC 8259 and RFC 7493 (I-JSON): one
+// value and nothing after it, UTF-8, no NUL, no lone surrogate, and no duplicate members, because parsers disagree
+// about their meaning. Numbers stay as they were written: nothing is rounded or clamped.
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>
@@ -22,15 +22,15 @@ struct json_value {
 
 struct json_document;
 
-// NULL (ERROR_PROTOCOL: what is wrong, and at which byte; never a part of the text) when it is not such a text or goes
-// beyond a limit above. returns owned.
+// Returns an owned document, or NULL if the text is invalid or exceeds a limit. The error (ERROR_PROTOCOL) gives the
+// problem and its offset, and never quotes the text.
 struct json_document *json_read(const char *bytes, size_t length, struct error *ret_error);
 void json_free(struct json_document *document);                           // NULL is allowed
-const struct json_value *json_root(const struct json_document *document); // view, as everything below it
+const struct json_value *json_root(const struct json_document *document); // view, like all its children
 // NULL when value is NULL, is not an object, or has no such member.
 const struct json_value *json_member(const struct json_value *value, const char *name);
 // The same, as text; NULL too when it is not a string.
 const char *json_member_text(const struct json_value *value, const char *name);
 bool json_is(const struct json_value *value, enum json_kind kind); // false for NULL
-// A number written without fraction and exponent that fits.
+// Accepts only a number that fits int64_t and has no fraction or exponent.
 bool json_integer(const struct json_value *value, int64_t *ret_number);

@@ -119,8 +119,8 @@ void log_write(enum log_level level, const char *event, const struct log_field *
         write_field(&line, field);
     }
     buffer_text(&line, settings.format == LOG_JSON ? "}\n" : "\n");
-    // One write a line, so that processes which share a stderr do not cut each other's lines. What cannot be written is
-    // dropped, because the failure cannot be reported.
+    // One write per line, so lines of processes that share stderr do not mix. A write error is ignored, because it
+    // cannot be reported.
     for (size_t done = 0; done < line.length;) {
         ssize_t written = write(STDERR_FILENO, line.bytes + done, line.length - done);
         if (written < 0 && errno == EINTR) {

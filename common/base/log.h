@@ -1,5 +1,5 @@
-// log: one line an event, logfmt or JSON, to stderr. Event names are stable words (claim_failed); values carry
-// the particulars. Never payloads, never secrets.
+// log: one line per event, logfmt or JSON, to stderr. Event names are stable words (claim_failed); values carry
+// the details. Never log payloads or secrets.
 //
 //   log_info("relay_started", LOG_INT("batch_size", 200), LOG_TEXT("admin", "127.0.0.1:40001"));
 //   -> time=2026-11-29T20:39:22.123Z level=info event=relay_started process=rowbell-relay batch_size=200 admin=...

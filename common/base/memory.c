@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-// There is no way on: every caller would need an error path that no test can reach, and a daemon that is restarted
-// loses nothing (docs/guarantees.md, G9).
+// Aborts on failure. Otherwise every caller would need an untestable error path. A restarted daemon loses nothing
+// (docs/guarantees.md, G9).
 static void *require(void *block, size_t count, size_t size) {
     if (!block) {
         fprintf(stderr, "rowbell: out of memory (%zu x %zu bytes)\n", count, size);
@@ -18,7 +18,7 @@ void *memory_alloc(size_t bytes) {
 }
 
 void *memory_resize(void *block, size_t count, size_t size) {
-    // A size of 0 would free the block, and NULL would be its rightful answer.
+    // With a size of 0, realloc may free the block and return NULL.
     if (count == 0 || size == 0) {
         count = size = 1;
     }

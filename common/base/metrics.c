@@ -16,15 +16,15 @@ enum { BUCKETS = sizeof bounds / sizeof bounds[0] + 1 };
 
 struct series {
     UT_hash_handle hh;
-    double value;      // of a counter or gauge; of a histogram the sum
-    uint64_t *buckets; // histograms only: how many fell into each, not cumulated
+    double value;      // for a histogram: the sum
+    uint64_t *buckets; // histograms only: the count per bucket, not cumulative
     char key[];        // the labels as they are written: `lane="webhook",class="delivered"`
 };
 
 static struct {
     const struct metric *table;
     int count;
-    struct series **series; // one hash table a metric
+    struct series **series; // one hash table per metric
 } registry;
 
 void metrics_init(const struct metric *table, int count) {
@@ -32,7 +32,7 @@ void metrics_init(const struct metric *table, int count) {
     registry.table = table;
     registry.count = count;
     registry.series = memory_alloc((size_t)count * sizeof registry.series[0]);
-    // A metric without labels is there from the start: rate() and alerts then see it leave 0.
+    // A metric without labels starts at 0, so rate() and alerts see its first change.
     for (int id = 0; id < count; id++) {
         if (table[id].labels[0] != '\0') {
             continue;
@@ -61,7 +61,7 @@ static void append_label_value(struct buffer *buffer, const char *value) {
 static void append_labels(struct buffer *key, const struct metric *metric, const char *const *values) {
     const char *names = metric->labels;
     for (int i = 0; i < MAX_LABELS; i++) {
-        // As many values as the table names labels: anything else is a mistake in the caller.
+        // The caller must pass one value for each label in the table.
         assert((names[0] != '\0') == (values[i] != NULL));
         if (!values[i]) {
             continue;
@@ -86,7 +86,7 @@ static struct series *series_find(int id, enum metric_kind kind, const char *lab
     assert(id >= 0 && id < registry.count);
     const struct metric *metric = &registry.table[id];
     assert(metric->kind == kind);
-    static struct buffer key; // kept for its memory
+    static struct buffer key; // reused to avoid allocations
     buffer_clear(&key);
     append_labels(&key, metric, (const char *const[]){label_1, label_2});
     struct series *series = NULL;

@@ -1,4 +1,4 @@
-// plain_text: bytes of a stranger made into what a database and a terminal can take.
+// plain_text: makes untrusted bytes safe for a database and a terminal.
 #pragma once
 #include <stddef.h>
 

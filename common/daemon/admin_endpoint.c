@@ -18,7 +18,7 @@ struct admin_endpoint {
 };
 
 static const char text_type[] = "text/plain; charset=utf-8";
-// An answer of this moment: no cache may repeat it.
+// Responses show the current state and must not be cached.
 static const char no_store[] = "Cache-Control: no-store\r\n";
 
 static void respond_text(struct http_exchange *exchange, int status, const char *text) {
@@ -69,7 +69,7 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
         }
         return;
     }
-    respond_text(exchange, 404, "not found; here are /healthz, /readyz and /metrics");
+    respond_text(exchange, 404, "not found; the endpoints are /healthz, /readyz and /metrics");
 }
 
 struct admin_endpoint *admin_endpoint_new(uv_loop_t *loop, const char *listen, struct error *ret_error) {

@@ -21,7 +21,7 @@
 #endif
 #endif
 
-static const uint64_t drain_grace_ms = 2000; // after --drain, before the end by force
+static const uint64_t drain_grace_ms = 2000; // between the end of --drain and the forced exit
 
 static const char *const levels[] = {
     [LOG_DEBUG] = "debug", [LOG_INFO] = "info", [LOG_WARN] = "warn", [LOG_ERROR] = "error"};
@@ -47,8 +47,7 @@ static void raise_descriptor_limit(void) {
     setrlimit(RLIMIT_NOFILE, &limit);
 }
 
-// A core file would hold secrets in clear, and outlive them; a debugger of another process would see them too. The leak
-// checker of the sanitizers needs what this takes away.
+// A core file or a debugger would expose secrets. Sanitizer builds skip this, because the leak checker needs ptrace.
 void process_keep_memory_private(void) {
 #ifndef SANITIZED
     const char *allowed = getenv("ROWBELL_ALLOW_CORE_DUMPS");
@@ -62,7 +61,7 @@ void process_keep_memory_private(void) {
 
 static void end_by_force(const char *why) {
     log_error("process_ended_by_force", LOG_TEXT("reason", why));
-    // Not exit(): what its handlers would touch is still in use. All that matters is in PostgreSQL (G9).
+    // exit() would run handlers that free state still in use. All durable state is in PostgreSQL (G9).
     _exit(1);
 }
 
@@ -82,7 +81,7 @@ void process_stop(struct process *process) {
         log_info("process_stopping", LOG_INT("drain_ms", process->config->drain_ms));
     }
     uv_timer_start(&process->drain_timer, on_drain_over, (uint64_t)process->config->drain_ms + drain_grace_ms, 0);
-    // Closed at once, since a scraper's idle connection would keep the loop alive: "not ready" is then "refused".
+    // Close it now, or a scraper's idle connection would keep the loop alive. Later probes are refused.
     admin_endpoint_close(process->admin);
     process->admin = NULL;
     if (process->on_stop) {
@@ -104,7 +103,7 @@ static void report(const struct process *process, const struct error *error) {
 }
 
 void process_fail(struct process *process, const struct error *error) {
-    // The first one is the reason; those after it are its consequences.
+    // Report only the first error. Later errors are its consequences.
     if (process->exit_status == 0) {
         report(process, error);
         process->exit_status = error_exit_status(error);
@@ -112,7 +111,7 @@ void process_fail(struct process *process, const struct error *error) {
     process_stop(process);
 }
 
-// Neither is work: the loop ends when everything else is closed.
+// These handles do not keep the loop alive.
 static void start_signals(struct process *process) {
     static const int numbers[] = {SIGTERM, SIGINT};
     for (size_t i = 0; i < sizeof numbers / sizeof numbers[0]; i++) {

@@ -1,4 +1,4 @@
-// process: what each of our daemons is: flags, log, loop, signals, admin endpoint, exit status.
+// process: the parts that all daemons share: flags, log, loop, signals, admin endpoint, exit status.
 //
 //   int main(int argc, char **argv) {
 //       struct relay_config config;
@@ -36,9 +36,9 @@ struct process {
     uv_timer_t drain_timer;
 };
 
-// Parses flags (exit_status 0 for --help, 2 for a usage error, printed to stderr; no database URL is one), sets up log,
-// ignores SIGPIPE, raises RLIMIT_NOFILE, initialises the loop, binds the admin listener (a taken port is a one-line
-// error). False: return exit_status.
+// Parses flags (exit_status 0 for --help, 2 for a usage error, printed to stderr; a missing database URL is a usage
+// error), sets up log, ignores SIGPIPE, raises RLIMIT_NOFILE, initialises the loop, binds the admin listener (a taken
+// port is a one-line error). On false, main must return exit_status.
 bool process_init(struct process *process, const struct config_program *program, int argc, char **argv, void *config);
 // Ends the process with this error: one line on stderr "rowbell-relay: TEXT", exit status by error_exit_status.
 // Calls on_stop, as a signal would.

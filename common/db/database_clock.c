@@ -8,9 +8,9 @@ void database_clock_sample(struct database_clock *clock, int64_t sent_us, int64_
     double error_us = (double)(answered_us - sent_us) / 2, ahead_us = (double)(told_us - sent_us) - error_us;
     double grown_us = clock->error_us + (double)(answered_us - clock->sampled_us) * drift_ppm / 1e6;
     bool agrees = clock->known && fabs(ahead_us - clock->ahead_us) <= error_us + grown_us;
-    if (agrees) { // else one of the clocks was set, or it is another database: the newest word counts
+    if (agrees) { // otherwise a clock was set or the server changed, so the new sample wins
         if (error_us >= grown_us) {
-            return; // we know it better
+            return; // the current estimate is more accurate
         }
         ahead_us = clock->ahead_us + (ahead_us - clock->ahead_us) * grown_us / (grown_us + error_us);
     }

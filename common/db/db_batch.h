@@ -1,9 +1,9 @@
-// db_batch: the inside of a batch, for db_conn alone: what is sent, and what is awaited in return.
+// db_batch: a batch's statements and expected results. Private to db_conn.
 //
 // A batch is built, written in one go, and then in flight until its Sync is answered:
 //   [a prepare for each statement that is new to the connection, Sync]   [settings, behind a pooler]   statements, Sync
-// The prepares stand in a transaction of their own, so that no error of the batch (or of one ahead of it) can undo
-// them, and their own errors are told apart.
+// The prepares run in a separate transaction, so an error in this or an earlier batch cannot undo them, and their
+// errors can be distinguished.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/db/db_conn.h"
@@ -33,7 +33,7 @@ struct db_batch {
     struct db_conn *conn;
     db_done *done; // NULL allowed
     void *arg;
-    bool internal; // of db_conn itself: no settings ahead of it, freed untold when the connection drops
+    bool internal; // db_conn's own batch: no settings, and no callback if the connection drops
     // The statements to send; the values are freed once written.
     struct db_batch_step *steps;
     int step_count;
@@ -51,7 +51,7 @@ struct db_batch {
     struct error error; // the first one
     unsigned deadline_ms;
     uint64_t due_ms;
-    unsigned prepared_epoch; // of the set, when it was written
+    unsigned prepared_epoch; // the set's epoch when the batch was written
 };
 
 struct db_batch_list {
@@ -60,7 +60,7 @@ struct db_batch_list {
 };
 
 // Hands the messages to libpq. settings_sql: behind a pooler, where nothing is prepared; else NULL. False: libpq
-// refused, and the connection is of no use any more.
+// refused, and the connection is unusable.
 bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *settings_sql);
 void db_batch_finish(struct db_batch *batch); // calls done, frees
 void db_batch_free(struct db_batch *batch);

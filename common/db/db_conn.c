@@ -26,7 +26,7 @@
 enum {
     CONNECT_TIMEOUT_MS = 10000, // name, handshake and set-up together
     STATEMENT_TIMEOUT_MS = 30000,
-    DEADLINE_MARGIN_MS = 5000, // a batch without a deadline of its own: the statement's timeout and this
+    DEADLINE_MARGIN_MS = 5000, // added to the statement timeout for a batch without a deadline
     BACKOFF_FIRST_MS = 100,
     BACKOFF_MOST_MS = 5000,
     STEADY_MS = 5000, // losing a connection that lasted this long resets the backoff
@@ -114,7 +114,7 @@ static void on_timer(uv_timer_t *timer) {
         db_conn_drop(conn, &error);
         return;
     }
-    // A process that was stopped finds its deadlines passed and the answers waiting: those count first.
+    // After the process was suspended, answers may be waiting although deadlines have passed. Read them first.
     conn->timer_due_ms = NEVER;
     conn_event(conn);
     if (conn->state != STATE_UP) {
@@ -134,7 +134,7 @@ static void on_timer(uv_timer_t *timer) {
     timer_set(conn, next);
 }
 
-// The timer is only ever moved forward here; it finds out itself, when it fires, what is due next.
+// Only moves the timer to an earlier time. When it fires, it computes the next deadline.
 static void timer_set(struct db_conn *conn, uint64_t due_ms) {
     if (due_ms >= conn->timer_due_ms) {
         return;
@@ -239,7 +239,7 @@ static void prepare_answered(struct db_conn *conn, struct db_batch *batch, const
         prepared->ready = false;
     }
     if (PQresultStatus(result) == PGRES_PIPELINE_ABORTED) {
-        return; // one before it failed
+        return; // an earlier statement failed
     }
     db_error_from_result(result, &prepared->error);
     error_wrap(&prepared->error, "prepare %s", statement->name);
@@ -248,8 +248,8 @@ static void prepare_answered(struct db_conn *conn, struct db_batch *batch, const
     }
 }
 
-// For a reason that stays. Said once; where a new connection may find a server that takes writes, or the process should
-// end, the connection ends with the batch.
+// Handles a permanent error and logs it once. The connection is dropped after the batch if reconnecting may find a
+// writable server, or if the process should exit.
 static void statement_refused(struct db_conn *conn, const struct db_statement *statement, const struct error *error) {
     if (strcmp(conn->refusal_told.text, error->text) != 0) {
         log_warn("statement_refused", LOG_TEXT("application", conn->options.application_name),
@@ -264,12 +264,12 @@ static void statement_refused(struct db_conn *conn, const struct db_statement *s
     conn->refused = *error;
     error_wrap(&conn->refused, "%s was refused", statement->name);
     if (read_only) {
-        conn->refused.code = ERROR_CONNECT; // why, and whether it lasts, is found out by the next set-up
+        conn->refused.code = ERROR_CONNECT; // the next set-up finds the cause
     }
 }
 
-// The first failure of a batch. Two SQLSTATEs say nothing about the batch, only that the server's prepared statements
-// are not what we believe they are; the error then has no SQLSTATE, which makes it a fault of the system.
+// Records the first failure of a batch. Two SQLSTATEs only mean that the server's prepared statements differ from our
+// record. For these the SQLSTATE is cleared, so the error counts as a system fault.
 static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGresult *result, int index) {
     struct error *error = &batch->error;
     db_error_from_result(result, error);
@@ -285,7 +285,7 @@ static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGre
     }
     const struct db_prepared *prepared = statement ? db_prepared_find(&conn->prepared, statement) : NULL;
     if (unknown && prepared && prepared->error.code != ERROR_NONE) {
-        *error = prepared->error; // a batch ahead of this one has tried, in the same pipeline
+        *error = prepared->error; // an earlier batch in the pipeline failed to prepare it
         return;
     }
     *error->sqlstate = '\0';
@@ -332,7 +332,7 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
         return;
     }
     bool good = result_is_good(result);
-    // An error may also be of a batch's settings, or of the commit that comes after its last statement.
+    // An error can also come from the batch's settings, or from its commit.
     int index = batch->settings_awaited || batch->result_count == batch->step_count ? -1 : batch->result_count;
     if (!good && status != PGRES_FATAL_ERROR && status != PGRES_PIPELINE_ABORTED && status != PGRES_BAD_RESPONSE) {
         PQclear(result);
@@ -365,7 +365,7 @@ static void results_read(struct db_conn *conn) {
         if (result) {
             result_arrived(conn, conn->in_flight.first, result);
         } else if (ended) {
-            break; // nothing left to parse, although something is in flight: the deadline or the loss will tell
+            break; // nothing left to parse; a deadline or a disconnect will end the batch
         }
         ended = !result;
     }
@@ -382,7 +382,7 @@ static void notifies_read(struct db_conn *conn) {
     }
 }
 
-// The socket is readable or writable, or the timer wants to know.
+// Called when the socket is ready, and by the timer.
 static void session_event(struct db_conn *conn) {
     PGconn *pg = conn->pg;
     bool alive = PQconsumeInput(pg) && PQstatus(pg) != CONNECTION_BAD && conn_flush(conn);
@@ -409,7 +409,7 @@ static void on_notice(void *arg, const PGresult *result) {
     struct error notice;
     const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
     if (!severity) {
-        return; // libpq's own remarks
+        return; // a notice from libpq itself
     }
     db_error_from_result(result, &notice);
     if (strcmp(severity, "FATAL") == 0 || strcmp(severity, "PANIC") == 0) {
@@ -437,7 +437,7 @@ static void on_keepalive(uv_timer_t *timer) {
     }
     keepalive_set(conn, conn->options.keepalive_ms);
     if (conn->in_flight.first) {
-        return; // the server is at work for us
+        return; // the server is busy with our statements
     }
     struct db_batch *batch = db_batch_begin(conn);
     batch->internal = true;
@@ -599,7 +599,7 @@ static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     uv_idle_start(&conn->soon, on_soon);
 }
 
-// Once an outage; again when it turns out that a person has to do something about it.
+// An outage is reported once, and again if the error changes to one that needs an operator.
 static bool down_is_news(const struct db_conn *conn, const struct error *error) {
     if (!conn->down_told) {
         return true;
@@ -627,7 +627,7 @@ void db_conn_drop(struct db_conn *conn, const struct error *why) {
         [STATE_SETTING_UP] = "connect to the database",
         [STATE_UP] = "the connection to the database was lost",
     };
-    struct error error = *why; // may live in what is freed below
+    struct error error = *why; // why may point into memory freed below
     if (conn->state == STATE_WAITING || conn->state == STATE_CLOSING) {
         return;
     }
@@ -644,7 +644,7 @@ void db_conn_drop(struct db_conn *conn, const struct error *why) {
     conn_disconnect(conn, &error);
     uint64_t retry_ms = backoff_next_ms(&conn->backoff, random_unit());
     bool news = down_is_news(conn, &error);
-    // The owner of an on_down says it in its own words.
+    // An owner with on_down logs the error itself.
     log_write(news && !conn->options.on_down && conn->ever_up ? LOG_WARN : LOG_DEBUG, "db_disconnected",
               LOG_FIELDS(LOG_TEXT("application", conn->options.application_name), LOG_TEXT("reason", error.text),
                          LOG_INT("retry_ms", retry_ms)));
@@ -677,7 +677,7 @@ void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg
     conn_disconnect(conn, &error);
 }
 
-// ---- a new one
+// ---- creation
 
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options) {
     struct db_conn *conn = memory_alloc(sizeof *conn);

@@ -1,6 +1,6 @@
-// db_conn: one PostgreSQL connection on a libuv loop that comes back by itself.
+// db_conn: one PostgreSQL connection on a libuv loop that reconnects automatically.
 //
-// Happy path: db_conn_new starts connecting (host names are resolved off the loop), looks at what is there (a pooler, a
+// Happy path: db_conn_new starts connecting (host names are resolved off the loop), inspects the server (a pooler, a
 // standby, the schema's owner and version), sets the session up, LISTENs, and calls on_up. Batches are written as they
 // are sent; libpq's pipeline mode keeps any
 // number in flight, answered in order. Failure: the connection is dropped, every batch in flight gets its callback
@@ -11,10 +11,10 @@
 // transaction (PostgreSQL docs, 34.5.1.1), so there is no BEGIN, no COMMIT and nothing left open after an error. Each
 // statement sees what those before it did; READ COMMITTED gives each a new snapshot.
 //
-// Every session sets, itself: isolation, synchronous_commit, statement_timeout, lock_timeout, idle timeouts, jit,
-// search_path = pg_catalog, pg_temp, time zone, client_min_messages. Behind a transaction pooler the session is not
-// ours: the same is sent with every batch as transaction-local settings, nothing is prepared, and nothing stays behind.
-// A pooler is found at each connect (db_setup); one is taken for granted on url where direct_url is given too.
+// Every session sets: isolation, synchronous_commit, statement_timeout, lock_timeout, idle timeouts, jit,
+// search_path = pg_catalog, pg_temp, time zone, client_min_messages. Behind a transaction pooler the session is shared,
+// so these are sent with every batch as transaction-local settings, nothing is prepared, and nothing stays behind.
+// db_setup detects a pooler at each connect. If direct_url is given, url is assumed to be a pooler.
 #pragma once
 #include "common/base/error.h"
 #include <libpq-fe.h>
@@ -41,15 +41,15 @@ struct db_reply {
 typedef void db_done(void *arg, const struct db_reply *reply, const struct error *error);
 
 struct db_conn_options {
-    const char *url;                  // kept by copy; so are the two that follow
-    const char *direct_url;           // the same database past a transaction pooler; NULL: url may lead there, or not
+    const char *url;                  // copied, like the next two
+    const char *direct_url;           // the same database without a transaction pooler, or NULL
     const char *application_name;     // "rowbell-relay"
-    bool session;                     // needs one (LISTEN, session locks): direct_url is used where there is one, and
+    bool session;                     // needs a session (LISTEN, session locks). Uses direct_url if given;
                                       // a pooler is ERROR_USAGE. channels imply it
     bool pooled;                      // url leads to a transaction pooler for certain
     bool writes;                      // a standby, or a login that is read-only, is ERROR_READ_ONLY: it waits for
                                       // a server that takes writes
-    bool strict;                      // a statement that is refused for good (db_error_is_lasting) ends the connection
+    bool strict;                      // a permanent statement error (db_error_is_lasting) ends the connection
                                       // with that error: for a process with --once
     bool skip_schema_check;           // for migrate
     unsigned statement_timeout_ms;    // 0: 30 s
@@ -59,11 +59,10 @@ struct db_conn_options {
     void *arg;
     // Each may be NULL. on_up after every (re)connect, before any batch is accepted from elsewhere.
     void (*on_up)(void *arg, struct db_conn *conn);
-    // Once an outage, after the callbacks of the batches that were in flight; again in the same outage only when the
-    // next try ends in another of ERROR_AUTH, ERROR_SCHEMA, ERROR_READ_ONLY and ERROR_USAGE, which time alone does not
-    // heal. All tries go on by themselves, so that a failover is waited for.
-    // first: no connection was ever established (a start with a wrong URL should fail, not wait). A URL that cannot be
-    // read, or leads to a pooler where a session is needed, is ERROR_USAGE.
+    // Called once per outage, after the callbacks of the batches in flight. Called again if the error changes to one
+    // that needs an operator: ERROR_AUTH, ERROR_SCHEMA, ERROR_READ_ONLY or ERROR_USAGE. Reconnecting always continues,
+    // to survive a failover. first: no connection was ever established (a start with a wrong URL should fail, not
+    // wait). ERROR_USAGE means an invalid URL, or a pooler where a session is needed.
     void (*on_down)(void *arg, struct db_conn *conn, const struct error *error, bool first);
     void (*on_notify)(void *arg, const char *channel, const char *payload);
 };

@@ -1,5 +1,4 @@
-// db_conn_inside: what db_conn.c (a connection's life) and db_setup.c (what it is before its owner gets it) share.
-// No other file includes it.
+// db_conn_inside: private declarations shared by db_conn.c and db_setup.c.
 #pragma once
 #include "common/base/backoff.h"
 #include "common/db/db_batch.h"
@@ -16,10 +15,10 @@ enum conn_state { STATE_WAITING, STATE_STARTING, STATE_CONNECTING, STATE_SETTING
 
 struct db_conn {
     uv_loop_t *loop;
-    struct db_conn_options options; // url is owned, and the one that is used; direct_url is only there or not
+    struct db_conn_options options; // url is owned and is the URL in use; direct_url is only tested for NULL
     struct db_target *target;
     bool pooled;        // each transaction may run in another server process: nothing may outlive it
-    char *settings_sql; // of the session; pooled: of each batch. NULL until the set-up knows
+    char *settings_sql; // run per session, or per batch if pooled; NULL before the set-up
     int server_pid;     // the process that answered first
     struct db_witness *witness;
     enum conn_state state;
@@ -27,17 +26,17 @@ struct db_conn {
     struct watch *watch;
     uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: the next deadline
     uv_timer_t keepalive;
-    uv_idle_t soon;        // delivers what may not be called from inside a call
+    uv_idle_t soon;        // runs deferred callbacks
     uint64_t timer_due_ms; // of the deadline that the timer is set for
     struct backoff backoff;
     struct db_batch_list in_flight;
-    struct db_batch_list failed; // their callbacks are owed
+    struct db_batch_list failed; // their callbacks are pending
     struct db_prepared_set prepared;
     uint64_t up_since_ms;
     uint64_t answered_ms;
     uint64_t sent_ms;
     bool ever_up;
-    struct error refused;      // a statement, for a reason that makes this connection of no use; NONE: none was
+    struct error refused;      // a statement error that makes the connection unusable, or ERROR_NONE
     struct error refusal_told; // the last one that was logged
     struct error fatal_notice; // a FATAL message that came between batches: the reason for the loss that follows
     // The pending call of on_down.
@@ -48,7 +47,7 @@ struct db_conn {
     void *closed_arg;
 };
 
-void db_conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; why may live in what is freed
+void db_conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; copies why first
 void db_conn_is_set_up(struct db_conn *conn);                     // the set-up's end
 
 // ---- db_setup.c

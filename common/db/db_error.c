@@ -1,7 +1,7 @@
 #include "common/db/db_error.h"
 #include <string.h>
 
-// Where the fault lies with the system, so that no row is blamed for it.
+// Classes of system faults. They never count against a row.
 static const char *const system_classes[] = {
     "08", // connection
     "25", // transaction state: read-only standby, idle in transaction
@@ -51,7 +51,7 @@ void db_error_from_result(const PGresult *result, struct error *ret_error) {
     const char *text = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
     const char *severity = PQresultErrorField(result, PG_DIAG_SEVERITY_NONLOCALIZED);
     if (!sqlstate || strlen(sqlstate) != 5) {
-        // Made by libpq itself: the connection is gone or out of step. Its first line says what; the rest is advice.
+        // The error comes from libpq: the connection is lost or out of sync. Only the first line gives the cause.
         const char *message = PQresultErrorMessage(result);
         int length = message ? (int)strcspn(message, "\n") : 0;
         if (length) {
@@ -85,7 +85,7 @@ static const char *sqlstate_find(const char *line, const char *end) {
     return NULL;
 }
 
-// libpq tells the SQLSTATE of a refused connection only inside its text, and only with PQERRORS_VERBOSE:
+// libpq reports the SQLSTATE of a refused connection only inside its text, and only with PQERRORS_VERBOSE:
 //   connection to server at "127.0.0.1", port 5432 failed: FATAL:  28P01: password authentication failed for user "a"
 //   LOCATION:  auth_failed, auth.c:330
 // One paragraph for each address that was tried, each with advice on further lines. The last with an SQLSTATE counts,
@@ -102,7 +102,7 @@ void db_error_from_conn(const PGconn *conn, struct error *ret_error) {
         line = *end ? end + 1 : end;
     }
     if (!best_state && best && has_prefix(best, "invalid ")) {
-        // A parameter that libpq looks at when it connects: no server was asked. What it quotes may be half a password.
+        // libpq rejected a parameter before contacting a server. The quoted value may be part of a password.
         int length = (int)strcspn(best, memchr(best, '@', strcspn(best, "\n")) ? "\"\n" : "\n");
         error_set(ret_error, ERROR_USAGE, "the database URL cannot be used: %.*s", length, best);
         return;
@@ -132,7 +132,7 @@ bool db_error_is_system(const struct error *error) {
     return false;
 }
 
-// Rights, tables and columns of ours, and whether writes are taken.
+// Missing privileges or objects, and read-only transactions.
 static const char *const lasting_states[] = {"25006", "3F000", "42501", "42703", "42883", "42P01"};
 
 bool db_error_is_lasting(const struct error *error) {

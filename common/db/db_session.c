@@ -2,13 +2,13 @@
 #include "common/base/buffer.h"
 #include <string.h>
 
-// The isolation's name differs where it has to be set inside the transaction: there it must be what the pooler's
-// sessions have by default already (the set-up looks), else PostgreSQL refuses (a query has been made), which is better
-// than a wrong isolation. default_transaction_read_only is left alone: administrators and providers set it on purpose.
+// Inside a transaction, the isolation setting has a different name, and PostgreSQL refuses to change it after the first
+// query. So behind a pooler it must already be the default, which the set-up checks. An error is better than a wrong
+// isolation level. default_transaction_read_only is left alone: administrators and providers set it on purpose.
 static const struct {
     const char *name;
     const char *pooled_name; // NULL: has no meaning inside a transaction
-    const char *value;       // NULL: from the options; a value that the options do not have is left as it is
+    const char *value;       // NULL: taken from the options, or unchanged if they do not set it
 } settings[] = {
     {"default_transaction_isolation", "transaction_isolation", "read committed"},
     {"synchronous_commit", "synchronous_commit", "on"},
@@ -31,14 +31,14 @@ static const struct {
     {"application_name", "application_name", NULL},
 };
 
-// False: the options have none.
+// Returns false if the options do not set this value.
 static bool append_value(struct buffer *sql, const struct db_conn_options *options, const char *name) {
     if (strcmp(name, "application_name") != 0) {
         buffer_format(sql, "%u",
                       strcmp(name, "statement_timeout") == 0 ? options->statement_timeout_ms
                                                              : options->idle_session_timeout_ms);
     } else if (options->application_name) {
-        buffer_text(sql, options->application_name); // one of ours: nothing to quote
+        buffer_text(sql, options->application_name); // our own constant; needs no quoting
     }
     return strcmp(name, "application_name") != 0 || options->application_name;
 }
@@ -55,7 +55,7 @@ char *db_session_settings_sql(const struct db_conn_options *options, bool pooled
                       settings[i].value ? settings[i].value : buffer_cstr(&value), pooled ? "true" : "false");
     }
     buffer_free(&value);
-    // Of 17, and an error before. Each of our transactions is bounded by the timeouts above.
+    // This setting exists since PostgreSQL 17. Each of our transactions is bounded by the timeouts above.
     buffer_format(
         &sql,
         ", case when pg_catalog.current_setting('server_version_num')::int OPERATOR(pg_catalog.>=) 170000 then "

@@ -2,5 +2,5 @@
 #pragma once
 #include "common/db/db_conn.h"
 
-// One SELECT that makes the settings: for the session, or pooled: for the transaction. Returns owned.
+// Returns an owned SELECT that applies the settings to the session or, if pooled, to the transaction.
 char *db_session_settings_sql(const struct db_conn_options *options, bool pooled);

@@ -1,13 +1,11 @@
-// The happy path: one batch looks at what is there, and leaves nothing behind: the server's process, whether it takes
-// what we need, whether the schema is ours and fits. Then a session is set up (settings, LISTEN), or, behind a
-// transaction pooler, nothing at all: each batch brings its settings.
+// The happy path: one batch without side effects reads the backend's pid, whether the server allows writes, and the
+// schema's owner and version. Then the session is set up (settings, LISTEN). Behind a transaction pooler, each batch
+// carries its settings instead.
 //
-// A pooler hands out numbers of its own where PostgreSQL greets with that of its process. Such a connection is taken
-// for one to a transaction pooler, where whatever is set stays behind for others. Only who needs a session, and was
-// given
-// --direct-database-url, finds out more, since a proxy that keeps a session for each client (a pooler in session mode)
-// serves as well: a second connection and this one ask in turn which process they have. If it ever is the same one, or
-// another one than before, transactions share processes.
+// A pooler reports an invented pid in the handshake. If that pid differs from the backend's, we assume a transaction
+// pooler, where session state would leak to other clients. A pooler in session mode is safe, so a connection that needs
+// a session and uses --direct-database-url tests further. It and a second connection (the witness) take turns reading
+// their backend's pid. If the pids are ever equal, or one changes, transactions share backends.
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include "common/db/db_conn_inside.h"
@@ -70,7 +68,7 @@ static void session_begin(struct db_conn *conn) {
     db_batch_add(batch, &settings, 0, NULL);
     db_batch_send(batch, SETUP_DEADLINE_MS, on_session_set, conn);
     if (conn->state != STATE_SETTING_UP) {
-        return; // that found the connection broken
+        return; // the connection broke meanwhile
     }
     batch = batch_begin(conn);
     struct db_statement statements[MAX_CHANNELS];
@@ -94,7 +92,7 @@ static void session_begin(struct db_conn *conn) {
 
 static const struct db_statement ask_pid = {NULL, "select pg_catalog.pg_backend_pid()"};
 
-// Outlives the connection that it is for until its own is closed.
+// Lives until its own connection is closed, so it may outlive the connection under test.
 struct db_witness {
     struct db_conn *of; // NULL: the result is no longer needed
     struct db_conn *conn;
@@ -123,7 +121,7 @@ static void witness_says(struct db_conn *conn, bool shared) {
         return;
     }
     error_set(&error, ERROR_USAGE,
-              "--direct-database-url leads to a transaction pooler: give an address that leads past it, since %s",
+              "--direct-database-url leads to a transaction pooler: give an address that bypasses it, since %s",
               past_it);
     db_conn_drop(conn, &error);
 }
@@ -145,7 +143,7 @@ static void on_own_pid(void *arg, const struct db_reply *reply, const struct err
     }
 }
 
-// No answer is no proof: a pooler in session mode with one server process gives it to this connection alone.
+// A missing answer proves nothing: a session pooler with one backend has none left for the witness.
 static void on_witness_pid(void *arg, const struct db_reply *reply, const struct error *error) {
     const struct db_witness *witness = arg;
     struct db_conn *conn = witness->of;
@@ -195,7 +193,7 @@ static void witness_call(struct db_conn *conn) {
                                             });
 }
 
-// ---- the look
+// ---- inspecting the server
 
 enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION };
 
@@ -236,7 +234,7 @@ static void on_looked(void *arg, const struct db_reply *reply, const struct erro
         error = *sql_error;
     }
     bool good = reply ? db_server_gives(reply->results[LOOK_SERVER], need_of(conn), &error)
-                      : checks || error_wrap(&error, "look at the server");
+                      : checks || error_wrap(&error, "inspect the server");
     if (good && checks) {
         good = schema_version_check(reply ? reply->results[LOOK_VERSION] : NULL, sql_error, &error);
     }

@@ -15,16 +15,16 @@ enum { MAX_PARAMETERS = 96, MAX_ADDRESS_BYTES = 64 };
 struct db_target {
     uv_loop_t *loop;
     struct resolver *resolver;
-    PQconninfoOption *options; // NULL: the URL cannot be read, for url_error
+    PQconninfoOption *options; // NULL: the URL is invalid; see url_error
     struct error url_error;
     struct resolver_wait *wait;
     db_target_started *started;
     void *arg;
     unsigned attempts;
 
-    // While hosts are looked up: the lists of the URL, and what they come to.
+    // Used during host lookups: the URL's lists and the resolved lists.
     char *host_list, *address_list, *port_list;
-    int index, places; // of the host; found so far
+    int index, places; // the current host; addresses found so far
     struct buffer hosts, addresses, ports;
     struct error error; // of the last host that has no address
 };
@@ -59,7 +59,7 @@ static char *list_copy(const struct db_target *target, const PQconninfoOption *d
     return memory_copy_text(given ? given : db_url_value(defaults, keyword));
 }
 
-// The item of a list with commas; "" where it has none.
+// Copies one item of a comma-separated list, or "" if it is missing.
 static void list_item(const char *list, int index, char *ret_item, size_t size) {
     for (; list && index > 0; index--) {
         list = strchr(list, ',');
@@ -78,8 +78,8 @@ static void lists_free(struct db_target *target) {
     buffer_free(&target->ports);
 }
 
-// The lists say "192.0.2.1,192.0.2.2" with hosts "db,db" (libpq wants one host for each, to check certificates
-// against); empty ones leave it to the URL.
+// The lists pair "192.0.2.1,192.0.2.2" with hosts "db,db" (libpq wants one host for each, to check certificates
+// against); if they are empty, the URL's values apply.
 static void handshake_start(struct db_target *target) {
     const char *hosts = target->places > 0 ? buffer_cstr(&target->hosts) : NULL;
     const char *addresses = hosts ? buffer_cstr(&target->addresses) : NULL;
@@ -141,7 +141,7 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
     if (error) {
         target->error = *error;
     }
-    // Each try starts with another address: a black-holed first one must not hide the second behind our timer for ever.
+    // Each attempt starts with a different address, so an unresponsive one cannot use up every timeout.
     for (size_t i = 0; answer && i < answer->count; i++) {
         const union resolver_address *address = &answer->addresses[(i + target->attempts) % answer->count];
         char text[MAX_ADDRESS_BYTES];
@@ -168,7 +168,7 @@ static bool is_name(const char *host) {
     return *host && *host != '/' && *host != '@' && !strchr(host, ':') && inet_pton(AF_INET, host, address) != 1;
 }
 
-// Goes on with the next of the list that is a name.
+// Continues with the next host name in the list.
 static void hosts_look_up(struct db_target *target) {
     for (int count = list_count(target->host_list); target->index < count; target->index++) {
         char host[NI_MAXHOST], address[MAX_ADDRESS_BYTES];

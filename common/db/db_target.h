@@ -13,7 +13,7 @@ struct db_target;
 typedef void db_target_started(void *arg, PGconn *pg, const struct error *error);
 
 struct db_target *db_target_new(uv_loop_t *loop, const char *url); // copies
-// Calls started once: from inside when no name has to be resolved, else in a later turn. One at a time.
+// Calls started once: before returning if no lookup is needed, otherwise later. Only one call may be in progress.
 void db_target_connect(struct db_target *target, db_target_started *started, void *arg);
 void db_target_cancel(struct db_target *target); // started is not called any more
 void db_target_free(struct db_target *target);   // cancels; NULL is allowed

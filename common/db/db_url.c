@@ -11,13 +11,13 @@ static const char malformed[] =
 
 // ---- the query part
 
-// "a=1&b=2" behind the first question mark; NULL: none, or that text may belong to a password.
+// Returns the text after the first question mark. NULL if it is missing or may be part of a password.
 static const char *query_of(const char *url) {
     const char *query = strchr(url, '?');
     return query && !strchr(query, '@') ? query + 1 : NULL;
 }
 
-// A word that can be shown.
+// True for a plain word that is safe to print.
 static bool is_word(const char *text, size_t length) {
     static const char letters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.";
     return length > 0 && length < NAME_BYTES && strspn(text, letters) >= length;
@@ -47,7 +47,7 @@ void url_strange_parameters(const char *url, bool (*is_known)(void *arg, const c
     }
 }
 
-// ---- PostgreSQL's
+// ---- libpq parameters
 
 const char *db_url_value(const PQconninfoOption *options, const char *keyword) {
     for (const PQconninfoOption *option = options; option && option->keyword; option++) {
@@ -60,7 +60,7 @@ const char *db_url_value(const PQconninfoOption *options, const char *keyword) {
 
 static bool is_libpqs(void *arg, const char *name, const char *value) {
     if (strcmp(name, "ssl") == 0) {
-        return strcmp(value, "true") == 0; // libpq takes this one for the sake of JDBC
+        return strcmp(value, "true") == 0; // libpq accepts this for JDBC compatibility
     }
     for (const PQconninfoOption *option = arg; option && option->keyword; option++) {
         if (strcmp(option->keyword, name) == 0) {

@@ -6,8 +6,8 @@
 // The schema's objects are found by pg_depend, which has an index for that; there may be many other tables.
 //
 // A view instead of the table would run its owner's code while the next statement is planned, so this reads the catalog
-// and raises. The owner may change whatever the schema holds, so it has to be rowbell_owner, or a role that may do
-// already what this login may do; the owner of the database is trusted by all but superusers.
+// and raises. The owner may change any object in the schema, so it has to be rowbell_owner, or a role that already has
+// this login's privileges; the owner of the database is trusted by all but superusers.
 const char schema_owner_sql[] =
     "do $$ declare found text; state text; "
     "begin "
@@ -34,7 +34,7 @@ const char schema_owner_sql[] =
     "as "
     "the owner, alter table ... disable row level security' "
     "when 'ruled' then 'rules change what statements on %s do: drop them' "
-    "else 'of another role than the schema is %s: give it back, by alter table ... owner to %3$I' end, "
+    "else 'the owner of %s differs from the schema owner: run alter table ... owner to %3$I' end, "
     "array_to_string((array_agg(f.name order by f.name))[1:4], ', ') || "
     "case when count(*) > 4 then format(' and %s more', count(*) - 4) else '' end, current_user, min(f.owner)), "
     "'55000' "
@@ -76,8 +76,8 @@ bool schema_version_check(const PGresult *result, const struct error *sql_error,
                              sql_error->text);
         }
         if (strcmp(sql_error->sqlstate, SCHEMA_IS_DISTURBED) == 0) {
-            return error_set(ret_error, ERROR_SCHEMA,
-                             "the schema rowbell was changed by somebody: %s (`rowbell doctor`)", sql_error->text);
+            return error_set(ret_error, ERROR_SCHEMA, "the schema rowbell was modified: %s (`rowbell doctor`)",
+                             sql_error->text);
         }
         if (strcmp(sql_error->sqlstate, "42501") == 0) {
             return error_set(ret_error, ERROR_SCHEMA, no_right, sql_error->text);

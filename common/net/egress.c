@@ -31,7 +31,8 @@ static const struct denied_range denied_ipv4[] = {
     {"240.0.0.0", 4, "reserved"},
 };
 
-// IANA IPv6 Special-Purpose Address Registry. What is not global unicast (2000::/3) is denied even without a row.
+// IANA IPv6 Special-Purpose Address Registry. An address outside global unicast (2000::/3) is denied even without a
+// row.
 static const struct denied_range denied_ipv6[] = {
     {"::", 128, "unspecified"},    {"::1", 128, "loopback"},
     {"64:ff9b::", 96, "NAT64"},    {"64:ff9b:1::", 48, "NAT64"},
@@ -43,7 +44,7 @@ static const struct denied_range denied_ipv6[] = {
     {"fec0::", 10, "site-local"},  {"ff00::", 8, "multicast"},
 };
 
-// IPv6 forms that carry an IPv4 address in their last four bytes and reach it: judged by that address.
+// IPv6 forms that carry an IPv4 address in their last four bytes and reach it. The IPv4 rules apply.
 static const struct embedding {
     unsigned char offset; // where `bytes` must be
     unsigned char length;

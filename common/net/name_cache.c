@@ -39,7 +39,7 @@ struct name *name_cache_find(const struct name_cache *cache, const char *host) {
     return name;
 }
 
-// One that was used since goes to the end instead.
+// Evicts an unused name. A recently used name moves to the end instead.
 static bool make_room(struct name_cache *cache) {
     struct name *name;
     struct name *next;
@@ -80,7 +80,7 @@ void name_cache_close(struct name_cache *cache) {
     *cache = (struct name_cache){0};
 }
 
-// ---- what is known
+// ---- cached answers
 
 static bool is_final(enum name_fault fault) {
     return fault == NAME_NXDOMAIN || fault == NAME_NODATA;
@@ -154,7 +154,7 @@ void name_cache_tick(struct name_cache *cache, uint64_t now_ms) {
     struct name *name;
     DL_FOREACH(cache->looking, name) {
         if (now_ms < name->since_ms + NAME_QUICK_MS) {
-            break; // they are in the order of their start
+            break; // sorted by start time
         }
         leave_quick(cache, name);
     }

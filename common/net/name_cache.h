@@ -1,14 +1,12 @@
-// name_cache: what is known of host names, and which look-ups may run now. Pure: time is given, nothing is asked here.
-// resolver.c asks.
+// name_cache: caches host names and schedules look-ups. Pure: resolver.c passes the time and sends the queries.
 //
 //   idle --name_queue--> queued --name_cache_next--> looking --name_answered, name_failed--> idle
 //
 // An answer is fresh for its TTL (5 s to 5 min). After that it is stale and looked up again; while that fails or takes
-// longer than NAME_STALE_WAIT_MS the stale answer is served, for an hour at the most, and without end for names of our
-// own servers. A fault holds for 2 s, then 4, up to 30. That a name does not exist ends a stale answer; no other fault
-// does.
+// longer than NAME_STALE_WAIT_MS the stale answer is served, for at most an hour, or indefinitely for names of our
+// own servers. A failure is cached for 2 s, then 4, up to 30. Only NXDOMAIN or NODATA discards a stale answer.
 //
-// Look-ups that stay silent must not take the turn of others. A look-up counts among the quick ones until it is
+// Unanswered look-ups must not delay others. A look-up counts as quick until it is
 // NAME_QUICK_MS old; at most NAME_QUICK_MOST are quick, so the next may start when older ones turn out to be slow.
 // Names whose last look-up failed wait in a queue of their own. Names with an answer, and our own servers, go first.
 #pragma once
@@ -21,7 +19,7 @@
 enum {
     RESOLVER_MAX_ADDRESSES = 16,
     NAME_TTL_LEAST_MS = 5000,
-    NAME_TTL_MOST_MS = 300000, // a connection is not kept longer either
+    NAME_TTL_MOST_MS = 300000, // also the maximum age of a connection
     NAME_STALE_MS = 3600000,
     NAME_STALE_WAIT_MS = 500,
     NAME_FAULT_FIRST_MS = 2000,
@@ -65,8 +63,8 @@ struct name {
     UT_hash_handle hh;
     struct name *prev, *next; // in a queue, or in `looking`
     enum name_state state;
-    bool ours;           // a server of our own: never forgotten, and its last answer serves without end
-    bool used;           // since it was last passed over for removal
+    bool ours;           // PostgreSQL or Redis: never evicted, and a stale answer stays usable
+    bool used;           // since eviction last skipped it
     bool suspect, quick; // how the look-up counts
     uint64_t since_ms;   // queued or looking
     struct resolver_answer answer;
@@ -84,15 +82,15 @@ struct name_cache {
 };
 
 struct name *name_cache_find(const struct name_cache *cache, const char *host); // NULL: unknown
-// Found or added. NULL: full of names that are being looked up.
+// Finds or adds the name. Returns NULL if the cache is full of pending look-ups.
 struct name *name_cache_add(struct name_cache *cache, const char *host);
 void name_cache_close(struct name_cache *cache);
 
 enum name_verdict name_judge(const struct name *name, uint64_t now_ms);
-// Should it be looked up, now or (used while the last fifth of its time runs) beforehand?
+// True if the name needs a look-up. A name in use is refreshed during the last fifth of its TTL.
 bool name_is_due(const struct name *name, uint64_t now_ms);
 void name_queue(struct name_cache *cache, struct name *name, uint64_t now_ms); // it must be idle
-// The next whose look-up starts now; NULL: none may.
+// Returns the next name to look up, or NULL if no look-up may start now.
 struct name *name_cache_next(struct name_cache *cache, uint64_t now_ms);
 void name_cache_tick(struct name_cache *cache, uint64_t now_ms); // quick ones become slow
 void name_answered(struct name_cache *cache, struct name *name, const struct resolver_answer *answer, uint64_t ttl_ms,

@@ -1,11 +1,11 @@
 // The happy path of a busy process is resolver_peek, which costs one hash look-up. Otherwise a query asks c-ares for
-// the IPv4 and the IPv6 addresses at once, each a half; c-ares says which sockets to watch, and gives the answers in
-// callbacks from on_readable and on_tick. When one half has addresses and the other is late, the answer is complete
-// without it.
+// the IPv4 and the IPv6 addresses in parallel (its two halves); c-ares says which sockets to watch, and gives the
+// answers in callbacks from on_readable and on_tick. When one half has addresses and the other is late, the answer is
+// complete without it.
 //
-// The failure modes are: a name server is silent (c-ares tries twice; after LOOKUP_MOST_MS the query is over for us,
-// but what still comes is kept); it answers with a fault; the servers change (resolv.conf), and then everything is
-// asked again. Waiters are called from a zero timer, so that no callback runs inside resolver_lookup.
+// The failure modes are: a name server is silent (c-ares tries twice; after LOOKUP_MOST_MS the query fails, but a late
+// answer is still cached); it answers with a fault; the servers change (resolv.conf), and then all queries are sent
+// again. Waiters are called from a zero timer, so that no callback runs inside resolver_lookup.
 #include "common/net/resolver.h"
 #include "common/base/clock.h"
 #include "common/base/closing.h"
@@ -22,7 +22,7 @@
 #include <utlist.h>
 
 enum {
-    TRY_MS = 2000, // then another try, of twice the time
+    TRY_MS = 2000, // the second try waits twice as long
     TRIES = 2,
     LOOKUP_MOST_MS = 6000,
     HALF_MS = 100, // after one half has addresses
@@ -41,7 +41,7 @@ struct half {
     struct query *query;
     int family;
     enum channel channel;
-    bool pending, unasked; // unasked: its channel went away
+    bool pending, unasked; // unasked: its channel was closed
     int status;
     uint64_t ttl_ms;
     struct resolver_answer answer;
@@ -50,7 +50,7 @@ struct half {
 struct query {
     struct resolver *resolver;
     struct query *prev, *next;
-    struct name *name;          // NULL: given up, but an answer is still welcome
+    struct name *name;          // NULL: timed out, but a late answer is still cached
     uint64_t began_ms, half_ms; // half_ms: when the first half had addresses
     int pending;
     struct half halves[2];
@@ -77,7 +77,7 @@ struct watch {
 
 struct channel_of {
     struct resolver *resolver;
-    ares_channel ares; // NULL: none could be made
+    ares_channel ares; // NULL: creation failed
 };
 
 struct resolver {
@@ -131,7 +131,7 @@ static void wait_answer(struct resolver_wait *wait, const struct resolver_answer
     wait_end(wait);
 }
 
-// Answers those whose name is known by now, or given up.
+// Completes the waits whose look-up has succeeded or failed.
 static void waits_settle(struct resolver *resolver, uint64_t now_ms) {
     struct resolver_wait *wait;
     struct resolver_wait *next;
@@ -172,7 +172,7 @@ static enum name_fault fault_of(int status) {
     return NAME_FAILED;
 }
 
-// Of two halves without an address the one that says more: a fault rather than "no address".
+// Returns the more specific failure of the two halves. "No address" is the least specific.
 static enum name_fault query_fault(const struct query *query) {
     int first = query->halves[0].status, second = query->halves[1].status;
     return fault_of(first == ARES_ENODATA || (first == ARES_ENOTFOUND && second != ARES_ENODATA) ? second : first);
@@ -185,20 +185,20 @@ static void query_give_up(struct query *query, enum name_fault fault, uint64_t n
     query->name = NULL;
 }
 
-// Hands over what there is.
+// Stores the results received so far in the cache.
 static void query_settle(struct query *query, uint64_t now_ms) {
     struct resolver *resolver = query->resolver;
-    struct resolver_answer all = {0};
+    struct resolver_answer merged = {0};
     uint64_t ttl_ms = UINT64_MAX;
     for (int i = 0; i < 2; i++) {
         const struct half *half = &query->halves[i];
         if (half->pending || half->status != ARES_SUCCESS) {
             continue;
         }
-        // An answer of many IPv4 addresses leaves room for half as many others.
+        // IPv4 addresses may fill only three quarters of the answer, to leave room for IPv6.
         size_t most = i == 0 ? RESOLVER_MAX_ADDRESSES * 3 / 4 : RESOLVER_MAX_ADDRESSES;
-        for (size_t j = 0; j < half->answer.count && all.count < most; j++) {
-            all.addresses[all.count++] = half->answer.addresses[j];
+        for (size_t j = 0; j < half->answer.count && merged.count < most; j++) {
+            merged.addresses[merged.count++] = half->answer.addresses[j];
         }
         ttl_ms = half->ttl_ms < ttl_ms ? half->ttl_ms : ttl_ms;
     }
@@ -207,10 +207,10 @@ static void query_settle(struct query *query, uint64_t now_ms) {
     if (!name && (late = name_cache_find(&resolver->cache, query->host)) && late->state == NAME_LOOKING) {
         late = NULL; // another query has it now
     }
-    if (all.count == 0 && name) {
+    if (merged.count == 0 && name) {
         name_failed(&resolver->cache, name, query_fault(query), now_ms);
-    } else if (all.count > 0 && (name || late)) {
-        name_answered(&resolver->cache, name ? name : late, &all, ttl_ms, now_ms);
+    } else if (merged.count > 0 && (name || late)) {
+        name_answered(&resolver->cache, name ? name : late, &merged, ttl_ms, now_ms);
     }
 }
 
@@ -239,7 +239,7 @@ static void half_read(struct half *half, const struct ares_addrinfo *found) {
     }
 }
 
-// Of c-ares. It must not ask c-ares to end channels, and it may come from inside of half_ask.
+// A c-ares callback. It must not destroy channels, and it can run inside half_ask.
 static void on_half(void *arg, int status, int timeouts, struct ares_addrinfo *found) {
     struct half *half = arg;
     struct query *query = half->query;
@@ -348,7 +348,7 @@ static void channel_open(struct resolver *resolver, enum channel which) {
     options.udp_max_queries = 64;
     mask |= ARES_OPT_UDP_MAX_QUERIES;
 #endif
-#ifdef ARES_OPT_QUERY_CACHE // ours is the one
+#ifdef ARES_OPT_QUERY_CACHE // name_cache does the caching
     mask |= ARES_OPT_QUERY_CACHE;
 #endif
     channel->resolver = resolver;
@@ -382,7 +382,7 @@ static void channels_open(struct resolver *resolver) {
     }
 }
 
-// Follows a changed resolv.conf: what is in flight is asked again, of the new servers.
+// After resolv.conf has changed, sends the pending queries to the new servers.
 static void channels_renew(struct resolver *resolver, uint64_t now_ms) {
     struct stat conf = {0};
     if (now_ms < resolver->conf_looked_ms + CONF_LOOK_MS) {
@@ -409,7 +409,7 @@ static void channels_renew(struct resolver *resolver, uint64_t now_ms) {
     }
 }
 
-// Starts what may start. Not from inside c-ares, which renewing ends.
+// Starts queued look-ups. Never call it from a c-ares callback, because it may destroy the channels.
 static void pump(struct resolver *resolver) {
     if (resolver->pumping) {
         return;
@@ -470,7 +470,7 @@ static bool parse_literal(const char *host, struct resolver_answer *ret_answer) 
     return strchr(host, ':') && uv_ip6_addr(host, 0, &ret_answer->addresses[0].v6) == 0;
 }
 
-// Addresses, and the names that RFC 6761 keeps for this machine.
+// Resolves IP literals and the localhost names of RFC 6761.
 static bool is_known(const char *host, struct resolver_answer *ret_answer) {
     static const char local[] = ".localhost";
     size_t length = strlen(host), least = sizeof local - 1;
@@ -483,7 +483,7 @@ static bool is_known(const char *host, struct resolver_answer *ret_answer) {
     return true;
 }
 
-// The name, asked for if it is due; NULL and the fault when it cannot be.
+// Returns the cache entry and queues a look-up if one is due. On failure, returns NULL and sets the fault.
 static struct name *name_want(struct resolver *resolver, const char *host, bool ours, enum name_fault *ret_fault) {
     size_t length = strlen(host);
     *ret_fault = NAME_INVALID;
@@ -580,7 +580,7 @@ unsigned resolver_wait_ms(struct resolver *resolver, const char *host) {
                                         : ASK_AGAIN_MOST_MS;
 }
 
-// ---- its life
+// ---- life cycle
 
 bool resolver_set_servers(const char *servers, struct error *ret_error) {
     ares_channel ares;
@@ -599,7 +599,7 @@ bool resolver_set_servers(const char *servers, struct error *ret_error) {
     if (!good) {
         return error_set(ret_error, ERROR_USAGE,
                          "\"%.200s\" is not a list of name servers: ADDRESS or ADDRESS:PORT, "
-                         "with commas between",
+                         "separated by commas",
                          servers);
     }
     given_servers = memory_copy_text(servers);
@@ -610,7 +610,7 @@ struct resolver *resolver_get(uv_loop_t *loop) {
     struct resolver *resolver;
     LL_SEARCH_SCALAR(resolvers, resolver, loop, loop);
     if (!resolver) {
-        ares_library_init(ARES_LIB_INIT_ALL); // counts, and on Linux does nothing else
+        ares_library_init(ARES_LIB_INIT_ALL); // on Linux this only counts references
         resolver = memory_alloc(sizeof *resolver);
         resolver->loop = loop;
         uv_timer_init(loop, &resolver->tick);

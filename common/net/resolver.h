@@ -1,5 +1,6 @@
-// resolver: names to addresses by c-ares on the loop, for endpoints, Redis and PostgreSQL alike. No thread waits for a
-// name server, and no name for another. For caching and the order of lookups, see common/net/name_cache.h.
+// resolver: resolves names with c-ares on the loop, for endpoints, Redis and PostgreSQL alike. No thread waits for a
+// name server, and a slow name does not delay others. For caching and the order of lookups, see
+// common/net/name_cache.h.
 //
 // One resolver for each loop, shared by all its users.
 #pragma once
@@ -18,11 +19,11 @@ typedef void resolver_done(void *arg, const struct resolver_answer *answer, cons
 // made from now on.
 bool resolver_set_servers(const char *servers, struct error *ret_error);
 
-struct resolver *resolver_get(uv_loop_t *loop);   // made when it is the first
+struct resolver *resolver_get(uv_loop_t *loop);   // the first call creates it
 void resolver_release(struct resolver *resolver); // waits of this user must have ended. NULL is allowed
 
-// Addresses too ("::1", "127.0.0.1"). ours: the host of a server of our own, an operator's choice. done is called
-// exactly once, never from inside, unless it is cancelled; the wait is gone then.
+// Also accepts IP literals. ours: the host is a server configured by the operator. Unless the wait is cancelled, done
+// is called exactly once, after this call returns. The wait is invalid afterwards.
 struct resolver_wait *resolver_lookup(struct resolver *resolver, const char *host, bool ours, resolver_done *done,
                                       void *arg);
 void resolver_cancel(struct resolver_wait *wait); // NULL is allowed

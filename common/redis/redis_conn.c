@@ -36,7 +36,7 @@ enum {
     BACKOFF_FIRST_MS = 100,
     BACKOFF_MOST_MS = 5000,
     STEADY_MS = 5000,
-    UNANSWERED_MOST = 1000, // publishes; more means that Redis does not keep up, and the log is there
+    UNANSWERED_MOST = 1000, // publishes; beyond this Redis is too slow, and gateways use the log
     DEFAULT_PORT = 6379,
 };
 
@@ -79,7 +79,7 @@ struct redis_conn {
     unsigned attempts;
     unsigned unanswered;
     struct ssl_st *tls; // the context's; NULL: none
-    bool sent_wrong;    // the context that is going got what the guard refused
+    bool sent_wrong;    // the guard rejected a reply on the closing context
     uint64_t read_ms;   // when the last byte came
     uint64_t pinged_ms; // 0: no PING since then
     uint64_t up_since_ms;
@@ -290,13 +290,13 @@ static void ping_send(struct redis_conn *conn) {
 }
 
 static void on_pong(redisAsyncContext *context, void *reply, void *arg) {
-    // The bytes were what mattered.
+    // Receiving the reply is enough.
 }
 
 static void timer_start(struct redis_conn *conn, uint64_t in_ms);
 
-// Silence: a PING, and after DEAD_MS without a byte the link is given up. Counted from the PING, so that a process that
-// was stopped for a while asks first.
+// Sends a PING on a silent link, and drops the link after DEAD_MS without a reply. The time counts from the PING, so a
+// process that was suspended does not drop a healthy link.
 static void silence_check(struct redis_conn *conn) {
     uint64_t now = clock_ms();
     uint64_t ping_ms = conn->options.channel ? SUBSCRIBER_PING_MS : PUBLISHER_PING_MS;
@@ -364,7 +364,7 @@ static void context_error(const redisAsyncContext *context, struct error *ret_er
         return;
     }
     if (conn && conn->sent_wrong) {
-        text = "Redis sent what nobody asked for";
+        text = "Redis sent an unexpected reply";
     } else if (code == REDIS_ERR_OTHER && text && *text) {
         text = error_word(text, word);
     }
@@ -393,7 +393,7 @@ static void refused(struct redis_conn *conn, const char *command, const redisRep
     conn_drop(conn, &error);
 }
 
-// True when the reply is one that the connection in ac->data may go on with.
+// Returns the context's connection if it can continue after this reply, otherwise NULL.
 static struct redis_conn *reply_owner(redisAsyncContext *context, const redisReply *reply, const char *command) {
     struct redis_conn *conn = context->data;
     if (!conn || !reply) {
@@ -479,7 +479,7 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
     conn->state = STATE_CONNECTING;
     redisAsyncContext *context = redisAsyncConnect(ip, conn->address.port);
     if (!context || context->err) {
-        error_set(&error, ERROR_CONNECT, "%s", context ? context->errstr : "hiredis has no memory");
+        error_set(&error, ERROR_CONNECT, "%s", context ? context->errstr : "hiredis is out of memory");
         if (context) {
             redisAsyncFree(context);
         }
@@ -505,7 +505,7 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
     redisAsyncSetDisconnectCallback(context, on_disconnected);
     redisAsyncSetConnectCallback(context, on_connected); // adds the write event that reports the connect
     if (!greeting_send(conn)) {
-        error_set(&error, ERROR_CONNECT, "hiredis has no memory");
+        error_set(&error, ERROR_CONNECT, "hiredis is out of memory");
         conn_drop(conn, &error);
     }
 }
@@ -622,7 +622,7 @@ void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), voi
     closing_done(closing);
 }
 
-// ---- a new one, and its use
+// ---- creation and use
 
 struct redis_conn *redis_conn_new(uv_loop_t *loop, const struct redis_conn_options *options) {
     struct redis_conn *conn = memory_alloc(sizeof *conn);

@@ -1,7 +1,7 @@
-// redis_conn: one Redis connection on a libuv loop (hiredis async with our own adapter) that comes back by itself, with
-// a timeout on everything and a PING when nothing arrives. Either a publisher or a subscriber. Losing it is never an
-// error for the caller: Redis is fast, the log is complete (docs/guarantees.md, G9). Redis is no trusted party: what it
-// sends is bounded (redis_guard), and what it says of an error is not repeated where it may quote what we sent.
+// redis_conn: one Redis connection on a libuv loop (hiredis async with our own adapter) that reconnects automatically,
+// with a timeout on everything and a PING when nothing arrives. Either a publisher or a subscriber. Losing it is never
+// an error for the caller: Redis is fast, the log is complete (docs/guarantees.md, G9). Redis is not trusted:
+// redis_guard limits its replies, and error texts that may quote our commands are not repeated.
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>
@@ -26,5 +26,5 @@ bool redis_conn_is_up(const struct redis_conn *conn);
 // Sent if up, else dropped: true when it was handed to the socket.
 bool redis_conn_publish(struct redis_conn *conn, const char *channel, const char *bytes, size_t length);
 void redis_conn_reset(struct redis_conn *conn,
-                      const char *reason); // reconnect: a link that is alive and delivers nothing
+                      const char *reason); // reconnects; for an open link that delivers nothing
 void redis_conn_close(struct redis_conn *conn, void (*on_closed)(void *arg), void *arg); // NULL conn is allowed

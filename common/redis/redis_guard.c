@@ -3,7 +3,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-enum { READ_BYTES = 16384 }; // that hiredis takes at once
+enum { READ_BYTES = 16384 }; // the size of one read by hiredis
 
 static bool is_text(const char *text, size_t length, const char *expected) {
     return length == strlen(expected) && memcmp(text, expected, length) == 0;
@@ -24,7 +24,7 @@ static bool part_fits(const struct redis_guard *guard, const redisReadTask *task
     }
 }
 
-// Whether a reply, or a part of one, may be made. text: of a string, else NULL; elements: of an array, else 0.
+// True if this reply or element is allowed. text is NULL except for strings; elements is 0 except for arrays.
 static bool fits(const redisReadTask *task, const char *text, size_t length, size_t elements) {
     struct redis_guard *guard = task->privdata;
     bool array = task->type == REDIS_REPLY_ARRAY;
@@ -43,31 +43,31 @@ static bool fits(const redisReadTask *task, const char *text, size_t length, siz
     return good;
 }
 
-static const redisReplyObjectFunctions *those(const redisReadTask *task) {
-    return ((const struct redis_guard *)task->privdata)->those;
+static const redisReplyObjectFunctions *defaults(const redisReadTask *task) {
+    return ((const struct redis_guard *)task->privdata)->defaults;
 }
 
 // NULL makes hiredis close the connection.
 static void *create_string(const redisReadTask *task, char *text, size_t length) {
     return fits(task, task->type == REDIS_REPLY_STRING ? text : NULL, length, 0)
-               ? those(task)->createString(task, text, length)
+               ? defaults(task)->createString(task, text, length)
                : NULL;
 }
 
 static void *create_integer(const redisReadTask *task, long long value) {
-    return fits(task, NULL, 0, 0) ? those(task)->createInteger(task, value) : NULL;
+    return fits(task, NULL, 0, 0) ? defaults(task)->createInteger(task, value) : NULL;
 }
 
 static void *create_nil(const redisReadTask *task) {
-    return fits(task, NULL, 0, 0) ? those(task)->createNil(task) : NULL;
+    return fits(task, NULL, 0, 0) ? defaults(task)->createNil(task) : NULL;
 }
 
 #if HIREDIS_MAJOR >= 1
 static void *create_array(const redisReadTask *task, size_t elements) {
-    return fits(task, NULL, 0, (size_t)elements) ? those(task)->createArray(task, elements) : NULL;
+    return fits(task, NULL, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : NULL;
 }
 
-// Of protocol version 3, which is not asked for.
+// RESP3 types. We never request that protocol.
 static void *create_double(const redisReadTask *task, double value, char *text, size_t length) {
     return NULL;
 }
@@ -77,13 +77,13 @@ static void *create_bool(const redisReadTask *task, int value) {
 }
 #else
 static void *create_array(const redisReadTask *task, int elements) {
-    return fits(task, NULL, 0, (size_t)elements) ? those(task)->createArray(task, elements) : NULL;
+    return fits(task, NULL, 0, (size_t)elements) ? defaults(task)->createArray(task, elements) : NULL;
 }
 #endif
 
 void redis_guard_attach(struct redis_guard *guard, redisAsyncContext *context, const char *channel) {
     redisReader *reader = context->c.reader;
-    *guard = (struct redis_guard){.context = context, .those = reader->fn, .channel = channel};
+    *guard = (struct redis_guard){.context = context, .defaults = reader->fn, .channel = channel};
     guard->functions = *reader->fn;
     guard->functions.createString = create_string;
     guard->functions.createArray = create_array;

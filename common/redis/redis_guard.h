@@ -1,6 +1,6 @@
-// redis_guard: what hiredis would believe of a Redis, bounded. hiredis ends the process by an assertion when a reply
-// comes that nobody asked for or that has another form, and takes arrays and texts of any size. A guard lets through
-// only what this client can get: one reply to each command, and to a subscriber messages of its channel.
+// redis_guard: validates replies before hiredis handles them. hiredis aborts on an unexpected or malformed reply, and
+// accepts arrays and strings of any size. The guard allows only one reply per command and, for a subscriber, messages
+// on its channel.
 #pragma once
 #include <hiredis/async.h>
 #include <stdbool.h>
@@ -11,10 +11,10 @@ enum { REDIS_REPLY_MAX_BYTES = 2 << 20 };
 struct redis_guard {
     redisAsyncContext *context;
     redisReplyObjectFunctions functions;
-    const redisReplyObjectFunctions *those; // of hiredis
-    const char *channel;                    // view; NULL: not a subscriber
-    size_t unfinished;                      // bytes since the last whole reply
-    bool refused;                           // it sent what is not let through: the connection ends
+    const redisReplyObjectFunctions *defaults; // hiredis's own functions
+    const char *channel;                       // view; NULL: not a subscriber
+    size_t unfinished;                         // bytes since the last whole reply
+    bool refused;                              // a reply was rejected, so the connection ends
 };
 
 // For a context that has read nothing yet. The guard lives as long as the context; the channel too.

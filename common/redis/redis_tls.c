@@ -11,7 +11,7 @@ bool redis_tls_is_possible(struct error *ret_error) {
     return true;
 }
 
-// hiredis verifies the chain and no name (its option for that is of 1.5): so the handle is ours.
+// Before version 1.5, hiredis verifies the chain but not the host name, so we create the handle ourselves.
 static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_error) {
     unsigned char address[sizeof(struct in6_addr)];
     bool is_address = inet_pton(AF_INET, host, address) == 1 || inet_pton(AF_INET6, host, address) == 1;
@@ -34,7 +34,7 @@ static SSL *handle_new(const char *host, const char *ca_file, struct error *ret_
         ssl = NULL;
         const char *reason = ERR_reason_error_string(ERR_get_error());
         error_set(ret_error, ERROR_CONNECT, "prepare TLS%s%s: %s", ca_file ? " with " : "", ca_file ? ca_file : "",
-                  reason ? reason : "OpenSSL says no reason");
+                  reason ? reason : "OpenSSL gave no reason");
         ERR_clear_error();
     }
     SSL_CTX_free(context); // the handle keeps it

@@ -93,7 +93,7 @@ void stream_keys_clear(struct stream_keys *keys) {
 
 static void signature_of(const struct stream_key *key, const char *channel, const char *bytes, size_t length,
                          unsigned char ret_signature[SIGNATURE_BYTES]) {
-    static EVP_MAC_CTX *mac; // made once: to find the algorithm costs more than to use it
+    static EVP_MAC_CTX *mac; // created once, because fetching the algorithm is slow
     unsigned char digest[EVP_MAX_MD_SIZE];
     size_t size = 0;
     if (!mac) {
@@ -172,7 +172,7 @@ struct reader {
     const char *end;
 };
 
-// A plain decimal number and the byte behind it.
+// Reads a decimal number and the delimiter after it.
 static bool read_number(struct reader *reader, char end, int64_t *ret_number) {
     int64_t number = 0;
     const char *start = reader->at;
@@ -200,7 +200,7 @@ static bool unescape(char letter, char *ret_byte) {
     return false;
 }
 
-// Undoes the escapes where they stand (the text only gets shorter) and puts a NUL in the place of `end`.
+// Unescapes the field in place (it can only get shorter) and replaces `end` with NUL.
 static bool read_field(struct reader *reader, char end, const char **ret_text) {
     char *start = reader->at;
     char *out = start;

@@ -7,8 +7,8 @@
 //
 // Entry i has position first + i; the predecessor of the first is prev. At most STREAM_MESSAGE_MAX_ENTRIES entries.
 //
-// Redis is no trusted party. The signature is HMAC-SHA-256 (RFC 2104) over "rowbell-stream 2\n<channel>\n" and all that
-// follows the first line, the leftmost 128 bits, in lower-case hex: a message counts for one stream of one
+// Redis is not trusted. The signature is HMAC-SHA-256 (RFC 2104) over "rowbell-stream 2\n<channel>\n" and all that
+// follows the first line, the leftmost 128 bits, in lower-case hex: a message is valid for one stream of one
 // installation. The keys are in rowbell.stream_keys; several are valid at a time, so that they can be rotated.
 #pragma once
 #include "common/base/buffer.h"
@@ -28,7 +28,7 @@ struct stream_key {
     unsigned char bytes[STREAM_KEY_BYTES];
 };
 
-// The keys that count now. Wipe them with stream_keys_clear.
+// The currently valid keys. Wipe them with stream_keys_clear.
 struct stream_keys {
     struct stream_key keys[STREAM_KEYS_MAX];
     int count;
@@ -56,16 +56,16 @@ bool stream_message_sign(struct buffer *buffer, const struct stream_key *key, co
 enum stream_message_fault {
     STREAM_MESSAGE_GOOD,
     STREAM_MESSAGE_TOO_LONG,
-    STREAM_MESSAGE_VERSION,   // of another version, version 1 without a signature among them
-    STREAM_MESSAGE_KEY,       // signed with a key that does not count (any more, or yet)
-    STREAM_MESSAGE_SIGNATURE, // forged, or of another stream
-    STREAM_MESSAGE_DAMAGED,   // signed, and yet it cannot be read
+    STREAM_MESSAGE_VERSION,   // another version, including the unsigned version 1
+    STREAM_MESSAGE_KEY,       // signed with an unknown or retired key
+    STREAM_MESSAGE_SIGNATURE, // forged, or meant for another stream
+    STREAM_MESSAGE_DAMAGED,   // correctly signed, but malformed
 };
 const char *stream_message_fault_name(enum stream_message_fault fault);
 
 // Checks the signature, which costs a hash, then reads the message in place (the bytes are changed: escapes are
-// undone). each is called per entry, in order; its strings are views. Before the signature has been found good it is
-// not called; when the message turns out to be damaged it may have been called for some entries.
+// undone). each is called per entry, in order; its strings are views. It is called only after the signature is
+// verified. If the message turns out to be damaged it may have been called for some entries.
 enum stream_message_fault stream_message_read(char *bytes, size_t length, const struct stream_keys *keys,
                                               const char *channel,
                                               void (*each)(void *arg, const struct stream_entry *entry), void *arg);

@@ -80,14 +80,14 @@ static void check(void *state, struct auth_request *request) {
     if (!egress_policy_lists(&method->peers, http_exchange_peer(request->exchange))) {
         auth_refuse(request, 403, "only the proxy may connect here");
     } else if (!auth_header_once(request->http, config->scopes_header, &scopes)) {
-        auth_refuse(request, 403, "the header of scopes is there twice"); // one may come from the client
+        auth_refuse(request, 403, "the scopes header is given twice"); // one may come from the client
     } else if (config->subject_header && !auth_header_once(request->http, config->subject_header, &subject)) {
-        auth_refuse(request, 403, "the header of the subject is there twice");
+        auth_refuse(request, 403, "the subject header is given twice");
     } else if (!scopes) {
         auth_refuse(request, 401, "not signed in");
     } else if (!read_scopes(scopes, config->allow_all_scopes, &grant)) {
         grant_free(&grant);
-        auth_refuse(request, 403, "the header of scopes cannot be read");
+        auth_refuse(request, 403, "the scopes header cannot be read");
     } else {
         if (subject && subject[0] != '\0') {
             grant_set_subject(&grant, "subject", subject);

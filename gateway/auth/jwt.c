@@ -151,7 +151,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
         return JWT_REFUSED;
     }
     // RFC 7515, 4.1.11: a token with unknown critical extensions must be refused.
-    *ret_problem = "the token's header has extensions that must be understood, or a kid that is no text";
+    *ret_problem = "the token's header has critical extensions, or a kid that is not a string";
     if (json_member(header, "crit") || (kid && !json_is(kid, JSON_STRING))) {
         return JWT_REFUSED;
     }
@@ -175,7 +175,7 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
         *ret_problem = "the token's key is not known";
         return JWT_UNKNOWN_KEY;
     }
-    *ret_problem = tried == 0 ? "the token's algorithm is not that of the key" : "the token's signature is wrong";
+    *ret_problem = tried == 0 ? "the token's algorithm does not match the key" : "the token's signature is wrong";
     return JWT_REFUSED;
 }
 
@@ -228,7 +228,7 @@ static const char *check_parties(const struct json_value *claims, const struct j
     const struct json_value *aud = json_member(claims, "aud");
     const char *iss = json_member_text(claims, "iss");
     if (!rules->audience && aud) {
-        return "the token has an aud, and --jwt-audience does not say which is ours";
+        return "the token has an aud, but --jwt-audience is not set";
     }
     if (rules->audience && !names_audience(aud, rules->audience)) {
         return "the token is for another audience";
@@ -276,7 +276,7 @@ static const struct json_value *find_claim(const struct json_value *claims, cons
 
 static const char *read_scopes(const struct json_value *claims, const struct jwt_rules *rules, struct grant *grant) {
     if (!grant_add_scopes(grant, find_claim(claims, rules->claim), rules->every_scope)) {
-        return "the token's claim of scopes is neither a text nor a list of texts";
+        return "the token's scopes claim is neither a string nor an array of strings";
     }
     return grant->overflow ? "the token has too many scopes" : NULL;
 }

@@ -14,7 +14,7 @@ enum { JWT_MAX_BYTES = 8192 };
 struct jwt_rules {
     const char *audience; // NULL: tokens with `aud` are refused (RFC 7519, 4.1.3)
     const char *issuer;   // NULL: any
-    const char *claim;    // its name; with a leading / a JSON Pointer (RFC 6901) such as /app_metadata/tenant
+    const char *claim;    // its name; a JSON Pointer if it starts with / (RFC 6901) such as /app_metadata/tenant
     bool every_scope;     // a scope `*` counts
     int64_t leeway_ms;    // for clocks that differ: of exp and nbf
 };

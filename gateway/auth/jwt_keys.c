@@ -157,7 +157,7 @@ static bool add_pem_block(struct jwt_keys *keys, const char *label, const unsign
             continue;
         }
         if (pem_blocks[i].is_private) {
-            return error_set(ret_error, ERROR_USAGE, "%s: only the public half belongs here", label);
+            return error_set(ret_error, ERROR_USAGE, "%s: give the public key, not the private key", label);
         }
         struct jwt_key key = {.public_key = public_key_of(label, der, length)};
         if (!key.public_key) {
@@ -192,7 +192,7 @@ bool jwt_keys_from_pem(struct jwt_keys *keys, const char *pem, size_t length, st
     ERR_clear_error();
     BIO_free(bio);
     if (read && !ended) {
-        read = error_set(ret_error, ERROR_USAGE, "a block of it is damaged");
+        read = error_set(ret_error, ERROR_USAGE, "a PEM block is damaged");
     }
     if (read && keys->count == 0) {
         read = error_set(ret_error, ERROR_USAGE, "no PUBLIC KEY and no CERTIFICATE in it");

@@ -62,7 +62,7 @@ static bool take_parameter(struct route_request *route, const char *name, const 
     if (advice) {
         struct buffer quoted = {0};
         buffer_json_string(&quoted, name, strnlen(name, 100));
-        error_set(ret_error, ERROR_USAGE, "query parameter %.200s is none of ours: %s", quoted.bytes, advice);
+        error_set(ret_error, ERROR_USAGE, "query parameter %.200s is unknown: %s", quoted.bytes, advice);
         buffer_free(&quoted);
     }
     return !advice; // parameters of other tools are ignored

@@ -222,7 +222,7 @@ static bool take_parameter(struct route_request *route, const char *name, const 
     }
     // Parameters of other tools are ignored. A misspelling of ours is refused, or the answer would come too soon.
     return !(parameter_name_near(name, "wait") || parameter_name_near(name, "for")) ||
-           error_set(ret_error, ERROR_USAGE, "unknown query parameter; known are wait, for and ticket");
+           error_set(ret_error, ERROR_USAGE, "unknown query parameter; expected one of wait, for and ticket");
 }
 
 // r2.<installation>.<transaction>.<began>.<last>.<hash>. The database checks whether it is genuine.

@@ -1,5 +1,5 @@
 -- The entries after a position that this gateway has, and whether the log still holds that position.
--- Parameters: $1 stream, $2 position, $3 most rows. Rows: at least one; without entries its columns are NULL. oldest
+-- Parameters: $1 stream, $2 position, $3 row limit. Rows: at least one; without entries its columns are NULL. oldest
 -- and newest are filled only when the position is not held. Locks: none. Index: stream_log_pkey, at most $3 + 1 rows.
 with head as (
   select coalesce((select position from rowbell.stream_log where stream_id = $1::int and position >= $2::bigint

@@ -1,4 +1,4 @@
--- Where a gateway starts that wants the newest $2 entries in its ring: the position right before them.
+-- The position just before the newest $2 entries, where a gateway starts to fill its ring.
 -- Parameters: $1 stream, $2 entries. Rows: one (the log is never empty). Locks: none.
 -- Index: stream_log_pkey, backwards, $2 + 1 entries, index only.
 select coalesce(

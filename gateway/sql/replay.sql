@@ -1,15 +1,14 @@
--- What a client that has seen position $2 missed up to $3, and whether that can be told at all: one statement, so one
--- snapshot answers both.
--- For a client that may see every scope; replay_scoped.sql is the other.
--- Parameters: $1 stream, $2 the client's position, $3 the gateway's head, $4 most rows, $5 table names or NULL for
--- all, $6 most rows looked at, $7 whether rows without a scope count. Marks (op damaged) are everybody's. Rows: at
+-- The entries after position $2 up to $3, and whether the log still covers that range, from one snapshot. For clients
+-- that may see every scope; see also replay_scoped.sql.
+-- Parameters: $1 stream, $2 the client's position, $3 the gateway's head, $4 row limit, $5 table names or NULL for
+-- all, $6 scan limit, $7 whether rows without a scope count. Marks (op damaged) go to all clients. Rows: at
 -- least one; without entries its columns are NULL. Locks: none.
--- Index: stream_log_pkey, at most $4 rows, or $6 + $4 when only some count.
+-- Index: stream_log_pkey, at most $4 rows, or $6 + $4 when filtering.
 with bounds as (
 \ir replay_bounds.sql
 )
 select bounds.holds, bounds.oldest, bounds.newest,
-       -- Only a search for some rows in a long range can look at more than it returns.
+       -- Only a filtered search in a long range can scan more rows than it returns.
        ($5::text[] is not null or not $7::boolean) and bounds.holds and exists (
          select from rowbell.stream_log
           where stream_id = $1::int and position > $2::bigint and position <= $3::bigint

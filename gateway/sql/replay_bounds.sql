@@ -1,5 +1,5 @@
--- Not a statement: what replay.sql and replay_scoped.sql must know of the log. $1 stream, $2 the client's position, $3 the gateway's
--- head. Probes, since min, max and exists may be a walk over all of it: docs/decisions/0006.
+-- A fragment of replay.sql and replay_scoped.sql: the bounds of the log. $1 stream, $2 the client's position, $3 the
+-- gateway's head. Uses index probes, because min, max and exists may scan the whole log: docs/decisions/0006.
   select coalesce((select position from rowbell.stream_log where stream_id = $1::int and position >= $2::bigint
                     order by position limit 1) = $2::bigint, false) as holds,
          (select position from rowbell.stream_log where stream_id = $1::int order by position limit 1) as oldest,

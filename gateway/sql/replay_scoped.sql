@@ -1,7 +1,7 @@
--- What a client that may see some scopes has missed: replay.sql for the scopes $7. Each is read by itself, so a quiet
--- tenant costs its own few rows, whatever others do.
--- Parameters: $1 stream, $2 the client's position, $3 the gateway's head, $4 most rows, $5 table names or NULL for
--- all, $6 most rows looked at in all, $7 scopes (with `*`, which is everybody's, as marks are), $8 whether rows without
+-- Like replay.sql, for a client limited to the scopes $7. Each scope is read separately, so the cost does not depend on
+-- other tenants' traffic.
+-- Parameters: $1 stream, $2 the client's position, $3 the gateway's head, $4 row limit, $5 table names or NULL for
+-- all, $6 total scan limit, $7 scopes (with `*`, which all clients receive, like marks), $8 whether rows without
 -- a scope count. Rows: at least one; without entries its columns are NULL. Locks: none.
 -- Index: stream_log_scope, at most $4 rows, or $6 + 1 with table names.
 with bounds as materialized (

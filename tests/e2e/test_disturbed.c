@@ -106,9 +106,9 @@ static const struct {
 } disturbances[] = {
     {"create rule silent as on insert to rowbell.jobs do instead nothing",
      "rules change what statements on rowbell.jobs do", "rule on a table of ours", false},
-    {"alter table rowbell.events owner to pg_monitor",
-     "of another role than the schema is rowbell.events: give it back", "belongs to another role", false},
-    {"alter view rowbell.status owner to pg_monitor", "of another role than the schema is rowbell.status: give it back",
+    {"alter table rowbell.events owner to pg_monitor", "the owner of rowbell.events differs from the schema owner: run",
+     "belongs to another role", false},
+    {"alter view rowbell.status owner to pg_monitor", "the owner of rowbell.status differs from the schema owner: run",
      "belongs to another role", false},
     {"alter table rowbell.subscriptions disable trigger all", NULL, "trigger is disabled", true},
     {"revoke insert on rowbell.events from rowbell_owner", NULL, "owner has lost rights", true},

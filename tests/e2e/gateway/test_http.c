@@ -101,7 +101,7 @@ START_TEST(starts_that_cannot_work) {
     char taken[40];
     snprintf(taken, sizeof taken, "127.0.0.1:%d", gateway.port);
     check_start(1, WITH("--auth", "none", "--listen", taken), "address already in use");
-    check_start(2, WITH("--listen", "127.0.0.1:0"), "--auth must be said");
+    check_start(2, WITH("--listen", "127.0.0.1:0"), "--auth is required");
     check_start(2, WITH("--auth", "none", "--listen", "0.0.0.0:0"), "--allow-anonymous");
     check_start(2, WITH("--auth", "none", "--listen", "localhost:80"), "--listen");
     check_start(2, WITH("--auth", "jwt"), "--auth jwt");

@@ -511,7 +511,7 @@ START_TEST(a_hostile_redis_is_left) {
     struct probe probe = {0};
     probe_start(&probe, url, wrong_answers[_i].subscriber ? "own" : NULL);
     turn_until(&probe.downs, 1, HANG_MS, "on_down");
-    ck_assert_msg(strstr(probe.down.text, "nobody asked for") || strstr(probe.down.text, "at once"), "%s",
+    ck_assert_msg(strstr(probe.down.text, "an unexpected reply") || strstr(probe.down.text, "at once"), "%s",
                   probe.down.text);
     ck_assert_int_eq(probe.messages, 0);
     probe_close(&probe);

@@ -156,7 +156,7 @@ START_TEST(keys_that_are_refused) {
         {"", jwt_keys_from_pem, "no PUBLIC KEY"},
         {"not PEM", jwt_keys_from_pem, "no PUBLIC KEY"},
         {"-----BEGIN PUBLIC KEY-----\nMAA=\n-----END PUBLIC KEY-----\n", jwt_keys_from_pem, "damaged"},
-        {"-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n", jwt_keys_from_pem, "public half"},
+        {"-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n", jwt_keys_from_pem, "give the public key"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct jwt_keys keys = {0};
