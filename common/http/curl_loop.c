@@ -1,7 +1,5 @@
-// libcurl tells which sockets to watch and when to call again (on_socket, on_set_timer); it is entered from the poll
-// and timer callbacks only, and what ended is taken after each entry (drain_messages), so that it is never entered from
-// its own callbacks. The failure mode is a socket in error: libuv stops the handle and reports a negative status;
-// the socket's owner is notified, and either closes it or waits for it again.
+// libcurl says which sockets to watch and when to call it again (on_socket, on_set_timer). Only the poll and timer
+// callbacks drive it, and drain_messages collects the results afterwards, so it is never entered recursively.
 #include "common/http/curl_loop.h"
 #include "common/base/memory.h"
 #include "common/net/socket_watch.h"
@@ -15,7 +13,7 @@
 struct curl_watch {
     struct socket_watch socket;
     struct curl_loop *owner;
-    CURL *easy;                              // whose connection it may become
+    CURL *easy;                              // the handle that opened the socket
     bool ours;                               // from curl_loop_open_socket, so curl_loop_close_socket will come
     void (*on_event)(void *arg, int events); // set by curl_loop_take; NULL: libcurl has it
     void *event_arg;
@@ -54,8 +52,7 @@ static struct curl_watch *watch_at(struct curl_loop *curl, curl_socket_t fd) {
     return (size_t)fd < curl->watch_slots ? curl->watches[fd] : NULL;
 }
 
-// Of libcurl 7.88 an address that failed leaves a handle that waits for its timer before it tries the next, which can
-// be half of its time: this makes it go on.
+// After an address fails, libcurl 7.88 may wait for half of the timeout before it tries the next. This skips the wait.
 static void wake(CURL *easy) {
     curl_easy_pause(easy, CURLPAUSE_RECV);
     curl_easy_pause(easy, CURLPAUSE_CONT);
@@ -114,7 +111,7 @@ static void drain_messages(struct curl_loop *curl) {
         if (message->msg != CURLMSG_DONE) {
             continue;
         }
-        CURLcode code = message->data.result; // the message goes with the handle
+        CURLcode code = message->data.result; // the message is freed with the handle
         void *easy_private = NULL;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&easy_private);
         curl->connected(easy_private, code);
@@ -137,7 +134,7 @@ static void on_socket_ready(struct socket_watch *socket, int events, bool failed
     drain_messages(watch->owner);
 }
 
-// ---- what libcurl asks for
+// ---- libcurl's callbacks
 
 static int on_socket(CURL *easy, curl_socket_t fd, int what, void *arg, void *socket_arg) {
     struct curl_loop *curl = arg;

@@ -1,6 +1,5 @@
-// curl_loop: libcurl makes connections (CURLOPT_CONNECT_ONLY) on a libuv loop, by one multi handle. It owns the
-// sockets: one that is connected can be taken out of libcurl's hands and watched by its new owner, and a watch
-// always ends before its descriptor.
+// curl_loop: runs one libcurl multi handle (CURLOPT_CONNECT_ONLY) on a libuv loop. It owns the sockets until a caller
+// takes a connected one. A watch always ends before its descriptor is closed.
 #pragma once
 #include <curl/curl.h>
 #include <stdbool.h>
@@ -11,10 +10,10 @@
 struct curl_loop;
 struct curl_watch; // a socket
 
-// connected gets CURLOPT_PRIVATE of a handle that has a connection, or failed to make one. The handle stays in the
-// multi handle, as libcurl wants it for as long as it is to read and write TLS, until curl_loop_remove.
+// connected receives CURLOPT_PRIVATE of a handle that connected or failed. The handle stays in the multi handle until
+// curl_loop_remove, because libcurl needs that to read and write TLS.
 struct curl_loop *curl_loop_new(uv_loop_t *loop, void (*connected)(void *easy_private, CURLcode code));
-// These start a connection, and end one. Not from inside a callback of libcurl; connected is one of ours.
+// Start and end a connection. Allowed inside connected, but not inside libcurl's own callbacks.
 void curl_loop_add(struct curl_loop *curl, CURL *easy);
 void curl_loop_remove(struct curl_loop *curl, CURL *easy);
 

@@ -40,7 +40,7 @@ static bool name_is(const struct http_answer *answer, const char *name) {
     return answer->name_length == strlen(name) && strncasecmp(answer->name, name, answer->name_length) == 0;
 }
 
-// The first of a name counts.
+// If a header repeats, the first one is used.
 static void take_value(const struct http_answer *answer, char *text, size_t size, bool *has) {
     size_t length = answer->value_length;
     if (*has || length >= sizeof answer->value || length >= size) {
@@ -57,7 +57,7 @@ static void take_value(const struct http_answer *answer, char *text, size_t size
 static int on_header_end(llhttp_t *llhttp) {
     struct http_answer *answer = llhttp->data;
     if (answer->in_body) {
-        answer->name_length = 0; // a trailer: what it says came too late (RFC 9110, 6.5.1)
+        answer->name_length = 0; // trailers are ignored (RFC 9110, 6.5.1)
     }
     if (name_is(answer, "retry-after")) {
         take_value(answer, answer->retry_after, sizeof answer->retry_after, &answer->has_retry_after);
@@ -140,7 +140,7 @@ void http_answer_close(struct http_answer *answer) {
     free(answer->llhttp);
 }
 
-// Counts what llhttp took. False: it is too much.
+// Counts the parsed bytes. Returns false above the limit.
 static bool count_bytes(struct http_answer *answer, size_t taken) {
     if (!answer->in_body) {
         return (answer->header_bytes += taken) <= HTTP_ANSWER_HEADER_MAX_BYTES;
@@ -149,7 +149,7 @@ static bool count_bytes(struct http_answer *answer, size_t taken) {
     return (answer->body_wire_bytes += taken) <= WIRE_BYTES_A_BYTE * most + HTTP_ANSWER_HEADER_MAX_BYTES;
 }
 
-// llhttp takes a bare LF behind the reason phrase for an end of its line. Others do not, and read another head.
+// llhttp accepts a bare LF after the reason phrase. Other parsers do not, so the head is ambiguous.
 static bool has_bare_lf(struct http_answer *answer, const char *bytes, size_t length) {
     for (size_t i = 0; i < length; i++) {
         if (bytes[i] == '\n' && answer->last != '\r') {
@@ -160,7 +160,7 @@ static bool has_bare_lf(struct http_answer *answer, const char *bytes, size_t le
     return false;
 }
 
-// A head is whole: that of the answer, or of an interim one, of which nothing is kept.
+// Handles a complete head. An interim (1xx) head is discarded.
 static const char *judge_head(struct http_answer *answer) {
     const llhttp_t *llhttp = answer->llhttp;
     if (llhttp->http_major != 1) {
@@ -187,7 +187,7 @@ enum http_answer_state http_answer_read(struct http_answer *answer, const char *
             return HTTP_ANSWER_CUT;
         }
         bool bare_lf = !answer->in_body && has_bare_lf(answer, bytes, taken);
-        // llhttp takes one for the end of trailers too: an answer that ends sooner than others see it end.
+        // llhttp also accepts a bare LF after trailers, which makes the end of the answer ambiguous.
         char before = taken >= 2 ? bytes[taken - 2] : answer->last;
         if (bare_lf ||
             (got == HPE_PAUSED && answer->complete && answer->in_body && answer->chunked && before != '\r')) {

@@ -1,6 +1,5 @@
-// http_answer: reads the answer to one request (HTTP/1.x) from bytes as they come, by llhttp, within limits. Pure.
-// llhttp is strict: an answer that could be read in two ways (two lengths, a bare LF in the head, a space in a name) is
-// none.
+// http_answer: parses one HTTP/1.x answer incrementally with llhttp, within size limits. Pure. It rejects ambiguous
+// answers (two lengths, a bare LF in the head, a space in a header name).
 #pragma once
 #include "common/base/buffer.h"
 #include <stdbool.h>
@@ -30,7 +29,7 @@ struct http_answer {
     struct buffer body;                    // all of it, when whole_max_bytes was set; owned
     char reason[160];                      // when BAD
 
-    // Inside.
+    // Private.
     struct llhttp__internal_s *llhttp; // owned
     size_t whole_max_bytes;
     size_t body_wire_bytes; // with the framing of chunks
@@ -40,11 +39,10 @@ struct http_answer {
     size_t name_length, value_length;
 };
 
-// A zeroed one, or one that was read before, whose memory is kept. whole_max_bytes: keep the body, up to this size;
-// 0: its head only.
+// The answer must be zeroed or previously used. whole_max_bytes: keep the body up to this size; 0: only its start.
 void http_answer_start(struct http_answer *answer, size_t whole_max_bytes);
-// To be called until it is not MORE; bytes that follow a whole answer make it one that is not keep_alive.
+// Call it while it returns MORE. Bytes after a complete answer clear keep_alive.
 enum http_answer_state http_answer_read(struct http_answer *answer, const char *bytes, size_t length);
-// The peer sends no more, while the answer is at MORE: DONE where the end of the body is that of the connection.
+// Call it if the stream ends after MORE. Returns DONE if the body is delimited by the end of the stream.
 enum http_answer_state http_answer_end(struct http_answer *answer);
 void http_answer_close(struct http_answer *answer);

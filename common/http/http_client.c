@@ -1,13 +1,10 @@
-// One call goes
+// The states of a call:
 //
 //   send --> (resolving) --> (connecting) --> exchanging --> done
 //     \__________\_______________\________________\_______> failed
 //
-// The happy path on a warm connection is: resolver_peek knows the address, the pool has a connection, the request is
-// written at once, the answer comes with the next event, and the call goes back to the free list. The failure modes
-// are: the URL or a header is refused; the name does not resolve; no address is allowed; the connection fails; the
-// deadline passes in any of the phases; the peer closes or sends what is no answer; the client closes. A request is
-// written once: a receiver may have handled one whose answer did not come.
+// With a cached address and an idle connection, the request is written inside http_client_send. A request is never
+// written twice: the receiver may have handled it even if no answer came.
 #include "common/http/http_client.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
@@ -58,7 +55,7 @@ struct call {
     char *ca_pem, *certificate_pem, *key_pem; // owned; NULL
     struct buffer request;
     size_t sent;
-    struct http_connection *connection; // NULL: none yet, or no more
+    struct http_connection *connection; // may be NULL
     bool sending_failed;                // the peer may still send an answer
     struct http_answer answer;
     struct http_outcome outcome;
@@ -77,7 +74,7 @@ struct http_client {
     struct call *failed;
     size_t in_flight;
     struct closing *closing; // set by http_client_close
-    char bytes[READ_BYTES];  // that were read last
+    char bytes[READ_BYTES];  // the read buffer of all calls
 };
 
 static double ms_since(uint64_t started_ns) {
@@ -133,7 +130,7 @@ static void call_finish(struct call *call) {
     call_release(call);
 }
 
-// Where the body is not asked for, the status is the answer: what goes wrong after it changes nothing.
+// If the caller wants no body, failures after the status are ignored.
 __attribute__((format(printf, 3, 4))) static void set_failure(struct call *call, enum http_failure failure,
                                                               const char *format, ...) {
     if (call->answer.status != 0 && call->answer.whole_max_bytes == 0) {
@@ -170,7 +167,7 @@ static void copy_facts(struct call *call) {
     memcpy(call->outcome.peer, facts->peer, sizeof facts->peer);
 }
 
-// After a failure to send, what the peer says decides: it may have answered before it closed.
+// A failed send does not end the call: the peer may have answered before it closed.
 static void send_more(struct call *call) {
     const char *error;
     size_t left = call->request.length - call->sent;
@@ -265,7 +262,7 @@ static void on_deadline(uv_timer_t *timer) {
         const struct http_connection_facts *facts = http_connection_facts(call->connection);
         const char *phase = call->answer.header_bytes > 0 ? "while the answer was read"
                             : facts->open                 ? "waiting for an answer"
-                            : facts->tcp_stands           ? "in the TLS handshake"
+                            : facts->tcp_connected        ? "in the TLS handshake"
                                                           : "connecting";
         copy_facts(call);
         set_failure(call, HTTP_TIMEOUT, "no result after %u ms, %s", call->deadline_ms, phase);
@@ -383,7 +380,7 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
     return true;
 }
 
-// The addresses are known: keeps those allowed, and goes there.
+// Drops the denied addresses, then takes or opens a connection.
 static void call_begin(struct call *call, struct resolver_answer *answer) {
     struct http_client *client = call->client;
     const char *rule = NULL;
@@ -463,7 +460,7 @@ unsigned http_client_wait_ms(struct http_client *client, const char *url) {
     struct known_url *known;
     HASH_FIND_STR(client->known_urls, url, known);
     if (!known && !http_target_parse(url, true, &target, NULL)) {
-        return 0; // the call says why
+        return 0; // http_client_send reports the error
     }
     return resolver_wait_ms(client->resolver, known ? known->target.host : target.host);
 }

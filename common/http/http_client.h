@@ -1,9 +1,7 @@
-// http_client: HTTP/1.1 requests (POST or GET) on a libuv loop. libcurl makes the connections (http_connection.h), and
-// llhttp reads the answers (http_answer.h). Names are resolved through the resolver, the addresses are judged by the
-// egress policy, pinned, and judged again when the socket is opened, so a name that answers public now and loopback
-// later is caught. No redirects, no proxies, no HTTP/2, no credentials in URLs, no hidden retry: each call is one
-// request on the wire at the most. TLS is always verified. At most 16 KiB of headers and 64 KiB of body (or what a call
-// asks for) are read; nothing is decompressed, since nothing compressed is asked for.
+// http_client: HTTP/1.1 requests (POST or GET) on a libuv loop. A name is resolved once per call, and only addresses
+// that the egress policy allows are used, so DNS rebinding has no effect. TLS is always verified. Each call sends at
+// most one request. There are no redirects, proxies, compression or HTTP/2. It reads at most 16 KiB of headers and, by
+// default, 64 KiB of body.
 #pragma once
 #include "common/base/error.h"
 #include "common/http/http_failure.h"
@@ -21,8 +19,8 @@ struct http_client;
 struct http_client_options {
     const char *user_agent;             // copied
     const struct egress_policy *egress; // keeps
-    long max_connections; // open ones, in use and idle; 0: 1,024. More than calls in flight, else none is reused
-    const char *ca_file;  // PEM; NULL: the system's. Copied
+    long max_connections;               // in use and idle; 0: 1,024. For reuse it must exceed the calls in flight
+    const char *ca_file;                // PEM; NULL: the system's. Copied
 };
 
 struct http_call {
@@ -42,8 +40,8 @@ struct http_call {
 
 struct http_outcome {
     enum http_failure failure;
-    // 0 when there was no answer. Where the body is asked for (answer_max_bytes), also set when it broke off, was
-    // malformed or did not end in time, which are failures; where it is not, they are HTTP_OK: the status came.
+    // 0 without an answer. A truncated, malformed or late body is a failure only if answer_max_bytes was set. The
+    // status is set in both cases.
     int status;
     // dns, connect and tls are how long each took, 0 on a connection that is used again; first_byte and total count
     // from http_client_send. -1: not reached.

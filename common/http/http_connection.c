@@ -1,12 +1,10 @@
-// One connection goes
+// The states of a connection:
 //
 //   connecting --> in use <--> idle --> closed
 //        \___________\____________________^
 //
-// libcurl does the first step and, for TLS, reads and writes (which ties its handle to the connection); a plain socket
-// is taken from it when it is connected. The failure modes are: no address may be reached, or none answers in time; the
-// handshake fails; the peer closes, in use (the user reads that) or while it idles (seen here at once, since an idle
-// connection is watched for reading).
+// libcurl connects. With TLS it also reads and writes, so its handle stays with the connection. An idle connection is
+// watched for reading and is closed as soon as its peer closes.
 #include "common/http/http_connection.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
@@ -27,14 +25,13 @@
 #include <utlist.h>
 
 enum {
-    // Node's servers close what idled for 5 s, and a request that crosses that close on the wire is lost: idle
-    // connections go before they do.
+    // Node's servers close an idle connection after 5 s, and a request that crosses that close fails.
     IDLE_MAX_MS = 3000,
     LIFETIME_MS = 300000, // so that a changed address is followed
     PIN_LIFETIME_S = 300, // longer than any deadline
 };
 
-// Where connections lead, while there are any.
+// A destination. It exists while it has connections.
 struct origin {
     UT_hash_handle hh;
     struct http_connection *idle; // the newest first
@@ -45,7 +42,7 @@ struct origin {
 struct http_connection {
     struct http_pool *pool;
     struct origin *origin;
-    void *user;                                      // NULL: it idles
+    void *user;                                      // NULL while idle
     struct http_connection *next_idle, *prev_idle;   // in origin
     struct http_connection *next_newer, *prev_newer; // in pool->idle
     CURL *easy;                                      // while connecting, and with TLS
@@ -63,11 +60,11 @@ struct http_pool {
     struct curl_loop *curl;
     struct http_pool_options options;
     char *ca_file;
-    char *ca_path; // the system's, as libcurl was built
+    char *ca_path; // the system's CA directory; NULL if it is not needed
     struct origin *origins;
     struct http_connection *idle; // of all origins, the oldest first
     size_t connections;
-    CURL **free_easies; // they know TLS sessions
+    CURL **free_easies; // they cache TLS sessions
     size_t free_easy_count, easy_count;
     uv_timer_t idle_timer;
 };
@@ -83,9 +80,8 @@ static int set_pem(CURL *easy, CURLoption option, const char *text) {
     return curl_easy_setopt(easy, option, text ? &blob : NULL);
 }
 
-// Many servers close without TLS's goodbye. OpenSSL 3 calls that an error, libcurl hands it on or not, by its version;
-// here it is the end of the stream. Whether the answer is whole is seen by its framing. An answer that has none ends
-// where the stream does, and what counts of it is the status.
+// Many servers close without close_notify, which OpenSSL 3 reports as an error. Treat it as the end of the stream:
+// HTTP's framing shows whether the answer is complete.
 static CURLcode set_end_of_stream(CURL *easy, void *context, void *arg) {
     SSL_CTX_set_options(context, SSL_OP_IGNORE_UNEXPECTED_EOF);
     return CURLE_OK;
@@ -107,8 +103,14 @@ static CURL *easy_new(struct http_pool *pool) {
     if (pool->ca_file) {
         curl_easy_setopt(easy, CURLOPT_CAINFO, pool->ca_file);
     }
+    // With a CA directory, libcurl parses the CA file again for every connection. The system's directory repeats the
+    // system's bundle, so it is used only if that bundle is not.
+    char *bundle = NULL;
     char *ca_path = NULL;
-    if (!pool->ca_path && curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK) {
+    curl_easy_getinfo(easy, CURLINFO_CAINFO, &bundle);
+    curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, (long)LIFETIME_MS / 1000);
+    if ((pool->ca_file || !bundle) && !pool->ca_path &&
+        curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK) {
         pool->ca_path = memory_copy_text(ca_path);
     }
     curl_easy_setopt(easy, CURLOPT_DNS_CACHE_TIMEOUT, (long)PIN_LIFETIME_S);
@@ -122,7 +124,7 @@ static CURL *easy_take(struct http_pool *pool) {
     return pool->free_easy_count > 0 ? pool->free_easies[--pool->free_easy_count] : easy_new(pool);
 }
 
-// Ends what libcurl has of the connection.
+// Detaches libcurl's handle and keeps it for reuse.
 static void easy_release(struct http_connection *connection) {
     struct http_pool *pool = connection->pool;
     if (!connection->easy) {
@@ -225,7 +227,7 @@ void http_connection_release(struct http_connection *connection, bool keep) {
 // ---- reading and writing
 
 // Translates libcurl's result of a send or a read.
-static ptrdiff_t judge_curl(struct http_connection *connection, CURLcode code, size_t count, const char **ret_error) {
+static ptrdiff_t curl_result(struct http_connection *connection, CURLcode code, size_t count, const char **ret_error) {
     if (code == CURLE_AGAIN) {
         return 0;
     }
@@ -236,7 +238,7 @@ static ptrdiff_t judge_curl(struct http_connection *connection, CURLcode code, s
     return -1;
 }
 
-static ptrdiff_t judge_socket(ssize_t count, const char **ret_error) {
+static ptrdiff_t socket_result(ssize_t count, const char **ret_error) {
     if (count > 0) {
         return count;
     }
@@ -250,23 +252,23 @@ static ptrdiff_t judge_socket(ssize_t count, const char **ret_error) {
 ptrdiff_t http_connection_send(struct http_connection *connection, const void *bytes, size_t length,
                                const char **ret_error) {
     if (!connection->easy) {
-        return judge_socket(send(curl_watch_socket(connection->watch), bytes, length, MSG_NOSIGNAL), ret_error);
+        return socket_result(send(curl_watch_socket(connection->watch), bytes, length, MSG_NOSIGNAL), ret_error);
     }
     size_t count = 0;
     CURLcode code = curl_easy_send(connection->easy, bytes, length, &count);
-    return judge_curl(connection, code, count, ret_error);
+    return curl_result(connection, code, count, ret_error);
 }
 
 ptrdiff_t http_connection_read(struct http_connection *connection, void *bytes, size_t length, const char **ret_error) {
     if (!connection->easy) {
-        return judge_socket(recv(curl_watch_socket(connection->watch), bytes, length, 0), ret_error);
+        return socket_result(recv(curl_watch_socket(connection->watch), bytes, length, 0), ret_error);
     }
     size_t count = 0;
     CURLcode code = curl_easy_recv(connection->easy, bytes, length, &count);
-    return judge_curl(connection, code, count, ret_error);
+    return curl_result(connection, code, count, ret_error);
 }
 
-// A write in a renegotiation waits for what the peer says; the socket may be written to all the while.
+// During a renegotiation a write waits for the peer. Waiting for a writable socket would spin.
 static bool waits_for_peer(const struct http_connection *connection) {
     struct curl_tlssessioninfo *tls = NULL;
     return connection->easy && curl_easy_getinfo(connection->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
@@ -278,7 +280,7 @@ void http_connection_want_write(struct http_connection *connection, bool want) {
     curl_watch_want(connection->watch, UV_READABLE | (writable ? UV_WRITABLE : 0));
 }
 
-// An idle connection has nothing to say but goodbye, or a TLS record that is not for us.
+// True if the peer has neither closed nor sent data. TLS's own messages, such as session tickets, do not count.
 static bool is_quiet(struct http_connection *connection) {
     char byte;
     const char *error;
@@ -330,11 +332,11 @@ static enum http_failure curl_failure_of(CURLcode code) {
 
 static void on_tcp(void *arg) {
     struct http_connection *connection = arg;
-    connection->facts.tcp_stands = true;
+    connection->facts.tcp_connected = true;
     connection->facts.connect_ms = ms_since(connection->began_ns);
 }
 
-// The second judgement, on the address that is really connected to.
+// Checks the egress policy again, on the address that the socket connects to.
 static curl_socket_t on_open_socket(void *arg, curlsocktype purpose, struct curl_sockaddr *address) {
     struct http_connection *connection = arg;
     const char *rule = NULL;
@@ -362,7 +364,7 @@ static void on_connected(void *easy_private, CURLcode code) {
     double took_ms = ms_since(connection->began_ns);
     read_peer(connection);
     facts->failure = curl_failure_of(code);
-    if (code == CURLE_OK && !facts->tcp_stands) {
+    if (code == CURLE_OK && !facts->tcp_connected) {
         on_tcp(connection);
     }
     curl_socket_t fd = CURL_SOCKET_BAD;
@@ -380,17 +382,17 @@ static void on_connected(void *easy_private, CURLcode code) {
         if (!connection->secure) {
             easy_release(connection);
         }
-    } else if (code == CURLE_OK) { // another handle's start, in the same entry of libcurl, found that its peer is gone
+    } else if (code == CURLE_OK) { // libcurl found it dead while starting another connection
         facts->failure = HTTP_CONNECT;
-        snprintf(facts->error, sizeof facts->error, "the connection was closed as soon as it stood");
-    } else if (connection->egress_rule && !facts->tcp_stands) {
+        snprintf(facts->error, sizeof facts->error, "the connection was closed as soon as it was opened");
+    } else if (connection->egress_rule && !facts->tcp_connected) {
         facts->failure = HTTP_EGRESS_DENIED;
         snprintf(facts->error, sizeof facts->error, "its address is %s, which deliveries may not reach",
                  connection->egress_rule);
     } else if (code == CURLE_OPERATION_TIMEDOUT) {
-        facts->failure = facts->tcp_stands ? HTTP_TLS : HTTP_CONNECT;
+        facts->failure = facts->tcp_connected ? HTTP_TLS : HTTP_CONNECT;
         snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, %s", took_ms,
-                 facts->tcp_stands ? "in the TLS handshake" : "connecting");
+                 facts->tcp_connected ? "in the TLS handshake" : "connecting");
     } else {
         snprintf(facts->error, sizeof facts->error, "%s",
                  connection->curl_error[0] ? connection->curl_error : curl_easy_strerror(code));
@@ -418,12 +420,12 @@ static void set_pins(struct http_connection *connection, const struct http_conne
     curl_easy_setopt(connection->easy, CURLOPT_RESOLVE, &connection->pins);
 }
 
-// A handle is used again for other settings.
+// Handles are reused, so every option is set each time.
 static void set_tls(CURL *easy, const struct http_pool *pool, const struct http_connect *to) {
     int failed = set_pem(easy, CURLOPT_CAINFO_BLOB, to->ca_pem);
     failed |= set_pem(easy, CURLOPT_SSLCERT_BLOB, to->certificate_pem);
     failed |= set_pem(easy, CURLOPT_SSLKEY_BLOB, to->key_pem);
-    // Trusted besides them otherwise: the system's directory.
+    // A call with its own CA must not trust the system's directory.
     failed |= curl_easy_setopt(easy, CURLOPT_CAPATH, to->ca_pem ? NULL : pool->ca_path);
     assert(!failed); // else a setting would be left out silently
 }
@@ -469,7 +471,7 @@ struct http_connection *http_pool_take(struct http_pool *pool, const struct http
             return connection;
         }
         if (origin->connections == 1) {
-            origin = NULL; // it goes with its last connection
+            origin = NULL; // it is freed with its last connection
         }
         connection_close(connection);
     }

@@ -1,6 +1,5 @@
-// http_connection: connections to HTTP servers, made by libcurl (addresses in turn, TCP, TLS, verification; at the
-// pinned addresses only, each judged by the egress policy when its socket is opened) and kept while they idle. What is
-// said on them is their user's.
+// http_connection: a pool of connections to HTTP servers. libcurl tries the given addresses, connects and does TLS. The
+// egress policy is checked before each socket is opened.
 #pragma once
 #include "common/http/http_failure.h"
 #include "common/http/http_target.h"
@@ -13,10 +12,9 @@ struct http_connection;
 
 struct http_pool_options {
     const struct egress_policy *egress; // keeps
-    size_t max_connections;             // with those that idle; one in use is never closed for it
+    size_t max_connections;             // including idle ones; only idle ones are closed to make room
     const char *ca_file;                // PEM; NULL: the system's. Copied
-    // Of a connection's user. opened: as http_pool_connect says; never from inside it. ready: events of libuv, once it
-    // is open.
+    // opened is never called inside http_pool_connect. ready reports libuv's events on an open connection.
     void (*opened)(void *user);
     void (*ready)(void *user, int events);
 };
@@ -24,32 +22,31 @@ struct http_pool_options {
 // The destination. Calls with equal destinations share connections.
 struct http_connect {
     const struct http_target *target;
-    const struct resolver_answer *addresses;        // not asked for where the host is an address
+    const struct resolver_answer *addresses;        // unused if the host is an IP address
     const char *ca_pem, *certificate_pem, *key_pem; // http_call
     unsigned connect_ms;
 };
 
 // Facts about a connection.
 struct http_connection_facts {
-    enum http_failure failure; // when it is not open and opened came
+    enum http_failure failure; // set before opened is called
     char error[256];           // one line when it failed
     char peer[64];
-    bool tcp_stands, open;
+    bool tcp_connected, open;
     double connect_ms, tls_ms; // how long each took; -1: not reached
 };
 
 struct http_pool *http_pool_new(uv_loop_t *loop, const struct http_pool_options *options);
-// One that idles, or NULL.
+// Returns an idle connection, or NULL.
 struct http_connection *http_pool_take(struct http_pool *pool, const struct http_connect *to, void *user);
-// Begins one; opened comes when it is open or failed, which the facts tell.
+// Starts to connect. opened is called on success or failure; the facts say which.
 struct http_connection *http_pool_connect(struct http_pool *pool, const struct http_connect *to, void *user);
 const struct http_connection_facts *http_connection_facts(const struct http_connection *connection);
-// Bytes sent or read; 0: not now, ready will come. -1: it is broken, or (reading) the peer closed it; *ret_error says
-// what libcurl says, "" when it is no more than closed.
+// Both return the number of bytes, 0 (try again after ready), or -1. Then *ret_error is "" if the peer only closed.
 ptrdiff_t http_connection_send(struct http_connection *connection, const void *bytes, size_t length,
                                const char **ret_error);
 ptrdiff_t http_connection_read(struct http_connection *connection, void *bytes, size_t length, const char **ret_error);
-// Right after a send. Reading is always waited for, and may be what a write of TLS waits for.
+// Call it after a send. The connection is always watched for reading.
 void http_connection_want_write(struct http_connection *connection, bool want);
 // Releases the connection, in any state. keep: leave it in the pool for the next call.
 void http_connection_release(struct http_connection *connection, bool keep);

@@ -13,7 +13,7 @@ struct http_peer {
     unsigned char key[PEER_KEY_BYTES];
     size_t held;
     struct http_peer_link *links;  // in the order of their age
-    struct http_peer *prev, *next; // of those that hold as many
+    struct http_peer *prev, *next; // peers with the same number of connections
     UT_hash_handle hh;
 };
 

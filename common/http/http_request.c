@@ -10,10 +10,9 @@
 
 #include "common/base/memory.h"
 
-// Two parsers read every request. The scanner below is strict about each byte (RFC 9112: CRLF only, no fold, no control
-// character) and knows where the head and the body end; llhttp then reads the same bytes, gives the body without its
-// framing, and has the last word on what it understands better. Where they disagree the request is refused: a request
-// that two parsers read in two ways is what smuggling is made of.
+// Two parsers read every request. The scanner below checks each byte (RFC 9112: CRLF only, no folding, no control
+// characters) and finds the ends of the head and the body. llhttp then reads the same bytes and decodes the body. If
+// they disagree, the request is refused, which prevents request smuggling.
 //
 //   LEADING -> METHOD -> TARGET -> VERSION -> (FIELD_START -> FIELD_NAME -> FIELD_VALUE)* -> head is whole
 //   body: LENGTH, or CHUNK_SIZE -> CHUNK_EXTENSION -> CHUNK_DATA -> ... -> trailer fields -> END
@@ -76,8 +75,7 @@ struct http_parser {
     char head[HTTP_HEAD_MAX_BYTES];
 };
 
-// Anything else that is a token is a method that we do not know: 501 (RFC 9110, section 15.6.2). Which of these a
-// resource has is the handler's business: 405.
+// Other methods get 501 (RFC 9110, section 15.6.2). The handler answers 405 if a resource lacks one of these.
 static const char *const known_methods[] = {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS"};
 
 static bool is_alphanumeric(unsigned char c) {
@@ -236,7 +234,7 @@ static int scan_field_value(struct http_parser *parser, char c) {
     return is_text_char((unsigned char)c) ? 0 : 400;
 }
 
-// How many of these bytes a field's name or value goes on with: most of a head is that, and read at a stretch.
+// Returns how many bytes continue the current field name or value. This is the fast path.
 static size_t scan_stretch(const struct http_parser *parser, const char *bytes, size_t length) {
     size_t count = 0;
     if (parser->scan == SCAN_FIELD_VALUE) {
@@ -447,7 +445,7 @@ static bool host_is_valid(const char *value) {
     return *value == '\0';
 }
 
-// 0, or what RFC 9112, section 6.1 and 6.3 make of a Transfer-Encoding that is not just "chunked".
+// Returns 0 for "chunked", otherwise the error status (RFC 9112, sections 6.1 and 6.3).
 static int check_transfer_encoding(const char *value) {
     if (strcasecmp(value, "chunked") == 0) {
         return 0;

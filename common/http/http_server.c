@@ -35,24 +35,22 @@
 // readers are held back by TCP. LINGERING reads and drops what the client still sends: closing with unread bytes would
 // send a reset, which can destroy the response on its way. Between requests a connection holds no parser.
 //
-// At the cap a new client gets the place of a connection that waits only for its client (a head half sent, an
-// idle keep-alive, an answer not read): the oldest of the address that holds most. So nobody is kept out by heads that
-// never end. Only when every connection is being handled does the new one get 503.
+// At the connection limit, a new client replaces a connection that is waiting for its client: the oldest one of the
+// address with the most connections. So slow clients cannot lock others out. The new client gets 503 only if every
+// connection is being handled.
 //
 // The listener is a plain socket under uv_poll instead of uv_listen, since libuv cannot pause a listener: out of
 // descriptors, it calls back in a loop for ever once its own reserve is gone.
 //
-// A connection's cost is mostly system calls. The kernel wakes us when the request is there (DEFER_S), it is read
-// at once, and only what remains open after that is watched.
+// To save system calls, a new connection is read at once (see DEFER_S) and polled only if it stays open.
 
 enum {
     MAX_CONNECTIONS = 1000,
     // Connections beyond the cap that may be held for a moment to tell them 503; the rest are just closed.
     MAX_TURNED_AWAY = 64,
     ACCEPTS_A_TURN = 64,
-    // TCP_DEFER_ACCEPT: the kernel keeps a connection that says nothing for itself for this long (the least there is),
-    // then hands it over all the same. Until then it counts in the backlog, so that has room for a crowd; past it
-    // the kernel asks with SYN cookies, which are not held back.
+    // TCP_DEFER_ACCEPT: the kernel holds a silent connection for this long before accept returns it. Such connections
+    // count in the backlog, so the backlog is large.
     DEFER_S = 1,
     BACKLOG = 4096,
     REQUEST_TIMEOUT_MS = 10000,
@@ -81,8 +79,8 @@ union peer_address {
 struct http_connection {
     struct http_server *server;
     struct http_connection *prev, *next;
-    struct http_peer_link link; // while it counts
-    uv_tcp_t *tcp;              // a block of its own, so that a taker frees it; NULL once taken
+    struct http_peer_link link; // while it counts toward the limit
+    uv_tcp_t *tcp;              // allocated separately for http_exchange_take; NULL once taken
     enum connection_state state;
     bool turned_away; // beyond the cap
     bool keep_alive;  // after the response that is written
@@ -92,7 +90,7 @@ struct http_connection {
     struct http_parser *parser; // NULL between requests
     struct buffer rest;         // pipelined bytes that wait for the response before them
     struct buffer output;       // what the socket did not take at once
-    size_t unsent;              // of it, when last looked at
+    size_t unsent;              // bytes of output left at the last check
     uv_write_t write;
     struct http_exchange exchange;
     union peer_address address;
@@ -217,7 +215,7 @@ static void parser_give_back(struct http_server *server, struct http_parser *par
 
 // ---- the end of a connection ----
 
-// It counts no more; its memory may be needed for a while.
+// Stops counting the connection toward the limit. It is freed later.
 static void connection_uncount(struct http_connection *connection) {
     struct http_server *server = connection->server;
     if (connection->link.peer) {
@@ -304,7 +302,7 @@ static void connection_refuse(struct http_connection *connection, int status) {
                        body, (size_t)length);
 }
 
-// Tells a client that waits for it to send its body. Best effort: when the socket is full the client goes on by itself.
+// Sends "100 Continue" if the client waits for it. If the write fails, the client continues after its own timeout.
 static void connection_continue(struct http_connection *connection) {
     static char line[] = "HTTP/1.1 100 Continue\r\n\r\n";
     uv_buf_t buf = uv_buf_init(line, sizeof line - 1);
@@ -349,7 +347,7 @@ static void connection_feed(struct http_connection *connection, const char *byte
     }
 }
 
-// Before the loop watches the socket: the request is mostly there.
+// Reads before polling starts, because the request has usually arrived.
 static void connection_read_first(struct http_connection *connection, int fd) {
     struct http_server *server = connection->server;
     ssize_t count = recv(fd, server->read_bytes, READ_BYTES, 0);
@@ -503,8 +501,7 @@ static void connection_expire(struct http_connection *connection) {
     }
 }
 
-// One timer for all: it looks at every connection, at most once a second. It runs on for a moment after the last one
-// has gone, since the next may come at once.
+// One timer checks all deadlines. It stops one tick after the last connection has closed.
 static void on_sweep(uv_timer_t *timer) {
     struct http_server *server = timer->data;
     uint64_t now_ms = clock_ms();
@@ -546,7 +543,7 @@ static bool waits_for_its_client(const struct http_peer_link *link) {
     return state == READING || state == WRITING || state == LINGERING;
 }
 
-// False: none that is there can be closed for a new one.
+// Returns false if the server is full and no connection can be closed.
 static bool server_make_room(struct http_server *server) {
     struct http_peer_link *victim = NULL;
     if (server->connection_count < server->max_connections) {
@@ -559,7 +556,7 @@ static bool server_make_room(struct http_server *server) {
     return victim != NULL;
 }
 
-// An address that holds half of all places makes room itself.
+// An address with more than half of the allowed connections loses its oldest waiting one.
 static void server_bound_peer(struct http_server *server, struct http_connection *connection) {
     struct http_peer_link *oldest = NULL;
     if (http_peers_held(&connection->link) > server->max_connections / 2 + 1) {
@@ -612,8 +609,8 @@ static void on_accept_pause_over(uv_timer_t *timer) {
     socket_watch_want(server->listener, UV_READABLE);
 }
 
-// No descriptor (or memory) is left. The reserve pays for accepting and closing one client, which so learns of it at
-// once; then the listener rests, without which poll would report the next client at once, for ever.
+// Out of descriptors or memory: uses the reserve descriptor to accept and close one client, then pauses the listener so
+// that the loop does not spin.
 static void listener_shed(struct http_server *server, int error) {
     uint64_t now_ms = clock_ms();
     if (server->shed_logged_ms == 0 || now_ms - server->shed_logged_ms > SHED_LOG_MS) {
@@ -632,9 +629,8 @@ static void listener_shed(struct http_server *server, int error) {
     uv_timer_start(&server->accept_pause, on_accept_pause_over, ACCEPT_PAUSE_MS, 0);
 }
 
-// How many clients can be accepted now. Asked, since an accept that finds nobody makes a socket all the same and costs
-// as much as one that does; a bounded number, so that a burst of clients does not keep those that are connected
-// waiting.
+// Returns how many clients to accept now. A failed accept costs as much as a successful one, so it asks the kernel
+// first. The upper limit keeps a burst from delaying connected clients.
 static unsigned listener_waiting(const struct http_server *server) {
     struct tcp_info info = {0};
     socklen_t size = sizeof info;
@@ -746,7 +742,7 @@ static void server_free(void *arg) {
     free(server);
 }
 
-// The timer is the last to go: connections that are being answered still need their deadlines.
+// The timers close last, because the remaining connections need their deadlines.
 static void server_free_if_done(struct http_server *server) {
     if (server->closing && !server->connections && !uv_is_closing((uv_handle_t *)&server->sweep)) {
         closing_handle(server->closing, &server->accept_pause);

@@ -10,13 +10,13 @@ enum { NAME_MOST_BYTES = 253, LABEL_MOST_BYTES = 63, PORT_MOST = 65535 };
 
 static const char letters_digits[] = "abcdefghijklmnopqrstuvwxyz0123456789";
 
-// In its usual form, which is also the one that is written here: else 127.1 and its kin would be addresses.
+// Accepts only the canonical form, and so rejects forms such as 127.1.
 static bool address_read(const char *text, int family, char *ret_text, size_t size) {
     unsigned char bytes[sizeof(struct in6_addr)];
     return inet_pton(family, text, bytes) == 1 && inet_ntop(family, bytes, ret_text, (socklen_t)size);
 }
 
-// Readers that know more forms take a name for an address when its last label is a number (080, 0x7f).
+// Some parsers treat a name as an address if its last label is a number (080, 0x7f).
 static bool is_number(const char *label) {
     const char *digits = strncmp(label, "0x", 2) == 0 ? label + 2 : label;
     return digits[strspn(digits, digits == label ? "0123456789" : "0123456789abcdef")] == '\0';

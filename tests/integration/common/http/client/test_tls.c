@@ -279,6 +279,33 @@ START_TEST(calls_with_other_certificates_share_no_connection) {
 }
 END_TEST
 
+static struct result post_to_host(const struct tls_server *tls, const char *host, struct http_call call) {
+    char url[64];
+    snprintf(url, sizeof url, "https://%s:%d/hook", host, tls->port);
+    call.url = url;
+    return post(call);
+}
+
+static const struct {
+    const char *certified, *host;
+    enum http_failure failure;
+} hosts[] = {
+    {"DNS:localhost", "localhost", HTTP_OK}, {"DNS:example.test", "localhost", HTTP_TLS},
+    {"DNS:*", "localhost", HTTP_TLS},        {"IP:127.0.0.1", "localhost", HTTP_TLS},
+    {"IP:127.0.0.2", "127.0.0.1", HTTP_TLS}, {"DNS:127.0.0.1", "127.0.0.1", HTTP_TLS},
+};
+
+START_TEST(the_certificate_must_name_the_host) {
+    struct tls_server tls;
+    tls_server_start(&tls, hosts[_i].certified);
+    start((const char *[]){"127.0.0.0/8"}, 1, tls.ca_file);
+    struct result result = post_to_host(&tls, hosts[_i].host, usual);
+    CHECK_FAILURE(result, hosts[_i].failure);
+    stop();
+    tls_server_stop(&tls);
+}
+END_TEST
+
 void tls_tests(Suite *suite) {
     TCase *tls = suite_case(suite, "tls", 20);
     tcase_add_test(tls, tls_is_verified);
@@ -289,4 +316,5 @@ void tls_tests(Suite *suite) {
     tcase_add_test(tls, tls_for_another_name_is_refused);
     tcase_add_test(tls, tls_with_a_peer_that_speaks_http_is_tls);
     tcase_add_test(tls, calls_with_other_certificates_share_no_connection);
+    tcase_add_loop_test(tls, the_certificate_must_name_the_host, 0, (int)(sizeof hosts / sizeof *hosts));
 }
