@@ -32,6 +32,7 @@ test_programs += {'http_server-integration': {
     'common/http/server/test_limits.c',
     'common/http/server/test_protocol.c',
   ),
+  'links': [declare_dependency(link_args: '-Wl,--wrap=clock_ms')],
 }}
 
 test_programs += {'resolver-integration': {

@@ -1,5 +1,6 @@
 // rowbell migrate against real databases.
 #include "tests/support/fixture.h"
+#include "tests/support/lock_queue.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -132,7 +133,7 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     for (int i = 0; i < 3; i++) {
         sql_wait(conn, 20000,
                  "select count(*) from pg_locks where relation = 'rowbell.attempts'::regclass and not granted");
-        sql_run(writer, write);
+        sql_run_behind_lock(writer, write);
     }
     daemon_wait_log(migrate, "trying again for a minute", 1000);
     sql_run(holder, "commit");

@@ -1,5 +1,6 @@
 // Tables that are published, and under which names.
 #include "tests/e2e/cli/world.h"
+#include "tests/support/lock_queue.h"
 #include <stdio.h>
 
 START_TEST(test_publish) {
@@ -86,7 +87,7 @@ START_TEST(test_publish_waits_for_a_writer_and_stops_nobody) {
         struct daemon *command = daemon_start("rowbell", (const char *const[]){commands[i], "posts", NULL});
         for (int j = 0; j < 3; j++) {
             sql_wait(conn, 20000, waits);
-            sql_run(other, "select count(*) from posts; update posts set body = 'x'");
+            sql_run_behind_lock(other, "select count(*) from posts; update posts set body = 'x'");
         }
         sql_run(writer, "commit");
         ck_assert_int_eq(daemon_wait_exit(command, 20000), 0);

@@ -1,5 +1,6 @@
 // publish and unpublish in a database that is at work: what they lock, and who waits for whom.
 #include "tests/support/fixture.h"
+#include "tests/support/lock_queue.h"
 #include <stdio.h>
 #include <string.h>
 
@@ -116,7 +117,7 @@ START_TEST(nobody_waits_behind_a_publish_that_waits) {
         char sql[200];
         snprintf(sql, sizeof sql, "select count(*) from posts; insert into posts values (%d)", i);
         wait_blocked(conn, publisher);
-        sql_run(other, sql);
+        sql_run_behind_lock(other, sql);
     }
     ck_assert(is_running(publisher));
     sql_run(writer, "commit");
@@ -136,7 +137,7 @@ START_TEST(nobody_waits_behind_an_unpublish_that_waits) {
         char sql[200];
         snprintf(sql, sizeof sql, "select count(*) from posts; insert into posts values (%d)", i);
         wait_blocked(conn, publisher);
-        sql_run(other, sql);
+        sql_run_behind_lock(other, sql);
     }
     ck_assert(is_running(publisher));
     sql_run(reader, "commit");
@@ -152,16 +153,26 @@ START_TEST(no_writer_waits_while_publish_waits_for_another_publish) {
     PGconn *conn = fresh("create table posts (id int primary key); create table others (id int primary key)");
     PGconn *first = fixture_connect(), *writer = fixture_connect();
     sql_run(first, "begin; select rowbell.publish('others')");
+    // It never queues for the advisory lock, and it gives up at its lock_timeout.
     PGconn *publisher = begin("set lock_timeout = '1500ms'", "select rowbell.publish('posts')");
-    sql_run(writer, "set lock_timeout = '200ms'");
-    for (int i = 0; is_running(publisher); i++) {
-        char sql[100];
-        snprintf(sql, sizeof sql, "insert into posts values (%d)", i);
-        sql_run(writer, sql);
+    char sql[300];
+    snprintf(sql, sizeof sql, "select count(*) from pg_locks where pid = %d and locktype = 'advisory' and not granted",
+             PQbackendPID(publisher));
+    while (is_running(publisher)) {
+        ck_assert_int_eq(sql_int(conn, sql), 0);
     }
     ck_assert_str_eq(ended(publisher), "55P03");
+    // It holds no lock against writers while it sleeps, and a write ends before it does.
+    publisher = begin("set lock_timeout = '1h'", "select rowbell.publish('posts')");
+    snprintf(sql, sizeof sql,
+             "select wait_event = 'PgSleep' and not exists (select from pg_locks l where l.pid = a.pid "
+             "and relation = 'posts'::regclass and mode <> 'AccessShareLock') from pg_stat_activity a where pid = %d",
+             PQbackendPID(publisher));
+    sql_wait(conn, HANG_MS, sql);
+    sql_run(writer, "insert into posts values (1)");
+    ck_assert(is_running(publisher));
     sql_run(first, "commit");
-    sql_run(conn, "select rowbell.publish('posts')");
+    ck_assert_str_eq(ended(publisher), "");
 }
 END_TEST
 

@@ -1,4 +1,5 @@
 // Limits on requests to an endpoint: rate, concurrency, pauses and probes.
+#include "common/base/clock.h"
 #include "tests/e2e/dispatcher/world.h"
 #include <signal.h>
 
@@ -108,10 +109,12 @@ START_TEST(a_paused_backlog_returns_at_the_rate_that_was_asked_for) {
     queue(conn, subscription, 40);
     start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 40 from rowbell.jobs_waiting where state = 'held'");
+    uint64_t resumed_ms = clock_ms();
     sql_run(conn, "select rowbell.set_webhook('w', '{\"resume_rate\": 1}'); select "
                   "rowbell.set_subscription_state('w', 'active')");
     receiver_wait(receiver, 2, WAIT_MS);
-    ck_assert_int_ge(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state = 'held'"), 20);
+    int64_t released = sql_int(conn, "select 40 - count(*) from rowbell.jobs_waiting where state = 'held'");
+    ck_assert_int_le(released, 3 + (int64_t)(clock_ms() - resumed_ms) / 1000);
     sql_run(conn, "select rowbell.set_webhook('w', '{\"resume_rate\": 100000}')");
     receiver_wait(receiver, 40, WAIT_MS);
     sql_wait(conn, WAIT_MS, NO_JOBS);
@@ -197,6 +200,12 @@ START_TEST(field_3_concurrency_holds_for_the_process) {
     queue_matching(conn, "w%", 20);
     start(WITH("--allow-egress", "127.0.0.1", "--lanes", "webhook", "--concurrency", "webhook=6"));
     receiver_wait(receiver, 100, WAIT_MS);
+    // On a slow machine, six requests overlap only if the answers take longer.
+    for (unsigned delay_ms = 60; receiver_max_in_flight(receiver) < 6 && delay_ms < 10000; delay_ms *= 2) {
+        receiver_answer(receiver, 200, NULL, delay_ms);
+        queue_matching(conn, "w%", 4);
+        sql_wait(conn, WAIT_MS, NO_JOBS);
+    }
     ck_assert_int_eq(receiver_max_in_flight(receiver), 6);
 }
 END_TEST

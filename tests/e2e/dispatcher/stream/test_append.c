@@ -61,6 +61,11 @@ END_TEST
 START_TEST(a_bad_entry_does_not_block_the_others) {
     PGconn *conn = fresh();
     sql_run(conn, "alter table rowbell.stream_log add constraint odd check (key is distinct from '5')");
+    // The job cannot use up its attempts until the test sets them to 4.
+    sql_run(
+        conn,
+        "create function stay() returns trigger language plpgsql as 'begin new.attempts := 2; return new; end';"
+        "create trigger stay before update on rowbell.jobs for each row when (new.attempts = 3) execute function stay()");
     int stream = stream_subscription(conn);
     queue(conn, stream, 10);
     struct daemon *daemon = start(sse_only);

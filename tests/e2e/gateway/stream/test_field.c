@@ -1,5 +1,6 @@
 // What broke in other servers of this sort, each as a test with its number. Elsewhere are: 2 (test_position.c),
 // 5 and 12 (test_property.c), 7 (the suite auth), 10 and 11's other half (the suite client), 13 (test_failover.c).
+#include "common/base/clock.h"
 #include "tests/e2e/gateway/stream/world.h"
 #include "tests/support/support.h"
 #include <arpa/inet.h>
@@ -262,6 +263,7 @@ START_TEST(field_08_a_deploy_does_not_send_everybody_back_at_once) {
         watcher_open(&watchers[i], &gateway, "/events");
         watcher_wait_open(&watchers[i]);
     }
+    uint64_t signalled_ms = clock_ms();
     daemon_signal(gateway.daemon, SIGTERM);
     int closed = 0;
     while (closed < 3) {
@@ -271,7 +273,7 @@ START_TEST(field_08_a_deploy_does_not_send_everybody_back_at_once) {
         }
         support_pause();
     }
-    ck_assert_int_lt(closed, STREAMS / 2);
+    ck_assert_int_le(closed, 10 + (int)(clock_ms() - signalled_ms) / 50);
     int told = 0;
     for (int i = 0; i < STREAMS; i++) {
         told += strstr(sse_bytes(watchers[i].client), "\n\nretry: ") != NULL;

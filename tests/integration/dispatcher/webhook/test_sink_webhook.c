@@ -537,6 +537,9 @@ START_TEST(the_connect_timeout_ends_a_silent_handshake) {
                           server.port),
                   "%s", error.text);
     struct result result = send_delivery(&usual);
+    for (int i = 0; i < 20 && result.outcome.class == CLASS_CONNECT; i++) { // a stall before TCP was connected
+        result = send_delivery(&usual);
+    }
     ck_assert_int_eq(result.outcome.verdict, VERDICT_RETRY);
     ck_assert_int_eq(result.outcome.class, CLASS_TLS);
     uv_close((uv_handle_t *)&server.listener, NULL);

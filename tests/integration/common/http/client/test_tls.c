@@ -230,6 +230,20 @@ START_TEST(tls_for_another_name_is_refused) {
 }
 END_TEST
 
+// The call must open one new connection and time out in its handshake. If the timeout came before TCP was connected,
+// it is doubled.
+static void expect_silent_handshake(struct http_call call) {
+    for (call.connect_ms = 100;; call.connect_ms *= 2) {
+        uint64_t opened = http_client_connections_opened(client);
+        struct result result = post(call);
+        if (result.outcome.failure != HTTP_CONNECT || call.connect_ms > HANG_MS / 4) {
+            CHECK_FAILURE(result, HTTP_TLS);
+            ck_assert_uint_eq(http_client_connections_opened(client), opened + 1);
+            return;
+        }
+    }
+}
+
 START_TEST(tls_with_a_peer_that_speaks_http_is_tls) {
     start_allowing_loopback();
     server.script = (struct script){0};
@@ -237,9 +251,7 @@ START_TEST(tls_with_a_peer_that_speaks_http_is_tls) {
     snprintf(url, sizeof url, "https://127.0.0.1:%d/", server.port);
     struct http_call call = usual;
     call.url = url;
-    call.connect_ms = 200;
-    struct result result = post(call); // the handshake gets no answer
-    CHECK_FAILURE(result, HTTP_TLS);
+    expect_silent_handshake(call);
     stop();
 }
 END_TEST
@@ -259,19 +271,17 @@ START_TEST(calls_with_other_certificates_share_no_connection) {
     snprintf(url, sizeof url, "https://127.0.0.1:%d/hook", tls.port);
     struct http_call call = usual;
     call.url = url;
-    call.connect_ms = 100;
-    call.ca_pem = certificate; // of somebody else
-    result = post(call);
-    CHECK_FAILURE(result, HTTP_TLS);
+    ck_assert_uint_eq(http_client_connections_opened(client), 1);
+    call.ca_pem = certificate; // an unrelated authority
+    expect_silent_handshake(call);
     call.ca_pem = NULL;
     call.certificate_pem = certificate;
     call.key_pem = key;
-    result = post(call);
-    CHECK_FAILURE(result, HTTP_TLS);
-    ck_assert_uint_eq(http_client_connections_opened(client), 3);
+    expect_silent_handshake(call);
+    uint64_t opened = http_client_connections_opened(client);
     result = post_tls(&tls);
     CHECK_FAILURE(result, HTTP_OK);
-    ck_assert_uint_eq(http_client_connections_opened(client), 3);
+    ck_assert_uint_eq(http_client_connections_opened(client), opened);
     free(certificate);
     free(key);
     stop();

@@ -160,10 +160,11 @@ START_TEST(who_says_nothing_is_connected_and_costs_nothing_yet) {
     uint64_t started_ms;
     for (;;) {
         started_ms = clock_ms();
+        uint64_t connect_ns = clock_ns();
         silent = client_open(http_server_port(server)); // connect() has succeeded: a probe sees an open port
         int before = open_descriptors();
         settle();
-        if (clock_ms() - started_ms < 1000) { // the kernel defers the accept for this long
+        if (clock_ns() - connect_ns < 1000000000) { // the kernel defers the accept for this long
             ck_assert_int_eq(open_descriptors(), before);
             break;
         }
@@ -240,7 +241,7 @@ static int serve_without_descriptors(void) {
     // The loop is not kept busy by the listener, which has clients that it cannot accept.
     enum { AWAY = 5 };
     int turns = 0, turned_away = 0;
-    for (uint64_t began_ms = clock_ms(); turned_away < AWAY || clock_ms() - began_ms < 1000; turns++) {
+    for (uint64_t began_ns = clock_ns(); turned_away < AWAY || clock_ns() - began_ns < 1000000000; turns++) {
         uv_run(&loop, UV_RUN_ONCE);
         turned_away = 0;
         for (int i = 0; i < WAITING; i++) {

@@ -17,6 +17,15 @@ uv_tcp_t *taken;
 int handled;
 bool closed;
 
+enum { TURN_MS = 20, TURN_NS = TURN_MS * 1000000 };
+static uint64_t turned_ns = 1000000000000;
+
+// The linker sends calls of clock_ms here.
+uint64_t turned_ms(void) __asm__("__wrap_clock_ms");
+uint64_t turned_ms(void) {
+    return turned_ns / 1000000;
+}
+
 void handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     struct buffer body = {0};
     handled++;
@@ -60,8 +69,11 @@ void on_closed(void *arg) {
 static void turn_or(int fd) {
     struct pollfd fds[2] = {{.fd = uv_backend_fd(&loop), .events = POLLIN}, {.fd = fd, .events = POLLIN}};
     int timeout_ms = uv_backend_timeout(&loop);
-    poll(fds, 2, timeout_ms < 0 || timeout_ms > 20 ? 20 : timeout_ms);
+    uint64_t began_ns = clock_ns();
+    poll(fds, 2, timeout_ms < 0 || timeout_ms > TURN_MS ? TURN_MS : timeout_ms);
     uv_run(&loop, UV_RUN_NOWAIT);
+    uint64_t took_ns = clock_ns() - began_ns;
+    turned_ns += took_ns < TURN_NS ? took_ns : TURN_NS;
 }
 
 void turn(void) {

@@ -1,5 +1,7 @@
 // The HTTP server and the admin endpoint on real sockets. Server and client share this thread: the client's sockets do
 // not block, and the loop is turned until the expected bytes are there.
+// In this program clock_ms() advances only in turn() and client_wait(), by at most 20 ms per turn, so a stalled machine
+// cannot make a client miss a deadline of the server. clock_ns() is the real time.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/http/http_server.h"
