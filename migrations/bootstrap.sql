@@ -1,6 +1,6 @@
 -- The schema, and the record of what was applied. Runs at every `rowbell migrate`, before anything else. Where roles are wanted it
 -- ends as rowbell_owner, so that all that follows is made by it; a login may be allowed to become that role without having its
--- rights before. Else the owner is whoever migrates. What is there already was judged by verify.sql.
+-- rights before. Otherwise the migrating role is the owner. verify.sql has already checked the existing objects.
 do $$
 declare
   f     record;

@@ -470,7 +470,7 @@ static bool with_database(struct cli *cli, bool roles, struct error *ret_error) 
             fprintf(stderr, "rowbell: %s: nothing was changed: trying again for a minute\n", ret_error->text);
         }
         told = true;
-        poll(NULL, 0, BUSY_PAUSE_MS); // whoever queued up goes first
+        poll(NULL, 0, BUSY_PAUSE_MS); // lets the queued sessions go first
         ok = cli_script(cli, "rollback", ret_error);
     }
     return ok;

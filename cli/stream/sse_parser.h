@@ -12,7 +12,7 @@ enum { SSE_EVENT_MAX_BYTES = 1 << 20 };
 struct sse_event {
     const char *type; // "message" when the stream named none
     const char *data; // lines joined by LF
-    const char *id;   // the last event id; "" when there is none
+    const char *id;   // the last event id; "" before the first one
 };
 
 struct sse_parser {

@@ -11,7 +11,7 @@ let browser;
 let gateway;
 let gatewayPort;
 let proxy;
-let plainProxy; // one that answers 502, as a proxy does that nobody told
+let plainProxy; // one that answers 502, like a proxy with default settings
 let number = 0;
 let asleep; // a process that is stopped
 
@@ -224,12 +224,12 @@ test('a sleeping tab does not keep the others from hearing', { timeout: 300_000 
     const other = await tabOpen(context);
     await sleep(leader, [other]);
     const key = await rowInsert();
-    await expectNothingLost(other, [key]); // by its own connection, after it has asked the leader in vain
+    await expectNothingLost(other, [key]); // by its own connection, after the leader did not answer
     assert.equal(await metric('rowbell_stream_subscribers'), 2); // the leader's own has not ended yet
     wake();
     const later = await rowInsert();
     await hears(other, later);
-    // What it missed, it heard when it woke, or it was told that it missed something.
+    // After waking, it received either the missed events or a reset.
     await until('the woken tab has it all', () =>
         leader.evaluate(
             ([first, second]) =>

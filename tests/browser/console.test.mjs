@@ -157,7 +157,7 @@ test('what has the focus keeps it when the view is drawn again', async () => {
     assert.equal(await page.evaluate(() => document.activeElement.getAttribute('href')), '#/subscriptions/partner');
 });
 
-test('an address that is none shows the overview, and the page goes on', async () => {
+test('an invalid address shows the overview, and the page goes on', async () => {
     for (const hash of ['#/events/%', '#/constructor', '#/__proto__/x', '#token=']) {
         await page.goto(`${url}#/attempts`);
         await has('#attempts', 'delivered');

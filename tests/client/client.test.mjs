@@ -93,7 +93,7 @@ test('an error that the browser handles by itself is left to the browser', async
     assert.deepEqual(said.resets, []);
 });
 
-test('a browser that reconnects in vain is relieved, with a URL that is asked for anew', async () => {
+test('when the browser fails to reconnect, the client takes over with a fresh URL', async () => {
     const w = world();
     let asked = 0;
     const { tab, said } = follow(w.tab({ sharing: false }), {}, () => `/events?n=${++asked}`);
@@ -128,7 +128,7 @@ test('refused connections never cause more than 2 tries in 500 ms', async () => 
     }
 });
 
-test('the pause between tries is drawn from a range that doubles up to 30 s, and begins anew after success', async () => {
+test('the pause between tries is drawn from a range that doubles up to 30 s, and is reset after success', async () => {
     const w = world();
     const tab = w.tab({ sharing: false });
     tab.random = 1;
@@ -327,7 +327,7 @@ test('close ends everything', async () => {
     for (const lock of w.locks.values()) assert.ok(!lock.holder && lock.queue.length === 0);
 });
 
-test('a URL from a function is asked for anew each time; its failure is a failed connection', async () => {
+test('a URL from a function is requested again each time; its failure is a failed connection', async () => {
     const w = world();
     let asked = 0;
     const { tab } = follow(w.tab(), {}, async () => {

@@ -66,7 +66,7 @@ export async function noLoginRises(stack) {
 }
 
 // The application may create functions in `public`. With types that fit better than those of pg_catalog, they would be called by
-// whoever looks along it: the superuser at the next start, a migration, an operator.
+// any role that has it in its search path: the superuser at the next start, a migration, an operator.
 export async function functionsOfTheApplicationAreNotFound(stack, scale) {
     const planted = ['format(text, text)', 'format(text, text, text)', 'concat(text, text)', 'concat_ws(text, text, text)',
         'jsonb_build_object(text, text)', 'pg_has_role(text, text, text)', 'to_regrole(name)', 'pg_notify(name, name)'];
@@ -232,7 +232,7 @@ function status(url, path, headers) {
     });
 }
 
-// Without a token nobody enters, whatever else he says, and nothing but the streams is there.
+// Every request without a token is refused, and only the streams are exposed.
 export async function onlyTokensOpen(proxyUrl) {
     const forged = { 'X-Rowbell-Scopes': 'acme', 'X-Forwarded-For': '127.0.0.1', Forwarded: 'for=127.0.0.1', Host: 'localhost' };
     for (const headers of [{}, forged, { Authorization: 'Bearer x.y.z' }, { Cookie: 'rowbell_token=x.y.z' }]) {
@@ -246,7 +246,7 @@ export async function onlyTokensOpen(proxyUrl) {
     }
 }
 
-// The demo lets everybody in who is on this machine: no page of a site that points its name here. It runs only when it is asked for.
+// The demo accepts every local client, but refuses DNS rebinding. It runs only on request.
 export async function onlyTheDemoIsAnonymous(stack, proxyUrl, demoUrl) {
     assert.deepEqual(await stack.containers('demo'), []);
     await assert.rejects(status(demoUrl, '/events', {}), 'nothing listens');

@@ -79,8 +79,8 @@ export async function passwordIsReplaced(stack, channel) {
     await stack.compose('run', '--rm', '-T', 'setup', 'rm', '/secrets/setup/relay', '/secrets/setup/redis-dispatcher');
     await stack.compose('up', '-d', '--no-build', '--force-recreate');
     for (const service of [...SERVICES, 'proxy']) await stack.ready(service, 1);
-    const [anew] = await stack.containers('relay');
-    assert.notEqual((await stack.secretsOf(anew)).DATABASE_URL, before.DATABASE_URL);
+    const [recreated] = await stack.containers('relay');
+    assert.notEqual((await stack.secretsOf(recreated)).DATABASE_URL, before.DATABASE_URL);
     await assert.rejects(stack.psqlAs([stack.urlHere(before)], 'select 1'), /authentication failed/);
     await deliveryArrives(stack, channel);
 }

@@ -123,7 +123,7 @@ async function world(t, schema, programs) {
 
 const blocks = (file, language) => blocksOf(readFileSync(root + file, 'utf8'), language);
 
-test('docs/indexing.md: a table is searchable, an engine is added, an index is built anew', { timeout: 300_000 }, async t => {
+test('docs/indexing.md: a table is searchable, an engine is added, an index is rebuilt', { timeout: 300_000 }, async t => {
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']]);

@@ -42,7 +42,7 @@ static inline char *input_text(const void *bytes, size_t length) {
     return text;
 }
 
-// The input as several texts: takes the next line of it. NULL: there is none. Owned by the caller.
+// The input as several texts: takes the next line of it, or NULL at the end. Owned by the caller.
 static inline char *input_line(const uint8_t **bytes, size_t *length) {
     if (*length == 0) {
         return NULL;

@@ -1,5 +1,5 @@
 <?php
-// PDO asks lastval() for lastInsertId(): an application in PHP that writes a published table. Prints the ids that it was told.
+// PDO asks lastval() for lastInsertId(): an application in PHP that writes a published table. Prints the ids that it got.
 $url = parse_url(getenv('ROWBELL_TEST_URL'));
 parse_str($url['query'] ?? '', $query);
 $dsn = sprintf('pgsql:host=%s;port=%s;dbname=%s', $query['host'] ?? $url['host'], $query['port'] ?? $url['port'] ?? 5432, ltrim($url['path'], '/'));

@@ -1,4 +1,4 @@
-// A tenant's condition must not stop the fleet: what cannot be linear in the data is refused, whoever stores it; and if
+// A tenant's condition must not stop the fleet: no role may store a condition that takes more than linear time; and if
 // one is evaluated that is slow all the same, only its own subscription waits.
 #include "tests/support/fixture.h"
 #include <stdio.h>

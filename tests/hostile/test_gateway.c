@@ -52,7 +52,7 @@ static void wait_rejected(const struct gateway *gateway, const char *reason, dou
     wait_for(are_rejected, &(struct rejections){gateway, reason, count}, HANG_MS, reason);
 }
 
-// Each of these goes on from the head, so that without a signature it would be told to everybody.
+// Each of these goes on from the head, so that without a signature it would reach every client.
 START_TEST(who_reaches_redis_forges_no_address) {
     struct redis redis = {0};
     struct gateway gateway = gateway_on(&redis);
@@ -263,7 +263,7 @@ START_TEST(one_user_does_not_take_every_place_to_wait_for_a_receipt) {
     char target[300];
     fresh_database();
     sql_run(db, "select rowbell.declare_type('thing.happened'); begin; select rowbell.record('thing.happened', 'a/1')");
-    const char *receipt = sql_text(db, "select rowbell.receipt()"); // nobody fans out: it would wait for ever
+    const char *receipt = sql_text(db, "select rowbell.receipt()"); // no relay runs: it would wait for ever
     sql_run(db, "commit");
     struct gateway gateway =
         gateway_start(WITH("--auth", "header", "--trusted-peer", "127.0.0.1", "--subject-header", "X-User"));

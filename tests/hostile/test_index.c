@@ -224,7 +224,7 @@ START_TEST(a_table_of_a_stranger_is_not_read_for_an_index) {
 }
 END_TEST
 
-// Each makes the table posts of somebody who is trusted, in which code of a stranger is named.
+// Each creates the table posts with a trusted owner and a reference to untrusted code.
 static const struct {
     const char *make, *named; // NULL: it is named, and not run
 } traps[] = {

@@ -79,7 +79,7 @@ START_TEST(a_flood_of_notifications_costs_few_looks_and_delays_nobody) {
     struct gateway gateway = gateway_start(NULL);
     struct sse_client *client = sse_open(gateway.port, "/events", NULL);
     sse_wait(client, "\nid: ", SOON_MS);
-    // Somebody waits for a transaction that does not end.
+    // A client waits for a transaction that does not end.
     char target[300];
     sql_run(open, "begin; select rowbell.record('thing.happened', 'a/1')");
     snprintf(target, sizeof target, "/receipts/%s?wait=30s", sql_text(open, "select rowbell.receipt()"));

@@ -119,7 +119,7 @@ static void answer_prepare(struct receiver *receiver, struct connection *connect
     connection->answer_at_ms = support_now_ms() + receiver->delay_ms;
 }
 
-// Takes one complete request off the connection's bytes; false when there is none yet.
+// Takes one complete request off the connection's bytes; false if it is incomplete.
 static bool request_take(struct receiver *receiver, struct connection *connection) {
     const char *bytes = connection->bytes;
     const char *blank = connection->length == 0 ? NULL : memmem(bytes, connection->length, "\r\n\r\n", 4);

@@ -1,6 +1,6 @@
 // source_memory: a stream source for tests, with its log in memory.
 //
-// Entries are counted from 0; the log starts with one that nobody is sent, so that it is never empty.
+// Entries are counted from 0; the log starts with one that is never sent, so that it is never empty.
 #pragma once
 #include "gateway/stream/stream_source.h"
 #include <uv.h>

@@ -68,7 +68,7 @@ static const char *const bad_urls[] = {
     "https://127\343\200\2020\343\200\2020\343\200\2021/",
     "https://\xef\xbc\x91\xef\xbc\x92\xef\xbc\x97.0.0.1/",
     "https://example.com/\xc3\xa4",
-    // addresses that not everybody takes for one
+    // forms that only some parsers read as an address
     "https://080/",
     "https://0/",
     "https://2130706433/",

@@ -1,6 +1,6 @@
 -- The streams that may be appended to now, the installation, whose id names the Redis channel, and the key that signs what
 -- is published there.
--- Parameters: none. Rows: stream id, installation id, key id, key in hex (both NULL when there is none). Locks: none.
+-- Parameters: none. Rows: stream id, installation id, key id, key in hex (both NULL without a key). Locks: none.
 -- Index: none; the tables are small.
 select t.id, i.id, k.id, encode(k.key, 'hex')
   from rowbell.streams t

@@ -268,7 +268,7 @@ START_TEST(test_requeue_goes_in_steps) {
         "interval '1 hour' from rowbell.subscriptions s, generate_series(1, 3) i where s.name = 'a'");
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--dry-run", "--json"), 0);
     expect_json("j = '{\"requeued\": 2500, \"dry_run\": true}'");
-    // Somebody holds one of them: it is left, and the rest goes on.
+    // Another session locks one of them: it is skipped, and the others are processed.
     PGconn *other = fixture_connect();
     sql_run(other, "begin; select from rowbell.jobs_waiting where event_seq = 2000 for update");
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--json"), 0);

@@ -120,7 +120,7 @@ START_TEST(the_look_for_events_of_older_relays_is_bounded) {
     ck_assert_str_eq(list_after(conn, 2), "1"); // 4 waits for its first pass: what is to become of it is not known yet
     sql_run(conn, "update rowbell.events set fanned_out_at = now() where key = '4'");
     ck_assert_str_eq(list_after(conn, 2), "0 4");
-    // A month after the migration nobody looks any more.
+    // A month after the migration the check stops.
     sql_run(conn, "update rowbell.migrations set applied_at = applied_at - interval '31 days'");
     ck_assert_str_eq(list_after(conn, 4), "0");
     sql_run(conn, "update rowbell.migrations set applied_at = applied_at + interval '31 days'");

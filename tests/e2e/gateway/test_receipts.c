@@ -99,7 +99,7 @@ START_TEST(a_receipt_tells_what_became_of_a_transaction) {
     ck_assert_int_eq(get(port, receipt, "", &body), 200);
     HAS(body, "\"state\":\"committed\",\"events\":4,\"pending\":4,\"poisoned\":0,\"fanned_out\":false");
     uint64_t began_ms = clock_ms();
-    ck_assert_int_eq(get(port, receipt, "?wait=400ms", &body), 200); // nobody fans out: the wait ends
+    ck_assert_int_eq(get(port, receipt, "?wait=400ms", &body), 200); // no relay runs: the wait ends
     ck_assert_uint_ge(clock_ms() - began_ms, 390);
     HAS(body, "\"fanned_out\":false");
     start_relay();

@@ -11,7 +11,7 @@ START_TEST(late_commits_below_the_mark_are_found) { // G2, under a held snapshot
     PGconn *snapshot = fixture_connect();
     PGconn *late = fixture_connect();
     PGconn *later = fixture_connect();
-    // Dead rows that cannot be vacuumed: claims become dear, and the mark is used.
+    // Dead rows that cannot be vacuumed: claims become expensive, and the mark is used.
     sql_run(snapshot, "begin isolation level repeatable read; select count(*) from posts");
     struct daemon *daemon = relay();
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 40000) i");

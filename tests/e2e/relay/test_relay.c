@@ -268,7 +268,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
 }
 END_TEST
 
-// Somebody looks at one event for long; the others go out, whatever kind of pass takes them.
+// A session keeps one event locked; the others go out, whatever kind of pass takes them.
 START_TEST(a_locked_event_holds_back_no_other) {
     enum { PLAIN, CONDITIONS, ONE_BY_ONE };
     PGconn *conn = fresh();
@@ -627,7 +627,7 @@ START_TEST(a_lost_notify_is_healed_by_the_sweep) {
     struct daemon *daemon = daemon_start("rowbell-relay", (const char *const[]){"--poll", "0s", "--sweep", "1s", NULL});
     daemon_wait_log(daemon, "listen_working", 10000);
     sql_wait(conn, 10000, SLEEPS);
-    sql_run(conn, "select rowbell.set_wake('poll'); insert into posts values (1, 'x', null)"); // nobody says a word
+    sql_run(conn, "select rowbell.set_wake('poll'); insert into posts values (1, 'x', null)"); // sends no NOTIFY
     sql_wait(conn, 10000, ALL_FANNED);
 }
 END_TEST

@@ -515,7 +515,7 @@ START_TEST(with_the_event_trigger_migrations_of_the_application_are_followed) {
                          "select rowbell.publish('p', scope => 'tenant', soft_delete => 'gone', watch => '{a,b}');"
                          "create table q (id int, part int, primary key (id, part)) partition by list (part);"
                          "select rowbell.publish('q')");
-    PGconn *admin = fixture_admin(); // an event trigger is a superuser's; it runs as whoever alters a table
+    PGconn *admin = fixture_admin(); // an event trigger needs a superuser; it runs as the altering role
     sql_run(admin, "select rowbell.follow_ddl()");
     PLAY(conn,
          {"alter table p rename column id to number; alter table p rename tenant to org; insert into p values (1, 'x', "

@@ -238,7 +238,7 @@ START_TEST(a_partition_of_another_owner) {
     sql_run(other, "drop table p_1");
     ck_assert_str_eq(told(owner), "");
     ck_assert_str_eq(problems(owner), "partitions changed public.p");
-    // Nobody makes us tell what is not so.
+    // A caller cannot cause a false event.
     sql_run(owner, "grant usage on schema rowbell to public; select rowbell.publish('p', scope => 'tenant')");
     told(owner);
     sql_run(other, "select from rowbell.published_now(array(select oid from pg_class))");
@@ -314,7 +314,7 @@ START_TEST(a_foreign_partition_is_written_as_before) {
     }
     told(owner);
     sql_run(owner, foreign_writes);
-    // Of statements on p the whole collection is told, of those on p_1 the rows (it has no key).
+    // Statements on p report the whole collection; statements on p_1 report rows (it has no key).
     ck_assert_str_eq(told(owner), "create * -, update * -, delete * -, create b -, delete * -");
     ck_assert_str_eq(problems(owner), "none");
     // Without it all is as before.

@@ -36,7 +36,7 @@ START_TEST(numbers_become_texts) {
     fixture_database();
     PGconn *conn = fixture_connect();
     char sql[500], expected[300];
-    // Published again by nobody, by the event trigger, by hand.
+    // Three cases: not published again, published by the event trigger, published by hand.
     for (int way = 0; way < 3; way++) {
         sql_run(fixture_admin(), way == 1 ? "select rowbell.follow_ddl()" : "select rowbell.follow_ddl(false)");
         sql_run(

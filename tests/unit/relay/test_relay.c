@@ -277,7 +277,7 @@ START_TEST(a_notify_wakes_at_once_and_is_not_forgotten_while_busy) {
     pass_ends(0, NULL);
     ck_assert_int_eq(relay.state, RELAY_ASLEEP);
     timer_fires();
-    ck_assert(fake.probe_first); // nobody said anything, and nothing was there before
+    ck_assert(fake.probe_first); // no NOTIFY came, and the last pass was empty
 }
 END_TEST
 
@@ -474,7 +474,7 @@ START_TEST(backs_off_2_s_doubling_to_1_min_with_jitter) {
 }
 END_TEST
 
-// A writer that saw the relay awake commits after the relay's last look: nobody is told.
+// A writer that saw the relay awake commits after the relay's last pass, and sends no NOTIFY.
 START_TEST(a_fresh_sleep_is_light) {
     static const unsigned waits[] = {5, 10, 20, 40, 80, 160, 200, 200};
     start(false);

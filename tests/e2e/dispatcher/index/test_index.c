@@ -410,7 +410,7 @@ START_TEST(a_truncate_clears_and_a_collection_event_reindexes) {
 }
 END_TEST
 
-START_TEST(a_rebuild_begins_anew_and_survives_a_kill) {
+START_TEST(a_rebuild_restarts_and_survives_a_kill) {
     PGconn *conn = fresh(), *admin = fixture_admin();
     sql_run(conn, "insert into posts select 'r' || i, 'row ' || i from generate_series(1, 1300) i");
     struct search_fake *fake = add_index(conn, _i, "null", "");
@@ -565,7 +565,7 @@ START_TEST(who_read_first_never_writes_last) { // two dispatchers at once, as af
     snprintf(write, sizeof write,
              "select rowbell.index_write((select id from rowbell.subscriptions where kind = 'index'), "
              "array(select seq from rowbell.events where key = 'a'))");
-    // The first has read the row, and cannot write: somebody holds the document's place.
+    // The first has read the row, and cannot write: another session locks the document.
     sql_run(other, "begin; insert into rowbell.search select id, 'posts', 'a', null, '{}', '', 0 from "
                    "rowbell.subscriptions where kind = 'index'");
     PGconn *first = send_alone(write);
@@ -761,7 +761,7 @@ static void add_tests(Suite *suite) {
     tcase_add_loop_test(targets_case, rows_that_go_take_their_documents_along, 0, last);
     tcase_add_loop_test(targets_case, one_bad_document_does_not_fail_its_batch, 0, last);
     tcase_add_loop_test(targets_case, a_truncate_clears_and_a_collection_event_reindexes, 0, last);
-    tcase_add_loop_test(targets_case, a_rebuild_begins_anew_and_survives_a_kill, 0, last);
+    tcase_add_loop_test(targets_case, a_rebuild_restarts_and_survives_a_kill, 0, last);
     TCase *engines = suite_case(suite, "engines", 150);
     tcase_add_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, last);
     tcase_add_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, last);

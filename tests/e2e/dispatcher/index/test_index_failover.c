@@ -135,7 +135,7 @@ START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
 
     write_and_lose(conn, "lost too");
     lost = sql_int(conn, LAST_SEQ);
-    for (int i = 0; i < 2; i++) { // nobody remembers anything
+    for (int i = 0; i < 2; i++) { // no state is kept
         kill_hard(daemons[i]);
     }
     conn = fail_over(1, 2, &before);
@@ -154,8 +154,7 @@ static bool is_done(void *arg) {
     return !PQisBusy(arg);
 }
 
-START_TEST(
-    a_failover_is_followed_once) { // by whoever commits first; a housekeeper that dies in between has done nothing
+START_TEST(a_failover_is_followed_once) { // the first commit wins; a housekeeper that dies before it changes nothing
     fixture_database();
     PGconn *conn = fixture_connect(), *other = fixture_connect();
     sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"

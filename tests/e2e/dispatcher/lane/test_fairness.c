@@ -28,7 +28,7 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     webhooks(conn, "well", 20, receiver_url(well), "");
     queue_matching(conn, "slow%", 30);
     start(webhook_only);
-    receiver_wait(slow, 192, HANG_MS); // all that endpoints may hold that nobody knows
+    receiver_wait(slow, 192, HANG_MS); // the limit for unknown endpoints
     queue_matching(conn, "well%", 40);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 800");
     ck_assert_int_le(receiver_max_in_flight(slow), 192);
@@ -49,7 +49,7 @@ START_TEST(more_slow_endpoints_than_slots_leave_room_for_newcomers) {
     receiver_answer(slow, 200, NULL, HOLD_MS);
     queue_matching(conn, "slow%", 5);
     receiver_wait(slow, 200 + 32, HANG_MS);
-    webhooks(conn, "well", 20, receiver_url(well), ""); // nobody knows them
+    webhooks(conn, "well", 20, receiver_url(well), ""); // unknown endpoints
     queue_matching(conn, "well%", 10);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 200");
     ck_assert_int_le(sql_int(conn, "select " LEASES("slow%")), 32);

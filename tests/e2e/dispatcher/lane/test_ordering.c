@@ -80,7 +80,7 @@ START_TEST(ordered_waits_for_what_is_not_fanned_out_yet) {
     start(webhook_only);
     record(conn, subscription, subjects, 1);
     receiver_wait(receiver, 1, WAIT_MS);
-    // Still to be claimed, it blocks whatever is above it: nobody knows yet what becomes of it.
+    // While it is unclaimed, its outcome is unknown, so it blocks all later events.
     sql_run(conn,
             "update rowbell.events set retry_at = null where op = 'create'; delete from rowbell.events_set_aside");
     record(conn, subscription, subjects, 1);

@@ -1,4 +1,4 @@
-// What would let everybody in by mistake is not started.
+// The gateway refuses to start with a configuration that would admit every client by mistake.
 #include "tests/e2e/gateway/auth/world.h"
 #include <string.h>
 

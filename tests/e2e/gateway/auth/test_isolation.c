@@ -1,4 +1,4 @@
-// G7: nobody ever receives, live or by replay, what is not theirs.
+// G7: a client never receives another tenant's events, live or by replay.
 #include "common/base/buffer.h"
 #include "tests/e2e/gateway/auth/world.h"
 #include <inttypes.h>

@@ -112,7 +112,7 @@ START_TEST(a_token_admits_to_its_scopes_wherever_it_is) {
 }
 END_TEST
 
-START_TEST(whoever_has_no_good_token_gets_401) {
+START_TEST(a_client_without_a_valid_token_gets_401) {
     struct gateway gateway = jwt_gateway(NULL);
     const char *good = token_hs256("[\"acme\"]", 600);
     char target[2000];
@@ -262,7 +262,7 @@ START_TEST(rotated_keys_are_followed) {
         open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token_eddsa(second, "second", "[\"acme\"]")),
         "acme", "globex");
     ck_assert_int_eq(atomic_load(&app.count), 2);
-    // The old one is gone with its key; kids that nobody knows cost one reading in a while, however many they are.
+    // The old one is gone with its key; any number of unknown key ids causes one fetch per interval.
     struct sse_client *clients[30];
     uint64_t began_ms = clock_ms();
     for (int i = 0; i < 30; i++) {
@@ -312,7 +312,7 @@ END_TEST
 void jwt_tests(Suite *suite) {
     TCase *jwt = suite_case(suite, "jwt", 60);
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
-    tcase_add_test(jwt, whoever_has_no_good_token_gets_401);
+    tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);
     tcase_add_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);

@@ -216,7 +216,7 @@ START_TEST(a_standby_answers_and_only_the_primary_decides_what_is_ahead) {
     watcher_wait_reset(&late, "id_ahead");
     watcher_free(&late);
 
-    // The standby lags: nobody is reset, and the primary tells what it does not have after 5 s.
+    // The standby lags: no client is reset, and after 5 s the missing entries come from the primary.
     PGconn *standby = cluster_connect(servers[1]);
     sql_run(standby, "select pg_wal_replay_pause()");
     sql_wait(standby, SOON_MS, "select pg_get_wal_replay_pause_state() = 'paused'");

@@ -128,7 +128,7 @@ START_TEST(an_entry_that_is_given_up_resets_everybody) { // G5; stream_damaged
     sql_wait(db, SOON_MS, "select count(*) from rowbell.jobs where attempts = 1");
     sql_run(db, "update rowbell.jobs set attempts = 4 where attempts = 1");
     post(db, "good");
-    watcher_wait_key(&all, "good"); // it held up nobody
+    watcher_wait_key(&all, "good"); // it blocked no other event
     watcher_wait_reset(&all, "stream_damaged");
     watcher_wait_reset(&others, "stream_damaged");
     sql_wait(db, SOON_MS, "select count(*) = 1 from rowbell.jobs_waiting where state = 'poisoned'");

@@ -196,7 +196,7 @@ START_TEST(our_schema_alone) {
     PGconn *conn = fixture_connect();
     ck_assert_str_eq(sql_text(conn, rows), before);
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.doctor() where problem = 'table is gone'"), 4);
-    // As somebody makes the tables, without triggers.
+    // The tables are created by hand, without triggers.
     SHELL("sed -i '/CREATE TRIGGER/d' %s.sql; psql -X -q -v ON_ERROR_STOP=1 -f %s.sql '%s'; rm %s.sql", dump, dump, url,
           dump);
     char remedy[1000];

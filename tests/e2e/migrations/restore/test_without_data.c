@@ -60,7 +60,7 @@ START_TEST(a_dump_without_data) {
 }
 END_TEST
 
-// The script of --print does the same. Without comments nobody knows which version it was.
+// The script of --print does the same. Without comments the version is unknown.
 START_TEST(a_dump_without_data_by_print_and_without_comments) {
     furnished();
     const char *dump = dump_file();

@@ -1,4 +1,4 @@
-// A connection of db_conn, what it was told, and the loop that it lives on.
+// A connection of db_conn, its recorded callbacks, and its loop.
 #pragma once
 #include "common/db/db_conn.h"
 #include "tests/support/fixture.h"

@@ -410,7 +410,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
     ck_assert_uint_eq(subscriber.length, length);
     free(large);
     options.arg = &stranger;
-    options.ca_file = NULL; // signed by nobody that the system knows
+    options.ca_file = NULL; // the system does not trust its issuer
     stranger.conn = redis_conn_new(&loop, &options);
     turn_until(&stranger.downs, 1, HANG_MS, "on_down without the authority");
     ck_assert_msg(strstr(stranger.down.text, "certificate verify failed"), "%s", stranger.down.text);
@@ -443,7 +443,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
 END_TEST
 #endif
 
-// What a Redis sends that is no Redis, or somebody in between. hiredis alone ends the process by an assertion, or takes
+// Replies from a fake Redis or from an attacker in between. hiredis alone ends the process by an assertion, or takes
 // all memory.
 static const char many[] = "*1000000000\r\n";
 static const struct {

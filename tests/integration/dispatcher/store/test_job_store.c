@@ -300,8 +300,8 @@ START_TEST(a_claim_is_bounded_by_bytes_and_always_brings_one) {
     queue_sizes(bench, "b", "1,1,1,2000,1");
     struct job_claim claims[] = {claim_of(bench, "a", 16), claim_of(bench, "b", 16)};
     struct job_claim turned[] = {claims[1], claims[0]};
-    // The giant is first: it goes alone. Then everybody's first before anybody's second, and giants stand in nobody's
-    // way.
+    // The large job is first and goes alone. Then every subscription's first job goes before any second job, and
+    // large jobs block no others.
     run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 11});
     ck_assert_str_eq(claimed_of(bench), "1 of a, 0 of b, 2 left");
     run(bench, (struct job_round){.claims = turned, .claim_count = 2, .token = 12});

@@ -186,7 +186,7 @@ START_TEST(a_name_that_leads_inside) {
 END_TEST
 
 // The stand-in for a public address is 127.0.0.1, which this sink may reach; 127.0.0.2 is as good as 169.254.169.254.
-START_TEST(a_name_that_is_bound_anew_between_check_and_use) {
+START_TEST(a_name_that_is_rebound_between_check_and_use) {
     start("127.0.0.1");
     dns_server_set(names, "rebinding.example", DNS_ANSWER, "127.0.0.1", 0);
     struct result result = deliver("rebinding.example", port_of(receiver));
@@ -306,7 +306,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(forms, ipv4_mapped_into_ipv6);
     tcase_add_test(forms, ipv4_embedded_in_ipv6);
     tcase_add_test(forms, a_name_that_leads_inside);
-    tcase_add_test(forms, a_name_that_is_bound_anew_between_check_and_use);
+    tcase_add_test(forms, a_name_that_is_rebound_between_check_and_use);
     tcase_add_test(forms, of_mixed_answers_the_allowed_one_is_used);
     tcase_add_test(forms, a_redirect_to_an_inner_address_is_not_followed);
     tcase_add_test(forms, user_info_hides_no_host);

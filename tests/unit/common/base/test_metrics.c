@@ -98,7 +98,7 @@ START_TEST(metrics_name_the_build) {
 }
 END_TEST
 
-START_TEST(metrics_init_starts_anew) {
+START_TEST(metrics_init_resets_the_metrics) {
     metric_add(PASSES, NULL, NULL, 5);
     metrics_init(table, METRICS);
     ck_assert_double_eq(metric_value(PASSES, NULL, NULL), 0);
@@ -133,7 +133,7 @@ void metrics_tests(Suite *suite) {
     tcase_add_test(metrics, metrics_escape_values_and_help);
     tcase_add_test(metrics, metrics_histograms_are_cumulative);
     tcase_add_test(metrics, metrics_name_the_build);
-    tcase_add_test(metrics, metrics_init_starts_anew);
+    tcase_add_test(metrics, metrics_init_resets_the_metrics);
     tcase_add_test_raise_signal(metrics, metrics_refuse_a_missing_label, SIGABRT);
     tcase_add_test_raise_signal(metrics, metrics_refuse_a_label_too_many, SIGABRT);
     tcase_add_test_raise_signal(metrics, metrics_refuse_another_kind, SIGABRT);

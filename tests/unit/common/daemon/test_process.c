@@ -36,7 +36,7 @@ static void on_work(uv_timer_t *timer) {
 static void on_stop(void *arg) {
     (void)arg;
     fprintf(stderr, "on_stop %d\n", ++stops);
-    admin_endpoint_set_ready(process.admin, "stopping"); // there is none any more, which is no error
+    admin_endpoint_set_ready(process.admin, "stopping"); // allowed after the endpoint has closed
     if (!stubborn) {
         uv_close((uv_handle_t *)&work, NULL);
     }

@@ -74,7 +74,7 @@ START_TEST(what_another_implementation_sealed_opens) {
 }
 END_TEST
 
-// A form that somebody copies to another subscription, or puts to another use, gives nothing there.
+// A sealed secret does not open in another subscription or for another purpose.
 START_TEST(what_is_sealed_opens_in_its_place_alone) {
     static const struct seal_place others[] = {
         {"0f8fad5b-d9cb-469f-a165-70867728950f", SEAL_SIGNING},

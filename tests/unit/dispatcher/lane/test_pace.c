@@ -1,4 +1,4 @@
-// A rate is kept in every window of time, whoever asks and when.
+// A rate is kept in every time window, for any sequence of requests.
 #include "dispatcher/lane/pace.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <limits.h>

@@ -55,7 +55,7 @@ START_TEST(slots_are_shared_and_turns_are_taken) {
     for (int id = 1; id <= 10; id++) {
         ck_assert_int_eq(turns[id], 2);
     }
-    // Plenty: nobody above max_in_flight.
+    // With plenty of slots, no queue exceeds max_in_flight.
     size_t count = queue_table_choose(&table, UINT64_MAX, 1000, 1000, 1000, claims, 20);
     ck_assert_uint_eq(count, 10);
     for (size_t i = 0; i < count; i++) {
@@ -178,7 +178,7 @@ static int slots(struct queue_table *table, uint64_t now_ms) {
     return count ? claims[0].slots : 0;
 }
 
-// So many attempts that begin together and end like this, all at now.
+// Starts several attempts together and ends them with this outcome, all at the current time.
 static void ends(struct queue_table *table, int count, const struct attempt_outcome *outcome, uint64_t now_ms) {
     struct queue *queue = queue_find(table, 1);
     struct subscription_version *version[128];

@@ -114,7 +114,7 @@ START_TEST(a_date_is_as_far_as_from_the_answer_s_own_date) {
     ck_assert_uint_eq(retry_after_ms(then, "Sun, 06 Nov 1994 08:49:38 GMT", NOW), 0);
     ck_assert_uint_eq(retry_after_ms(then, "Sat, 05 Nov 1994 00:00:00 GMT", NOW), DAY_MS);
     ck_assert_uint_eq(retry_after_ms("7", "Sun, 06 Nov 1994 08:49:07 GMT", NOW), 7000);
-    // A date that is none leaves the database's time.
+    // An invalid date leaves the database's time.
     ck_assert_uint_eq(retry_after_ms("Tue, 14 Nov 2023 22:13:50 GMT", "yesterday", NOW), 30000);
     struct http_outcome http = {.status = 503, .retry_after = then, .date = "Sun, 06 Nov 1994 08:49:30 GMT"};
     ck_assert_uint_eq(outcome_of_answer(&http, NOW).after_ms, 7000);

@@ -1,4 +1,4 @@
-// Who is found by an event's scope (G7), against a model that asks everybody.
+// The lookup of subscribers by an event's scope (G7), compared with a linear search.
 #include "gateway/auth/scope_index.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/auth/tests.h"

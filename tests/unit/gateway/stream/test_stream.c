@@ -374,7 +374,7 @@ START_TEST(hints_that_are_true_are_followed_at_once) {
 }
 END_TEST
 
-// A message of before the failover, kept by somebody, goes on from the head that the log was cut back to.
+// A replayed message from before the failover continues from the head that the log was cut back to.
 START_TEST(what_a_failover_took_back_is_not_brought_back) {
     setup(100, 3);
     append(1010);
@@ -400,7 +400,7 @@ START_TEST(what_a_failover_took_back_is_not_brought_back) {
 END_TEST
 
 // Inside of what the ring covers and yet not in it; or of before a failover, and above what the log was cut back to.
-// Somebody's lie, or the log went on without us: it is asked, at once.
+// The message is forged, or the log has advanced: the log is read at once.
 START_TEST(an_entry_of_another_history_is_looked_up_at_once) {
     setup(100, 5);
     pass(0);

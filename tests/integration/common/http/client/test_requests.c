@@ -1,4 +1,4 @@
-// What is written, what is refused instead, and what becomes of a request that nobody answers.
+// The bytes of a request, invalid requests, and requests that get no answer.
 #include "tests/integration/common/http/client/world.h"
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,4 @@
-// A client, the peer that it talks to, and what it was told.
+// A client, the peer that it talks to, and the recorded results.
 #pragma once
 #include "common/http/http_client.h"
 #include "tests/support/fixture.h"

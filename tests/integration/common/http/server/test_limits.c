@@ -183,7 +183,7 @@ START_TEST(who_says_nothing_is_connected_and_costs_nothing_yet) {
 }
 END_TEST
 
-START_TEST(beyond_the_cap_whoever_only_waits_makes_room) {
+START_TEST(beyond_the_cap_a_waiting_connection_is_closed) {
     start_server((struct http_server_options){.max_connections = 2});
     struct client first = client_open(http_server_port(server));
     client_send(&first, GET("/1"));
@@ -308,7 +308,7 @@ void limits_tests(Suite *suite) {
     tcase_add_test(tcase, slow_and_idle_clients_are_closed);
     tcase_add_test(tcase, a_request_that_is_being_handled_has_no_deadline);
     tcase_add_test(tcase, who_says_nothing_is_connected_and_costs_nothing_yet);
-    tcase_add_test(tcase, beyond_the_cap_whoever_only_waits_makes_room);
+    tcase_add_test(tcase, beyond_the_cap_a_waiting_connection_is_closed);
     tcase_add_test(tcase, connections_beyond_the_cap_are_told_so_when_all_are_answered);
     tcase_add_test(tcase, out_of_descriptors_the_server_rests_and_recovers);
     tcase_add_test(tcase, clients_that_vanish_leave_nothing);
