@@ -102,7 +102,7 @@ bool jwt_keys_from_secret(struct jwt_keys *keys, const char *secret, struct erro
     return true;
 }
 
-// The algorithm that goes with a public key; false when there is none or the key is weak.
+// The algorithm that goes with a public key; false if the key is unsupported or weak.
 static bool algorithm_of(EVP_PKEY *public_key, enum jwt_algorithm *ret_algorithm, struct error *ret_error) {
     char group[64] = "";
     if (EVP_PKEY_is_a(public_key, "RSA")) {
