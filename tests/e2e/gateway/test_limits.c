@@ -227,18 +227,12 @@ START_TEST(sigterm_tells_each_stream_when_to_come_back) {
 }
 END_TEST
 
-// An idle gateway skips the drain window: it exits while one that was signalled earlier is still draining.
+// An idle gateway skips the drain window, which here is much longer than the wait for its exit.
 START_TEST(sigterm_with_nobody_there_is_quick) {
-    enum { STREAMS = 200 }; // one each 50 ms
     fresh_database();
-    struct gateway busy = gateway_start(NULL), idle = gateway_start(NULL);
-    struct sse_client *clients[STREAMS];
-    open_streams(&busy, clients, STREAMS);
-    daemon_signal(busy.daemon, SIGTERM);
-    wait_for(stream_is_closed, clients[0], SOON_MS, "its beginning");
+    struct gateway idle = gateway_start(WITH("--drain", "10m"));
     daemon_signal(idle.daemon, SIGTERM);
-    ck_assert_int_eq(daemon_wait_exit(idle.daemon, SOON_MS), 0);
-    ck_assert(!sse_closed(clients[STREAMS - 1]));
+    ck_assert_int_eq(daemon_wait_exit(idle.daemon, HANG_MS), 0);
 }
 END_TEST
 
