@@ -6,7 +6,7 @@
 // errors can be distinguished.
 #pragma once
 #include "common/base/buffer.h"
-#include "common/db/db_conn.h"
+#include "common/db/db_statement.h"
 #include <stdint.h>
 
 // One statement on one connection. ready: the server will have it prepared before the next batch runs.
