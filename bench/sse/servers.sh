@@ -10,7 +10,7 @@ sse_start() {
     redis_start "$run"
     local flags
     read -ra flags <<<"$(pkg-config --cflags --libs libpq)"
-    cc -O2 -std=gnu17 -D_GNU_SOURCE -I"$root" "$root/bench/sse/load.c" "$root"/common/{stream_message,buffer,memory}.c \
+    cc -O2 -std=gnu17 -D_GNU_SOURCE -I"$root" "$root/bench/sse/load.c" "$root"/common/{redis/stream_message,base/buffer,base/memory}.c \
         "${flags[@]}" -lcrypto -o "$run/load"
     cc -O2 -std=gnu17 -D_GNU_SOURCE "$root/bench/sse/raw.c" -o "$run/raw"
     (cd "$root/bench/sse" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error >"$run/npm.log" 2>&1) ||
