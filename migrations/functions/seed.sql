@@ -12,11 +12,11 @@ begin
   insert into rowbell.stream_keys default values;
   insert into rowbell.event_types (type, description, webhook) values
     -- generated from common/rules/event_types.def
-    ('rowbell.index.rebuild', 'An index is rebuilt from a whole table', false),
-    ('rowbell.event.poisoned', 'The relay poisoned an event, which needs an operator', true),
-    ('rowbell.job.poisoned', 'Jobs were poisoned and need an operator', true),
-    ('rowbell.subscription.disabled', 'A subscription was disabled', true),
-    ('rowbell.backlog', 'Events or jobs have waited too long', true)
+    ('rowbell.index.rebuild', 'An index is built anew from a whole table', false),
+    ('rowbell.event.poisoned', 'An event was given up by the relay and waits for a person', true),
+    ('rowbell.job.poisoned', 'Jobs were given up and wait for a person', true),
+    ('rowbell.subscription.disabled', 'A subscription was disabled: by its receiver, or after days without a success', true),
+    ('rowbell.backlog', 'Work waits for longer than it should', true)
     -- end
     on conflict (type) do nothing;
   insert into rowbell.subscriptions (name, kind, types) values ('stream', 'sse', '{*}') returning id into stream;
