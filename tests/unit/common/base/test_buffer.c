@@ -89,7 +89,7 @@ END_TEST
 
 #define BAD "\xEF\xBF\xBD"
 // Written with explicit lengths, since NUL is one of the bytes.
-#define ROW(in, out) {in, sizeof in - 1, out}
+#define ROW(in, out) {in, sizeof(in) - 1, out}
 static const struct {
     const char *in;
     size_t length;

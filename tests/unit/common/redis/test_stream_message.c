@@ -141,7 +141,7 @@ START_TEST(stream_message_cut_anywhere_is_damaged) {
 END_TEST
 
 #define LINE "\\N\ta\t1\tupdate\n"
-#define ROW(text) {text, sizeof text - 1}
+#define ROW(text) {text, sizeof(text) - 1}
 static const struct {
     const char *bytes;
     size_t length;
