@@ -43,6 +43,7 @@ static const struct {
     {"event_source", NULL, "of Windows"},
     {"local_preload_libraries", NULL, "a library that is missing refuses the login"},
     {"session_preload_libraries", NULL, "a library that is missing refuses the login"},
+    {"output_plugin_libraries", NULL, "only logical decoding reads it"},
     {"default_transaction_read_only", NULL, "nothing is written"},
     {"session_replication_role=replica", NULL, "triggers are off: docs/capture.md"},
     {"transaction_read_only", NULL, "of one transaction"},
