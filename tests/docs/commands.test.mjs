@@ -16,11 +16,11 @@ const shellBlocks = text => blocksOf(text, 'sh');
 const psql = (url, sql) =>
   execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql], { encoding: 'utf8' }).trim();
 
+// Neither the kernel (port 0) nor other tests pick from this range, so the port stays free until it is used.
 const freePort = () => new Promise(resolve => {
-  const probe = createServer().listen(0, '127.0.0.1', () => {
-    const { port } = probe.address();
-    probe.close(() => resolve(port));
-  });
+  const port = 10_100 + Math.floor(Math.random() * 1900);
+  const probe = createServer().on('error', () => resolve(freePort()));
+  probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(port)));
 });
 
 async function until(what, condition) {
@@ -107,7 +107,7 @@ async function world(t, schema, programs) {
   const { hostname, port, username, password } = new URL(url);
   const env = { ...process.env, PATH: path, DATABASE_URL: url, PGHOST: hostname, PGPORT: port, PGUSER: username,
     PGPASSWORD: decodeURIComponent(password), PGDATABASE: name };
-  execFileSync('rowbell', ['migrate'], { env, stdio: 'ignore' });
+  execFileSync('rowbell', ['migrate'], { env, stdio: 'pipe' });
   psql(url, schema);
   const children = programs.map(([program, ...rest]) => spawn(program, rest, { env, stdio: 'ignore' }));
   t.after(async () => {
@@ -162,7 +162,7 @@ test('docs/receipts.md: from SQL, HTTP and the browser', { timeout: 300_000 }, a
   assert.match(receipt, /^r2\.[0-9a-f]+\.\d+\.\d+\.\d+\.[0-9a-f]+$/);
   const [, target] = request.match(/^GET (\S+)/);
   const response = await fetch(gateway + target.replace('{token}', receipt).replace('2s', '20s'));
-  assert.equal(response.status, 200);
+  assert.equal(response.status, 200, await response.clone().text());
   const told = await response.json();
   assert.deepEqual(Object.keys(told), Object.keys(answer));
   assert.deepEqual(Object.keys(told.open), Object.keys(answer.open));

@@ -103,9 +103,8 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
     give(admin, "grant select on salaries to %s", mallory);
     sql_run(admin, "alter table salaries enable row level security");
     ck_assert_str_eq(sql_text(mallory, search), "");
-    sql_run(admin, "alter role rowbell_dispatcher bypassrls");
+    give(admin, "alter role %s bypassrls", dispatcher); // not the group: tests that run beside this one share it
     ck_assert_ptr_nonnull(strstr(index_all(dispatcher), "row level security restricts what role"));
-    sql_run(admin, "alter role rowbell_dispatcher nobypassrls");
     PQfinish(mallory);
     PQfinish(dispatcher);
 }
