@@ -155,8 +155,9 @@ declare
   kept text;
 begin
   begin
-    kept := pg_catalog.set_config('rowbell.lastval', case when pg_catalog.current_setting('exit_on_error')::pg_catalog.bool then ''
-                                                          else pg_catalog.concat(':%s:', pg_catalog.lastval()) end, true);
+    kept := pg_catalog.set_config('rowbell.lastval',
+      case when pg_catalog.current_setting('exit_on_error') operator(pg_catalog.=) 'on' then ''
+           else pg_catalog.concat(':%s:', pg_catalog.lastval()) end, true);
   exception when others then
     kept := pg_catalog.set_config('rowbell.lastval', '', true);
   end;
@@ -278,7 +279,8 @@ end $body$, p.id) else ' begin return null; end ' end;
   -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
   return format($body$
 declare
-  kept bigint;%s
+  kept   bigint;
+  holder regclass;%s
 begin
   if tg_relid = %s and tg_table_name = %L and tg_table_schema = %L%s then%s
   elsif rowbell.capture_covers(%s, tg_relid) then%s
@@ -300,7 +302,8 @@ end $body$,
     end if;$if$, each, whole) else whole end,
     case when rowbell.keeps_lastval(p.relation, p.lastval) then format($put$
     kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
-    kept := rowbell.lastval_put(kept);$put$, p.id) else '' end,
+    holder := rowbell.lastval_sequence();
+    kept := rowbell.lastval_put(kept, holder);$put$, p.id) else '' end,
     case when (select i.wake from rowbell.installation i) = 'notify' then $wake$
     if rowbell.relays_sleep() then
       perform rowbell.wake_relay();

@@ -26,8 +26,12 @@ return (array[
 
 -- Sets the session's lastval(); does nothing for NULL. The value stays private: other sessions see the sequence at 1. This is one
 -- expression so that PostgreSQL inlines it. The nesting of the calls fixes their order.
-create or replace function rowbell.lastval_put(kept bigint) returns bigint
+-- `holder` is lastval_sequence(). Capture passes it in a variable, because an inlined argument is evaluated at each use.
+create or replace function rowbell.lastval_put(kept bigint, holder regclass) returns bigint
 language sql volatile
 return case when kept is not null then
-  setval(rowbell.lastval_sequence(), case when setval(rowbell.lastval_sequence(),
-    case when nextval(rowbell.lastval_sequence()) is not null then kept end) is not null then 1 end, false) end;
+  setval(holder, case when setval(holder, case when nextval(holder) is not null then kept end) is not null then 1 end, false) end;
+
+create or replace function rowbell.lastval_put(kept bigint) returns bigint
+language sql volatile
+return rowbell.lastval_put(kept, rowbell.lastval_sequence());
