@@ -184,7 +184,8 @@ static void start_loop_handles(struct gateway *gateway) {
 static void start_core(struct gateway *gateway) {
     uv_loop_t *loop = &gateway->process.loop;
     const struct gateway_config *config = &gateway->config;
-    struct stream_source source = source_log_new(loop, config->common.database_url, config->common.direct_database_url);
+    struct stream_source source =
+        source_log_new(loop, config->common.database_url, config->common.direct_database_url, !config->redis_url);
     if (config->redis_url) {
         source = source_redis_new(loop, config->redis_url, config->redis_ca, STREAM_ID, source);
     }

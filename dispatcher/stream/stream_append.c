@@ -50,6 +50,7 @@ struct stream {
     enum state state;
     bool woken;               // there may be something to append
     bool listed;              // it exists and is active
+    bool notify_requested;    // a gateway without Redis is connected
     struct seq_list suspects; // being tried alone
     size_t suspect_at;
     struct seq_list faulty; // failed alone; left out of batches
@@ -156,6 +157,13 @@ static void system_fault(struct stream *stream, const struct error *error) {
     }
 }
 
+static const char *notify_channel(const struct stream *stream) {
+    if (!stream->appender->redis) {
+        return STREAM_NOTIFY_ALL;
+    }
+    return stream->notify_requested ? STREAM_NOTIFY_NO_REDIS : NULL;
+}
+
 static void send_append(struct stream *stream, int64_t lowest, int64_t highest, const struct seq_list *except,
                         db_done *done) {
     struct stream_append *appender = stream->appender;
@@ -164,7 +172,7 @@ static void send_append(struct stream *stream, int64_t lowest, int64_t highest, 
     db_batch_add(batch, &sql_stream_lock, DB_VALUES(DB_INT(stream->id)));
     db_batch_add(batch, &sql_stream_append,
                  DB_VALUES(DB_INT(stream->id), DB_INT(lowest), DB_INT(highest), seq_array(except, &seqs),
-                           appender->redis ? "f" : "t"));
+                           notify_channel(stream)));
     db_batch_send(batch, DEADLINE_MS, done, stream);
     buffer_free(&seqs);
 }
@@ -365,6 +373,7 @@ static void streams_listed(void *arg, const struct db_reply *reply, const struct
         struct stream *stream = stream_find(appender, db_int(reply->results[0], i, 0));
         stream_channel(stream->channel, sizeof stream->channel, PQgetvalue(reply->results[0], i, 1), stream->id);
         stream->listed = true;
+        stream->notify_requested = db_bool(reply->results[0], i, 4);
     }
     for (struct stream *stream = appender->streams; stream; stream = stream->next) {
         if (!stream->listed) {

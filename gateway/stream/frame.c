@@ -2,7 +2,6 @@
 #include "common/base/memory.h"
 #include "gateway/stream/resume.h"
 #include <assert.h>
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +11,13 @@ const char frame_ping[] = "event: ping\ndata: {}\n\n";
 static void append_member(struct buffer *buffer, const char *name, const char *value) {
     buffer_text(buffer, name);
     buffer_json_string(buffer, value, strlen(value));
+}
+
+// The id is the last line. Some clients keep an id as soon as they read it, and would skip a frame that is then cut.
+static void end_with_id(struct buffer *buffer, int64_t position) {
+    buffer_text(buffer, "id: ");
+    buffer_int(buffer, position);
+    buffer_text(buffer, "\n\n");
 }
 
 static size_t text_size(const char *text) {
@@ -50,12 +56,13 @@ struct frame *frame_new(const struct stream_entry *entry) {
         frame_append_reset(&text, entry->position, reset_reason_name(RESET_STREAM_DAMAGED));
         return frame_of(entry, &text, NULL, NULL);
     }
-    buffer_format(&text, "event: change\nid: %" PRId64 "\ndata: ", entry->position);
+    buffer_text(&text, "event: change\ndata: ");
     append_member(&text, "{\"table\":", entry->name);
     // A keyless event names the whole collection; its key is empty, so that clients read one shape.
     append_member(&text, ",\"key\":", entry->key ? entry->key : "");
     append_member(&text, ",\"op\":", entry->op);
-    buffer_text(&text, "}\n\n");
+    buffer_text(&text, "}\n");
+    end_with_id(&text, entry->position);
     return frame_of(entry, &text, entry->name, entry->scope);
 }
 
@@ -74,11 +81,11 @@ void frame_append_retry(struct buffer *buffer, unsigned long retry_ms) {
 }
 
 void frame_append_position(struct buffer *buffer, int64_t position, bool ping) {
-    buffer_text(buffer, ping ? "event: ping\nid: " : "id: ");
-    buffer_int(buffer, position);
-    buffer_text(buffer, ping ? "\ndata: {}\n\n" : "\n\n");
+    buffer_text(buffer, ping ? "event: ping\ndata: {}\n" : "");
+    end_with_id(buffer, position);
 }
 
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason) {
-    buffer_format(buffer, "event: reset\nid: %" PRId64 "\ndata: {\"reason\":\"%s\"}\n\n", position, reason);
+    buffer_format(buffer, "event: reset\ndata: {\"reason\":\"%s\"}\n", reason);
+    end_with_id(buffer, position);
 }

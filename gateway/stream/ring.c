@@ -8,6 +8,7 @@ struct ring {
     uint64_t begin;
     uint64_t end;
     int64_t base;
+    int64_t log_oldest;
     struct frame **frames; // owned; sequence s is at s % capacity
 };
 
@@ -43,6 +44,7 @@ void ring_start(struct ring *ring, int64_t position) {
         drop(ring, ring->begin++);
     }
     ring->base = position;
+    ring->log_oldest = 0;
 }
 
 void ring_append(struct ring *ring, struct frame *frame) {
@@ -82,6 +84,14 @@ uint64_t ring_end(const struct ring *ring) {
 
 int64_t ring_base(const struct ring *ring) {
     return ring->base;
+}
+
+void ring_set_log_oldest(struct ring *ring, int64_t position) {
+    ring->log_oldest = position;
+}
+
+int64_t ring_retained(const struct ring *ring) {
+    return ring->log_oldest > ring->base ? ring->log_oldest : ring->base;
 }
 
 const struct frame *ring_at(const struct ring *ring, uint64_t sequence) {

@@ -28,3 +28,6 @@ const struct frame *ring_at(const struct ring *ring, uint64_t sequence); // view
 // True when the ring holds `position` or it is the base: everything after it is here, from *ret_sequence on.
 bool ring_find(const struct ring *ring, int64_t position, uint64_t *ret_sequence);
 int64_t ring_base(const struct ring *ring);
+// Notes that the log has pruned the ring's entries before this position. They stay, for the open streams.
+void ring_set_log_oldest(struct ring *ring, int64_t position);
+int64_t ring_retained(const struct ring *ring); // the oldest position that both the ring and the log hold

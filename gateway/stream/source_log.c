@@ -22,6 +22,7 @@ struct source_log {
     uv_loop_t *loop;
     const char *url;
     const char *direct_url; // NULL: url leads to the primary
+    bool needs_notify;
     struct db_conn *follow;
     struct db_conn *missed;
     struct db_conn *primary; // NULL until needed
@@ -51,7 +52,13 @@ static void on_installation(void *arg, const struct db_reply *reply, const struc
 }
 
 static void on_follow_up(void *arg, struct db_conn *conn) {
-    db_query(conn, &sql_installation, 0, NULL, READ_DEADLINE_MS, on_installation, arg);
+    const struct source_log *source = arg;
+    struct db_batch *batch = db_batch_begin(conn);
+    db_batch_add(batch, &sql_installation, 0, NULL);
+    if (source->needs_notify) {
+        db_batch_add(batch, &sql_request_notify, 0, NULL);
+    }
+    db_batch_send(batch, READ_DEADLINE_MS, on_installation, arg);
 }
 
 static void on_follow_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
@@ -81,7 +88,8 @@ static struct db_conn *connect_for_reads(struct source_log *source, bool primary
 }
 
 static void feed_start(void *arg, const struct stream_listener *listener) {
-    static const char *const channels[] = {"rowbell_stream", NULL};
+    static const char *const with_redis[] = {STREAM_NOTIFY_ALL, NULL};
+    static const char *const without_redis[] = {STREAM_NOTIFY_ALL, STREAM_NOTIFY_NO_REDIS, NULL};
     struct source_log *source = arg;
     source->listener = *listener;
     source->follow = db_conn_new(source->loop, &(struct db_conn_options){
@@ -89,7 +97,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                                    .direct_url = source->direct_url,
                                                    .application_name = "rowbell-gateway",
                                                    .keepalive_ms = KEEPALIVE_MS,
-                                                   .channels = channels,
+                                                   .channels = source->needs_notify ? without_redis : with_redis,
                                                    .arg = source,
                                                    .on_up = on_follow_up,
                                                    .on_down = on_follow_down,
@@ -209,7 +217,8 @@ static void port_read(void *arg, const struct stream_read *read, stream_read_don
     if (read->kind == READ_MISSED) {
         read_missed(source, read, pending);
     } else if (read->kind == READ_AFTER) {
-        db_query(source->follow, &sql_log_after, DB_VALUES(DB_INT(STREAM_ID), DB_INT(read->after), DB_INT(read->limit)),
+        db_query(source->follow, &sql_log_after,
+                 DB_VALUES(DB_INT(STREAM_ID), DB_INT(read->after), DB_INT(read->limit), DB_INT(read->since)),
                  READ_DEADLINE_MS, on_read, pending);
     } else if (read->kind == READ_BEGIN) {
         db_query(source->follow, &sql_log_begin, DB_VALUES(DB_INT(STREAM_ID), DB_INT(read->limit)), READ_DEADLINE_MS,
@@ -226,9 +235,9 @@ static void port_read(void *arg, const struct stream_read *read, stream_read_don
     }
 }
 
-struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url) {
+struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url, bool needs_notify) {
     struct source_log *source = memory_alloc(sizeof *source);
-    *source = (struct source_log){.loop = loop, .url = url, .direct_url = direct_url};
+    *source = (struct source_log){.loop = loop, .url = url, .direct_url = direct_url, .needs_notify = needs_notify};
     return (struct stream_source){
         .arg = source,
         .now_ms = port_now_ms,

@@ -7,5 +7,5 @@
 
 enum { STREAM_ID = 1 }; // the stream `default`
 
-// Keeps both URLs; direct_url may be NULL.
-struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url);
+// Keeps both URLs; direct_url may be NULL. needs_notify: there is no other feed, so every append must be announced.
+struct stream_source source_log_new(uv_loop_t *loop, const char *url, const char *direct_url, bool needs_notify);

@@ -275,6 +275,7 @@ static void on_head_absent(struct stream *stream, const struct stream_page *page
 static void on_page(struct stream *stream, const struct stream_page *page) {
     struct ring *ring = stream->options.ring;
     stream->absent_since_ms = 0;
+    ring_set_log_oldest(ring, page->oldest);
     size_t filled = 0;
     for (size_t i = 0; i < page->count; i++) {
         // Offers may have moved the head during the read. If they moved it onto an entry that a failover has lost,
@@ -325,7 +326,8 @@ void stream_tick(struct stream *stream) {
     stream->hinted = 0;
     stream->head_asked = ring_head(ring);
     stream->gap_asked = stream->stash_count > 0 ? stream->stash[0]->position : 0;
-    struct stream_read read = {READ_AFTER, .limit = page_size(stream), .after = ring_head(ring)};
+    struct stream_read read = {READ_AFTER, .limit = page_size(stream), .after = ring_head(ring),
+                               .since = ring_retained(ring)};
     int64_t *positions = NULL;
     if (stream->state == BEGINNING) {
         read = (struct stream_read){READ_BEGIN, .limit = ring_capacity(ring)};

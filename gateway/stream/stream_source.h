@@ -32,6 +32,7 @@ struct stream_read {
     size_t limit;
     const int64_t *positions; // `limit` of them
     int64_t after, head;
+    int64_t since; // READ_AFTER: if the log holds `after`, `oldest` may ignore entries before this position
     const struct table_filter *tables; // NULL: all tables
     const struct scope_rights *rights; // NULL: all entries
     bool primary;                      // READ_MISSED: do not ask a standby
@@ -40,7 +41,7 @@ struct stream_read {
 struct stream_page {
     int64_t position;                   // the whole answer to READ_BEGIN and READ_NEWEST_HELD
     bool holds;                         // the log holds `after`; otherwise there are no entries
-    int64_t oldest, newest;             // of the log; READ_AFTER needs them only if !holds
+    int64_t oldest, newest;             // of the log; READ_AFTER needs `newest` only if !holds
     const struct stream_entry *entries; // in order
     size_t count;
     // Only for READ_MISSED:

@@ -2,6 +2,8 @@
 //      ^                           |                              (also from JOINING)
 //      +-----the ring overran------+
 //
+// At a drain, a subscriber whose frame is partly written is LEAVING until the rest is written or the window ends.
+//
 // A JOINING subscriber waits for its replay, while new frames stay in the ring. If the ring holds its position, a
 // subscriber starts LIVE. Invariants of LIVE:
 // - Every visible event up to `position` was given to the port, or is older than the subscription.
@@ -18,7 +20,7 @@
 #include <utlist.h>
 
 enum { FRAMES_PER_WRITE = 256, TICK_MS = 200, GRANT_SCAN_MS = 1000 };
-enum subscriber_state { JOINING, LIVE, CLOSED };
+enum subscriber_state { JOINING, LIVE, LEAVING, CLOSED };
 
 // A frame of the current flush that one subscriber may see.
 struct visible_frame {
@@ -202,7 +204,11 @@ static void subscriber_write(struct subscriber *subscriber) {
 
 void subscriber_on_written(struct subscriber *subscriber) {
     subscriber->held_writes--;
-    subscriber_write(subscriber);
+    if (subscriber->state == LEAVING && subscriber->held_writes == 0) {
+        subscriber_dismiss(subscriber, "drain");
+    } else {
+        subscriber_write(subscriber);
+    }
 }
 
 // Adds `count` pending frames, which begin at `first`. Returns true if nothing was pending before.
@@ -403,13 +409,13 @@ static void subscriber_join(struct subscriber *subscriber) {
                                        subscriber->rights, on_replay, subscriber);
 }
 
-// The ring holds the position, or the log is asked.
+// The ring holds the position, or the log is asked. The log also answers for pruned positions, so all gateways agree.
 static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     const struct subscribers *subscribers = subscriber->subscribers;
     const struct ring *ring = subscribers->ring;
     uint64_t sequence;
     subscriber->position = position;
-    if (!ring_find(ring, position, &sequence)) {
+    if (position < ring_retained(ring) || !ring_find(ring, position, &sequence)) {
         metric_add(METRIC_STREAM_OPENED, "log", NULL, 1);
         subscriber_join(subscriber);
         return;
@@ -521,6 +527,24 @@ size_t drain_quota(size_t left, uint64_t left_ms) {
     return steps == 0 ? left : (size_t)((left + steps - 1) / steps);
 }
 
+static void drain_step(struct subscribers *subscribers, uint64_t now_ms) {
+    uint64_t left_ms = now_ms < subscribers->drain_end_ms ? subscribers->drain_end_ms - now_ms : 0;
+    size_t quota = drain_quota(subscribers->count, left_ms);
+    struct subscriber *following;
+    for (struct subscriber *subscriber = subscribers->list; subscriber && quota > 0; subscriber = following) {
+        following = subscriber->next;
+        if (subscriber->held_writes == 0 || left_ms < DRAIN_STEP_MS) {
+            subscriber_dismiss(subscriber, "drain");
+            quota--;
+        } else if (subscriber->state != LEAVING) {
+            replay_cancel(subscriber->joining);
+            subscriber->joining = NULL;
+            subscriber->state = LEAVING;
+            quota--;
+        }
+    }
+}
+
 uint64_t subscribers_due_ms(const struct subscribers *subscribers) {
     return subscribers->tick_due_ms;
 }
@@ -533,10 +557,7 @@ void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms) {
     send_heartbeats(subscribers, now_ms);
     subscribers->tick_due_ms = now_ms + TICK_MS;
     if (subscribers->drain_end_ms != UINT64_MAX) {
-        uint64_t left_ms = now_ms < subscribers->drain_end_ms ? subscribers->drain_end_ms - now_ms : 0;
-        for (size_t quota = drain_quota(subscribers->count, left_ms); quota > 0 && subscribers->list; quota--) {
-            subscriber_dismiss(subscribers->list, "drain");
-        }
+        drain_step(subscribers, now_ms);
         subscribers->tick_due_ms = now_ms + DRAIN_STEP_MS;
     }
 }

@@ -74,9 +74,9 @@ test('README: use it with your database', { timeout: 300_000 }, async t => {
   let text = '';
   for await (const bytes of stream.body) {
     text += Buffer.from(bytes).toString();
-    if (text.includes('data:')) break;
+    if (/\nid: \d+\n/.test(text)) break;
   }
-  assert.match(text, /event: change\nid: \d+\ndata: \{"table":"posts","key":"1","op":"update"\}/);
+  assert.match(text, /event: change\ndata: \{"table":"posts","key":"1","op":"update"\}\nid: \d+/);
   await until('the partner was tried', () => psql(url, `select count(*) > 0 from rowbell.attempts`) === 't');
 });
 

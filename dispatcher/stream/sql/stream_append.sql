@@ -1,7 +1,7 @@
 -- Gives waiting events their positions in the stream. Runs in the transaction that holds stream_lock, with
 -- synchronous_commit on.
 -- Parameters: $1 int stream, $2 bigint and $3 bigint the lowest and highest seq to take (the whole range, or one job),
--- $4 bigint[] seqs to skip (their append had a data fault), $5 boolean also NOTIFY (there is no Redis).
+-- $4 bigint[] seqs to skip (their append had a data fault), $5 text the channel to NOTIFY, or NULL.
 -- Rows, in order: position, prev, scope, name, key, op. Locks: jobs rows, SKIP LOCKED;
 -- the streams row after a failover. Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
 with here as materialized (
@@ -63,7 +63,7 @@ added as (
   returning g.position, g.prev, g.scope, g.name, g.key, g.op
 )
 select a.position, a.prev, a.scope, a.name, a.key, a.op,
-       case when $5::boolean and a.position = (select max(b.position) from added b)
-            then rowbell.notify('rowbell_stream', a.position::text)::text end
+       case when $5::text is not null and a.position = (select max(b.position) from added b)
+            then rowbell.notify($5::text, a.position::text)::text end
   from added a
  order by a.position;

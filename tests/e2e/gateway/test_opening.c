@@ -21,7 +21,7 @@ START_TEST(fresh_stream_to_the_byte) {
     ck_assert_str_eq(sse_bytes(client), head);
 
     struct sse_client *pinged = sse_open(gateway.port, "/events?ping=1", NULL);
-    check_body(pinged, "retry: 3000\n: rowbell\n\nevent: ping\nid: %" PRId64 "\ndata: {}\n\n", opened);
+    check_body(pinged, "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64 "\n\n", opened);
 }
 END_TEST
 
@@ -50,8 +50,9 @@ START_TEST(change_arrives_live_to_the_byte) { // G5
     wait_position(client, opened);
     int64_t position = log_append("posts", "p1", 1);
     check_body(client,
-               "retry: 3000\n: rowbell\n\nid: %" PRId64 "\n\nevent: change\nid: %" PRId64
-               "\ndata: {\"table\":\"posts\",\"key\":\"p10xxx\",\"op\":\"update\"}\n\n",
+               "retry: 3000\n: rowbell\n\nid: %" PRId64
+               "\n\nevent: change\ndata: {\"table\":\"posts\",\"key\":\"p10xxx\",\"op\":\"update\"}\nid: %" PRId64
+               "\n\n",
                opened, position);
     ck_assert(gateway_metric(&gateway, "rowbell_stream_subscribers") == 1);
     ck_assert(gateway_metric(&gateway, "rowbell_stream_position") == (double)position);

@@ -112,6 +112,24 @@ START_TEST(positions_that_cannot_be_resumed) { // each reason of docs/stream.md
 }
 END_TEST
 
+START_TEST(a_pruned_position_has_expired_on_every_gateway) { // G6
+    fresh_database();
+    int64_t pruned = log_append("posts", "pruned", 1);
+    int64_t kept = log_append("posts", "kept", 1);
+    struct gateway gateways[2] = {gateway_start(NULL)}; // the first has the pruned entry in its ring
+    sql_run(db, "select rowbell.prune_stream_log(-60000)");
+    gateways[1] = gateway_start(NULL);
+    int64_t newest = log_append("posts", "new", 1);
+    char header[100];
+    snprintf(header, sizeof header, "Last-Event-ID: %" PRId64 "\r\n", pruned);
+    for (size_t i = 0; i < 2; i++) {
+        check_reset(&gateways[i], "/events", header, "history_expired");
+        wait_position(open_at(&gateways[i], kept), newest);
+        ck_assert(gateway_metric(&gateways[i], "rowbell_stream_opened_total{how=\"ring\"}") == 1);
+    }
+}
+END_TEST
+
 START_TEST(replay_limit_by_the_ring_and_exactly) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--max-replay", "5"));
@@ -158,7 +176,7 @@ START_TEST(a_restored_database_tells_those_who_saw_more) { // G6
     sql_run(db, sql);
     sse_wait(early, "stream_rewound", SOON_MS);
     char reset[100];
-    snprintf(reset, sizeof reset, "event: reset\nid: %" PRId64 "\n", kept);
+    snprintf(reset, sizeof reset, "stream_rewound\"}\nid: %" PRId64 "\n", kept);
     check_has(sse_bytes(early), reset);
     wait_position(early, lost + 60000000);
     wait_position(quiet, lost + 60000000);
@@ -226,6 +244,7 @@ void resuming_tests(Suite *suite) {
     tcase_add_test(resuming, the_header_wins_over_the_parameter);
     tcase_add_test(resuming, polyfills_resume_at_their_newest_id);
     tcase_add_test(resuming, positions_that_cannot_be_resumed);
+    tcase_add_test(resuming, a_pruned_position_has_expired_on_every_gateway);
     tcase_add_test(resuming, replay_limit_by_the_ring_and_exactly);
     tcase_add_test(resuming, a_restored_database_tells_those_who_saw_more);
     tcase_add_test(resuming, positions_mean_the_same_on_every_gateway);

@@ -104,8 +104,8 @@ void wait_gateway(const struct gateway *gateway) {
 void check_reset(const struct gateway *gateway, const char *target, const char *header, const char *reason) {
     wait_gateway(gateway);
     struct sse_client *client = sse_open(gateway->port, target, header);
-    check_body(client, "retry: 3000\n: rowbell\n\nevent: reset\nid: %" PRId64 "\ndata: {\"reason\":\"%s\"}\n\n",
-               log_newest(), reason);
+    check_body(client, "retry: 3000\n: rowbell\n\nevent: reset\ndata: {\"reason\":\"%s\"}\nid: %" PRId64 "\n\n", reason,
+               log_newest());
     wait_position(client, log_append("posts", "after", 1));
     ck_assert_int_eq(count_of(sse_bytes(client), "event: reset"), 1);
     sse_close(client);

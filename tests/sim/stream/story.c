@@ -53,7 +53,7 @@ static void check_frame(struct story *story, const char *frame) {
         index--;
     }
     sim_trace("client %d, at entry %d, receives entry %d %s", story->client, story->last, index,
-              id == frame ? "as its start" : strchr(id, '\n') + 1);
+              id == frame ? "as its start" : strchr(frame, '{'));
     sim_require(model_log.entries[index].entry.position == position, "an id was never in the log");
     if (key || strstr(frame, "stream_damaged")) {
         sim_require(may_see(story, index), "an event of a foreign scope or table");

@@ -1,6 +1,7 @@
 // Appending to the stream log, and notifying the gateways (G5, G6).
 #include "common/redis/stream_message.h"
 #include "tests/e2e/dispatcher/world.h"
+#include "tests/support/gateway.h"
 #include "tests/support/stream_keys.h"
 #include <hiredis/hiredis.h>
 #include <stdio.h>
@@ -107,6 +108,22 @@ START_TEST(without_redis_gateways_are_notified) {
 }
 END_TEST
 
+START_TEST(with_redis_only_gateways_without_it_are_notified) {
+    PGconn *conn = fresh();
+    sql_run(conn, "listen rowbell_stream; listen rowbell_stream_no_redis");
+    bool gateway_has_redis = _i == 1;
+    gateway_start(gateway_has_redis ? WITH("--redis-url", fixture_redis()) : NULL);
+    start(WITH("--lanes", "sse", "--redis-url", fixture_redis()));
+    queue(conn, stream_subscription(conn), 3);
+    sql_wait(conn, WAIT_MS, NO_JOBS);
+    sql_run(conn, "listen last; notify last");
+    struct listener listener = {.conn = conn};
+    wait_for(was_notified, &listener, HANG_MS, "a notification");
+    ck_assert_str_eq(listener.notify->relname, gateway_has_redis ? "last" : "rowbell_stream_no_redis");
+    PQfreemem(listener.notify);
+}
+END_TEST
+
 static void count_entry(void *arg, const struct stream_entry *entry) {
     int64_t *seen = arg; // how many, the newest position
     ck_assert(seen[1] == 0 || entry->prev == seen[1]);
@@ -168,5 +185,6 @@ void append_tests(Suite *suite) {
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
     tcase_add_test(tcase, a_bad_entry_does_not_block_the_others);
     tcase_add_test(tcase, without_redis_gateways_are_notified);
+    tcase_add_loop_test(tcase, with_redis_only_gateways_without_it_are_notified, 0, 2);
     tcase_add_test(tcase, entries_are_published_on_redis);
 }

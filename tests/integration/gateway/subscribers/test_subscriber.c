@@ -193,13 +193,47 @@ START_TEST(what_a_full_socket_gets_is_whole) {
     }
     int64_t expected = position - EVENTS;
     int count = 0;
-    for (const char *at = all; (at = strstr(at, "event: change\nid: ")); at++) {
-        ck_assert_int_eq(strtoll(at + 18, NULL, 10), ++expected);
+    for (const char *at = all; (at = strstr(at, "}\nid: ")); at++) {
+        ck_assert_int_eq(strtoll(at + 6, NULL, 10), ++expected);
         count++;
     }
     ck_assert_int_eq(count, EVENTS);
     free(all);
     close(client);
+    teardown();
+}
+END_TEST
+
+START_TEST(a_drain_finishes_the_held_frame_within_its_window) {
+    enum { WINDOW_MS = 1000 };
+    setup(100000);
+    sockets.stall_ms = HANG_MS;
+    int slow = connected();
+    int stuck = connected();
+    append(3000, 500);
+    subscribers_drain(subscribers, 0, WINDOW_MS);
+    for (uint64_t now = 0; now < WINDOW_MS; now += DRAIN_STEP_MS) {
+        subscribers_tick(subscribers, now);
+    }
+    ck_assert_uint_eq(subscribers_count(subscribers), 2);
+
+    struct buffer received = {0};
+    char bytes[4096];
+    for (ssize_t got; (got = recv(slow, bytes, sizeof bytes, MSG_DONTWAIT)) != 0;) {
+        if (got > 0) {
+            buffer_append(&received, bytes, (size_t)got);
+        }
+        uv_run(&loop, UV_RUN_NOWAIT);
+    }
+    const char *last_frame = strrchr(buffer_cstr(&received), '{');
+    ck_assert(last_frame && strstr(last_frame, "\n\n"));
+    ck_assert_uint_lt(received.length, 3000 * 500); // the frames behind it are left to the next connection
+
+    subscribers_tick(subscribers, WINDOW_MS);
+    ck_assert(disconnects("drain") == 2);
+    buffer_free(&received);
+    close(slow);
+    close(stuck);
     teardown();
 }
 END_TEST
@@ -248,6 +282,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_socket_that_takes_nothing_is_closed);
     tcase_add_test(tcase, a_socket_that_takes_a_little_stays);
     tcase_add_test(tcase, what_a_full_socket_gets_is_whole);
+    tcase_add_test(tcase, a_drain_finishes_the_held_frame_within_its_window);
     tcase_add_test(tcase, one_that_is_too_far_behind_is_closed_at_once);
     tcase_add_test(tcase, clients_that_leave_in_any_way_are_forgotten);
 }

@@ -12,8 +12,8 @@ static void check_bytes(const struct frame *frame, const char *expected) {
 START_TEST(change_is_id_and_address) {
     struct frame *frame = frame_new(&(struct stream_entry){
         .position = 1764446400000123, .prev = 7, .scope = "tenant-a", .name = "posts", .key = "p1", .op = "update"});
-    check_bytes(frame, "event: change\nid: 1764446400000123\n"
-                       "data: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\n\n");
+    check_bytes(frame, "event: change\n"
+                       "data: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\nid: 1764446400000123\n\n");
     ck_assert_str_eq(frame->table, "posts");
     ck_assert_str_eq(frame->scope, "tenant-a");
     ck_assert_int_eq(frame->prev, 7);
@@ -23,7 +23,7 @@ END_TEST
 
 START_TEST(keyless_change_has_an_empty_key_and_no_scope) {
     struct frame *frame = frame_new(&(struct stream_entry){.position = 1, .name = "posts", .op = "delete"});
-    check_bytes(frame, "event: change\nid: 1\ndata: {\"table\":\"posts\",\"key\":\"\",\"op\":\"delete\"}\n\n");
+    check_bytes(frame, "event: change\ndata: {\"table\":\"posts\",\"key\":\"\",\"op\":\"delete\"}\nid: 1\n\n");
     ck_assert_ptr_null(frame->scope);
     frame_free(frame);
 }
@@ -54,9 +54,9 @@ START_TEST(opening_position_reset_and_heartbeats) {
     frame_append_position(&buffer, 41, false);
     check_appended(&buffer, "id: 41\n\n");
     frame_append_position(&buffer, 41, true);
-    check_appended(&buffer, "event: ping\nid: 41\ndata: {}\n\n");
+    check_appended(&buffer, "event: ping\ndata: {}\nid: 41\n\n");
     frame_append_reset(&buffer, 42, "history_expired");
-    check_appended(&buffer, "event: reset\nid: 42\ndata: {\"reason\":\"history_expired\"}\n\n");
+    check_appended(&buffer, "event: reset\ndata: {\"reason\":\"history_expired\"}\nid: 42\n\n");
     frame_append_retry(&buffer, 1234);
     check_appended(&buffer, "retry: 1234\n\n");
     ck_assert_str_eq(frame_heartbeat, ":\n\n");
