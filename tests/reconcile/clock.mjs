@@ -12,8 +12,8 @@ export const sleep = (ms, signal) => new Promise((resolve) => {
     else signal?.addEventListener('abort', done);
 });
 
-export async function until(what, timeoutMs, condition) {
-    for (const end = now() + timeoutMs; !(await condition()); await sleep(20)) {
+export async function until(what, timeoutMs, condition, everyMs = 20) {
+    for (const end = now() + timeoutMs; !(await condition()); await sleep(everyMs)) {
         if (now() > end) throw new Error(`${what}: not within ${timeoutMs / 1000} s`);
     }
 }

@@ -13,7 +13,7 @@ const SLOW_MS = 30_000;
 const BUSY_EVERY_MS = 3000;
 
 const behaviours = {
-    slow: async (endpoint, signal) => { await sleep(SLOW_MS, signal); return [204]; },
+    slow: async () => { await sleep(SLOW_MS); return [204]; },
     random: async () => [Math.random() < 0.3 ? 500 : 204],
     busy: async (endpoint) => {
         if (now() < (endpoint.busyAt ?? 0) + BUSY_EVERY_MS) return [204];
@@ -42,7 +42,6 @@ export class BadEndpoints {
             ...['slow', 'refusing', 'random', 'busy'].map((kind) => new Endpoint(`bad-${kind}`, kind)),
             ...Array.from({ length: HEALTHY }, (_, i) => new Endpoint(`healthy-${i + 1}`, 'healthy')),
         ];
-        this.ending = new AbortController();
         this.server = createServer((request, response) => this.#handle(request, response));
         this.server.keepAliveTimeout = 60_000;
     }
@@ -61,12 +60,6 @@ export class BadEndpoints {
         }
     }
 
-    close() {
-        this.ending.abort();
-        this.server.close();
-        this.server.closeAllConnections();
-    }
-
     async #handle(request, response) {
         let body = '';
         try {
@@ -80,7 +73,7 @@ export class BadEndpoints {
         // Requests already in flight at a 429 are allowed, and a killed dispatcher forgets the answer.
         const quietMs = (endpoint.quietUntil ?? 0) - now();
         if (this.strict && quietMs > 50 && quietMs < 700) endpoint.problems.push('was sent to before its Retry-After had passed');
-        const [status, headers] = await behaviours[endpoint.kind](endpoint, this.ending.signal);
+        const [status, headers] = await behaviours[endpoint.kind](endpoint);
         if (status < 300) this.#take(endpoint, request, body);
         response.writeHead(status, headers).end();
     }

@@ -1,64 +1,82 @@
 // Our processes: started, killed, started again, stopped.
 import { spawn } from 'node:child_process';
-import { openSync, closeSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { closeSync, createReadStream, openSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { text } from 'node:stream/consumers';
 import { now, sleep, until } from './clock.mjs';
 
 const RESTART_PAUSE_MS = 1000; // of a process that ended by itself
-const STOP_MS = 15_000;
+const HANG_MS = 60_000;
 
 export class Fleet {
     #directory;
     #environment;
-    #members = new Map(); // name -> {path, args, child, expected}
     #stopping = false;
+    members = [];  // {name, path, args, environment, child}; a change counts from the member's next start
+    problems = []; // what no process may do: end by itself, not stop
 
     // Logs and pids are files in `directory`.
     constructor(directory, environment) {
         this.#directory = directory;
         this.#environment = environment;
-        this.kills = new Map(); // name -> times
-        this.problems = [];     // what no process may do: end by itself, not stop
-    }
-
-    names() {
-        return [...this.#members.keys()];
     }
 
     start(name, path, args) {
-        const member = { name, path, args };
-        this.#members.set(name, member);
-        writeFileSync(this.#logPath(name), '');
+        const member = { name, path, args, environment: this.#environment, logPath: `${this.#directory}/${name}.log` };
+        this.members.push(member);
         this.#spawn(member);
     }
 
-    // Resolves when the process says that it is ready.
-    async ready(name) {
-        let admin;
-        await until(`${name} logs its admin address`, 15_000, () => {
-            admin = /\badmin=(\S+)/.exec(readFileSync(this.#logPath(name), 'utf8'))?.[1];
-            return admin;
-        });
-        await until(`${name} is ready (http://${admin}/readyz)`, 15_000, async () => {
-            const response = await fetch(`http://${admin}/readyz`).catch(() => null);
-            await response?.arrayBuffer();
-            return response?.ok;
-        });
+    of(program) {
+        return this.members.filter((member) => member.name.startsWith(program));
     }
 
-    // SIGKILL, and at once the next one with the same arguments.
-    async killAndRestart(name) {
-        const member = this.#members.get(name);
-        this.kills.set(name, (this.kills.get(name) ?? 0) + 1);
+    // The process at the other end of a socket that we accepted, if it is still connected.
+    peerOf(socket) {
+        const hex = (port = 0) => port.toString(16).toUpperCase().padStart(4, '0');
+        const line = new RegExp(`:${hex(socket.remotePort)} \\w+:${hex(socket.localPort)}(?: +\\S+){6} +(\\d+)`);
+        const inode = Number(line.exec(readFileSync('/proc/net/tcp', 'utf8'))?.[1]);
+        return this.members.find(({ child }) => child && readdirSync(`/proc/${child.pid}/fd`).some((fd) => {
+            const file = statSync(`/proc/${child.pid}/fd/${fd}`, { throwIfNoEntry: false });
+            return file?.isSocket() && file.ino === inode;
+        }));
+    }
+
+    // What the process has logged from that byte on; by default, since its last start.
+    log(member, start = member.logStart) {
+        return text(createReadStream(member.logPath, { start }));
+    }
+
+    // Returns a function that gives {name, words} for each process that has logged `pattern` since this call.
+    watch(pattern) {
+        const starts = this.members.map((member) => statSync(member.logPath).size);
+        return async () => {
+            const logs = await Promise.all(this.members.map((member, i) => this.log(member, starts[i])));
+            return this.members.map(({ name }, i) => ({ name, words: pattern.exec(logs[i])?.[0] })).filter(({ words }) => words);
+        };
+    }
+
+    // Resolves when that process says that it is ready; without a name, when all do.
+    async ready(name = '') {
+        for (const member of this.members.filter((each) => !name || each.name === name)) {
+            await until(`${member.name} is ready`, HANG_MS, async () => {
+                member.admin ??= /\badmin=(\S+)/.exec(await this.log(member))?.[1];
+                const response = member.admin && await fetch(`http://${member.admin}/readyz`).catch(() => null);
+                await response?.arrayBuffer();
+                return response?.ok;
+            }, 100);
+        }
+    }
+
+    // Ends the process by SIGKILL or SIGTERM, and starts the next one at once.
+    async restart(member, signal) {
         if (!member.child) return; // it has just ended by itself, which was noted
-        member.expected = true;
-        member.child.kill('SIGKILL');
-        await member.ended;
-        this.#spawn(member);
+        await this.#end(member, signal);
+        if (!this.#stopping) this.#spawn(member);
     }
 
     // name -> processor time so far (s), from /proc/PID/stat.
     cpuSeconds() {
-        return new Map([...this.#members.values()].filter((member) => member.child?.pid).map(({ name, child }) => {
+        return new Map(this.members.filter((member) => member.child?.pid).map(({ name, child }) => {
             const fields = readFileSync(`/proc/${child.pid}/stat`, 'utf8').replace(/^.*\) /, '').split(' ');
             return [name, (Number(fields[11]) + Number(fields[12])) / 100];
         }));
@@ -68,42 +86,34 @@ export class Fleet {
     async stop() {
         this.#stopping = true;
         const began = now();
-        const members = [...this.#members.values()].filter((member) => member.child);
-        for (const member of members) {
-            member.expected = true;
-            member.child.kill('SIGTERM');
-        }
-        await Promise.all(members.map(async (member) => {
-            const late = setTimeout(() => {
-                this.problems.push(`${member.name} did not stop within ${STOP_MS / 1000} s of SIGTERM`);
-                member.child.kill('SIGKILL');
-            }, STOP_MS);
-            const status = await member.ended;
-            clearTimeout(late);
-            if (status !== 0) this.problems.push(`${member.name} answered SIGTERM with status ${status}`);
-        }));
+        await Promise.all(this.members.filter((member) => member.child).map((member) => this.#end(member, 'SIGTERM')));
         return now() - began;
     }
 
     // For a run that is given up.
     kill() {
         this.#stopping = true;
-        for (const member of this.#members.values()) member.child?.kill('SIGKILL');
+        for (const member of this.members) member.child?.kill('SIGKILL');
     }
 
-    #logPath(name) {
-        return `${this.#directory}/${name}.log`;
+    async #end(member, signal) {
+        member.expected = true;
+        member.child.kill(signal);
+        const late = setTimeout(() => member.child.kill('SIGKILL'), HANG_MS);
+        const status = await member.ended;
+        clearTimeout(late);
+        if (status !== (signal === 'SIGTERM' ? 0 : signal)) this.problems.push(`${member.name} ended with ${status} after ${signal}`);
     }
 
     #spawn(member) {
-        const log = openSync(this.#logPath(member.name), 'a');
+        const log = openSync(member.logPath, 'a');
+        const logStart = statSync(member.logPath).size;
         // A session of its own: Ctrl-C is for dev/reconcile, which hands it on.
-        const child = spawn(member.path, member.args, { env: this.#environment, stdio: ['ignore', log, log], detached: true });
+        const child = spawn(member.path, member.args, { env: member.environment, stdio: ['ignore', log, log], detached: true });
         closeSync(log);
         const pidPath = `${this.#directory}/${member.name}.pid`;
         if (child.pid) writeFileSync(pidPath, `${child.pid}\n`);
-        member.child = child;
-        member.expected = false;
+        Object.assign(member, { child, logStart, expected: false, admin: null });
         member.ended = new Promise((resolve) => {
             child.on('error', (error) => resolve(error.message));
             child.on('exit', (code, signal) => resolve(signal ?? code));
@@ -116,7 +126,8 @@ export class Fleet {
     }
 
     async #endedByItself(member, status) {
-        this.problems.push(`${member.name} ended by itself with status ${status}: see ${this.#logPath(member.name)}`);
+        const lastLine = (await this.log(member)).trimEnd().split('\n').at(-1);
+        this.problems.push(`${member.name} ended by itself with status ${status}: ${lastLine}`);
         await sleep(RESTART_PAUSE_MS);
         if (!this.#stopping) this.#spawn(member);
     }

@@ -44,3 +44,18 @@ export async function openWork(client, stuck = []) {
              (select count(*)::int from rowbell.jobs_waiting where state <> 'waiting' and subscription_id <> all ($1)) as stopped`, [stuck]);
     return rows[0];
 }
+
+// The longest time (ms) that a job of the receiver went without a new claim or request, counted from its event. The times are
+// those that the database recorded; a lost attempt has the time at which the job was claimed again.
+export async function longestWait(client) {
+    const { rows } = await client.query(`
+      select extract(epoch from max(waited))::float8 * 1000 as ms,
+             count(distinct event_seq)::int as jobs,
+             count(*) filter (where class = 'lost')::int as interrupted
+        from (select a.event_seq, a.class,
+                     a.started_at - lag(a.started_at, 1, e.occurred_at) over (partition by a.event_seq order by a.started_at) as waited
+                from rowbell.attempts a
+                join rowbell.events e on e.seq = a.event_seq
+                join rowbell.subscriptions s on s.id = a.subscription_id and s.name = 'reconcile') as waits`);
+    return rows[0];
+}

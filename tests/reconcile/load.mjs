@@ -4,8 +4,11 @@ import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { sleep } from './clock.mjs';
+import { withSession } from './servers.mjs';
 
 export const DOMAIN_TYPE = 'reconcile.noted';
+const DEADLINE_MS = 2000;
+export const LEASE_MS = DEADLINE_MS + 5000; // of a claim for the receiver
 const run = promisify(execFile);
 
 const tables = ['pgbench_accounts', 'pgbench_tellers', 'pgbench_branches', 'pgbench_history'];
@@ -38,14 +41,14 @@ export async function prepare(pgbench, databaseUrl, receiverUrl) {
     // The receiver is there all the time, so a failed request means a killed dispatcher or a full machine: soon again.
     const retry = Array.from({ length: 20 }, (_, i) => Math.min(200 * 2 ** i, 5000));
     const added = await client.query(`select secret from rowbell.add_webhook('reconcile', $1, '{*}', null, $2, true)`,
-        [receiverUrl, { allow_http: true, deadline_ms: 2000, retry }]);
+        [receiverUrl, { allow_http: true, deadline_ms: DEADLINE_MS, retry }]);
     await client.end();
     return added.rows[0].secret;
 }
 
-// Ends when the time is over; fails when pgbench does.
-export async function pgbenchRun(pgbench, databaseUrl, rate, seconds, signal) {
-    const child = spawn(pgbench, ['-n', '--rate', String(rate), '-T', String(seconds), '-c', '4', '-j', '1', databaseUrl],
+// Runs until `signal`; fails when pgbench does.
+export async function pgbenchRun(pgbench, databaseUrl, rate, signal) {
+    const child = spawn(pgbench, ['-n', '--rate', String(rate), '-T', '1000000', '-c', '4', '-j', '1', databaseUrl],
         { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     const stop = () => child.kill('SIGTERM');
     signal.addEventListener('abort', stop);
@@ -87,19 +90,23 @@ const record = (client, index) => client.query(
      select rowbell.record($1, s.subject, jsonb_build_object('line', $2::int)), s.subject
        from (values ('ledger/' || $2::int)) as s(subject)`, [DOMAIN_TYPE, index]);
 
-// Records `rate` events a second until `signal`. Returns how many transactions ended in which way.
-export async function recorderRun(databaseUrl, rate, signal) {
-    const ended = { commit: 0, part: 0, rollback: 0, error: 0 };
-    const client = new pg.Client(databaseUrl);
-    await client.connect();
-    for (let index = 0; !signal.aborted; index++) {
-        const [name, end] = endings[index % endings.length];
-        await client.query('begin');
-        await record(client, index);
-        await end(client, index);
-        ended[name]++;
-        await sleep(1000 / rate, signal);
-    }
-    await client.end();
-    return ended;
+// Records `count` events in one statement. Returns their ids.
+export async function recordMany(client, count) {
+    const { rows } = await client.query(`insert into ledger (id, subject)
+        select rowbell.record($1, 'many/' || n), 'many/' || n from generate_series(1, $2::int) n returning id`, [DOMAIN_TYPE, count]);
+    return rows.map((row) => row.id);
+}
+
+// Records `rate` events a second until `signal`. Counts in `ended` how many transactions ended in which way.
+export function recorderRun(databaseUrl, rate, ended, signal) {
+    return withSession(databaseUrl, async (client) => {
+        for (let index = 0; !signal.aborted; index++) {
+            const [name, end] = endings[index % endings.length];
+            await client.query('begin');
+            await record(client, index);
+            await end(client, index);
+            ended[name]++;
+            await sleep(1000 / rate, signal);
+        }
+    });
 }

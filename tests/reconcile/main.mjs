@@ -2,197 +2,129 @@
 // pgbench and from a recorder of domain events; deliveries are taken at a webhook receiver and at subscribers of the
 // stream; then both are compared (report.mjs). dev/reconcile starts this with a database and a Redis of its own.
 import { parseArgs } from 'node:util';
-import pg from 'pg';
 import { now, sleep } from './clock.mjs';
 import { BadEndpoints } from './endpoints.mjs';
-import { Fleet } from './fleet.mjs';
-import { commitTimes, committed, openWork } from './ledger.mjs';
-import { loginsMake, pgbenchRun, prepare, recorderRun } from './load.mjs';
-import { Receiver } from './receiver.mjs';
+import { outage } from './faults/network.mjs';
+import { faultsNamed } from './faults/table.mjs';
+import { commitTimes, committed, longestWait, openWork } from './ledger.mjs';
+import { LEASE_MS, pgbenchRun, recorderRun } from './load.mjs';
 import { account, exitCode, lastLine, percentile, table } from './report.mjs';
-import { roam, Subscriber } from './subscribers.mjs';
-import { Wire } from './wire.mjs';
+import { Schedule } from './schedule.mjs';
+import { withSession } from './servers.mjs';
+import { roam } from './subscribers.mjs';
+import { World } from './world.mjs';
 
-// The least that the dispatcher takes: the request deadline of 20 s and a margin. What a killed dispatcher had in flight
-// is sent again after so long.
-const LEASE_S = 25;
-const DRAIN_S = LEASE_S + 30;
-const KILL_EVERY_MS = 2000;
+const DRAIN_S = 60;
 const DETAILS_MOST = 20;
-const HOT_SHARE = 0.2; // of a core: what no process may use while it only waits for a server
+const MEMORY_S = 300; // how long single deliveries are remembered, and how long the database keeps finished work
+const TAKEOVER_MS = LEASE_MS + 5000;
 
+const texts = ['seconds', 'rate', 'faults', 'seed', 'kills', 'outage', 'database-url', 'redis-url', 'binaries', 'other-build',
+    'pgbench', 'directory', 'disk'];
 const { values: options } = parseArgs({
     options: {
-        seconds: { type: 'string' }, rate: { type: 'string' }, faults: { type: 'boolean', default: false },
-        'bad-endpoints': { type: 'boolean', default: false },
-        outage: { type: 'string', default: '0' },
-        'database-url': { type: 'string' }, 'redis-url': { type: 'string' }, binaries: { type: 'string' },
-        pgbench: { type: 'string' }, directory: { type: 'string' }, 'gateway-port': { type: 'string', multiple: true },
+        ...Object.fromEntries(texts.map((name) => [name, { type: 'string' }])),
+        'bad-endpoints': { type: 'boolean' },
+        'gateway-port': { type: 'string', multiple: true },
     },
 });
-const outage = Number(options.outage);
-// Two outages, and what is normal before, between and after them.
-const seconds = Math.max(Number(options.seconds), outage ? 2 * outage + 9 : 0);
-const rate = Number(options.rate);
-const say = (text) => process.stderr.write(`${text}\n`);
+const [seconds, rate, kills, outageSeconds] = [options.seconds, options.rate, options.kills, options.outage].map(Number);
+const say = (text) => process.stderr.write(`${new Date().toISOString().slice(11, 19)} ${text}\n`);
 
-const ending = new AbortController(); // Ctrl-C
-const load = new AbortController();   // the end of the load
-ending.signal.addEventListener('abort', () => load.abort());
-
-const client = new pg.Client(options['database-url']); // reads what happened; all others have a login of their own
-let logins;
-const receiver = new Receiver();
+const load = new AbortController(); // the end of the load
+const world = new World(options);
+const { servers, fleet, receiver, problems } = world;
 const extra = options['bad-endpoints'] ? new BadEndpoints(!options.faults) : null;
-// Our processes reach their servers through these; the application reaches the database directly.
-const wires = { database: new Wire(), redis: new Wire() };
-const throughWire = async (name, url) => {
-    const wired = new URL(url);
-    wired.port = await wires[name].lay(wired.hostname, Number(wired.port));
-    return wired.href;
-};
-const fleet = new Fleet(options.directory, {
-    PATH: process.env.PATH,
-    REDIS_URL: outage ? await throughWire('redis', options['redis-url']) : options['redis-url'],
-});
-const gatewayUrls = options['gateway-port'].map((port) => `http://127.0.0.1:${port}`);
-let subscribers = [];
 
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-    process.on(signal, () => {
-        ending.abort();
-        fleet.kill();
-        process.exit(128 + { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 }[signal]);
-    });
+process.on('exit', () => {
+    load.abort();
+    fleet.kill();
+});
+for (const [signal, number] of Object.entries({ SIGHUP: 1, SIGINT: 2, SIGTERM: 15 })) {
+    process.on(signal, () => process.exit(128 + number));
 }
 
 try {
-    process.exitCode = await reconcile();
+    process.exit(await reconcile());
 } catch (error) {
-    say(`error: ${error.stack}`);
-    process.exitCode = 2;
-} finally {
-    for (const subscriber of subscribers) subscriber.close();
-    fleet.kill();
-    receiver.close();
-    extra?.close();
-    for (const wire of Object.values(wires)) wire.close();
-    await client.end().catch(() => {});
-    process.exit(); // with the status above; whatever a cut wire has left open is of no use
+    say(`error: ${error instanceof RangeError ? error.message : error.stack}`);
+    process.exit(2);
 }
 
 async function reconcile() {
-    await client.connect();
-    logins = await loginsMake(client, options['database-url']);
-    if (outage) for (const program of ['relay', 'dispatcher', 'gateway']) logins[program] = await throughWire('database', logins[program]);
-    receiver.trust(await prepare(options.pgbench, logins.app, await receiver.listen()));
-    if (extra) await extraAdd();
-    await startFleet();
-    subscribers = [
-        new Subscriber('sse 1a', gatewayUrls[0]), new Subscriber('sse 1b', gatewayUrls[0]),
-        new Subscriber('sse 2a', gatewayUrls[1]), new Subscriber('sse roams', gatewayUrls[1]),
-    ];
-    await Promise.all(subscribers.map((subscriber) => subscriber.ready()));
+    const schedule = new Schedule(world, faultsNamed(options.faults), options.seed, say);
+    // --kills and --bad-endpoints read all attempts in the end.
+    await world.start({ wired: options.faults || outageSeconds, retention: kills || extra ? '30d' : `${MEMORY_S}s` });
+    if (extra) await withSession(world.logins.app, (client) => extra.add(client));
+    setInterval(() => world.channels.forEach((channel) => channel.fold(now() - MEMORY_S * 1000)), 10_000);
 
-    const transactions = await loadRun();
-    const expected = await committed(client);
+    const transactions = await loadRun(schedule);
+    const expected = await committed(servers);
     const drained = await drain(expected);
-    const open = await openWork(client, extra?.stuck);
-    for (const subscriber of subscribers) subscriber.close();
+    const open = await openWork(servers, extra?.stuck);
+    for (const subscriber of world.subscribers) subscriber.close();
     const stopMs = await fleet.stop();
+    say(`drained in ${drained.toFixed(1)} s; all six processes stopped in ${(stopMs / 1000).toFixed(1)} s`);
 
     const report = compare(expected);
-    const problems = [...fleet.problems, ...subscribers.flatMap((subscriber) => subscriber.problems)];
     print(report, transactions, await latencies());
+    for (const line of schedule.summary()) console.log(line);
+    if (kills) await judgeTakeovers();
     if (extra) {
-        const more = await extra.report(client, expected.domain, (await commitTimes(client)).domain);
+        const more = await extra.report(servers, expected.domain, (await commitTimes(servers)).domain);
         for (const line of more.lines) console.log(line);
         problems.push(...more.problems);
     }
-    say(`drained in ${drained.toFixed(1)} s; all six processes stopped in ${(stopMs / 1000).toFixed(1)} s`);
     if (open.events + open.jobs + open.waiting + open.stopped > 0) {
-        say(`left in the queue: ${open.events} events, ${open.jobs} jobs, ${open.waiting} waiting, ${open.stopped} held or poisoned`);
+        problems.push(`left in the queue: ${open.events} events, ${open.jobs} jobs, ${open.waiting} waiting, ${open.stopped} held or poisoned`);
     }
-    for (const problem of problems) say(`problem: ${problem}`);
+    problems.push(...fleet.problems, ...world.subscribers.flatMap((subscriber) => subscriber.problems));
+    for (const problem of problems) console.log(`problem: ${problem}`);
     console.log(lastLine(report));
     return exitCode(report) || (problems.length ? 1 : 0);
 }
 
-async function extraAdd() {
-    const application = new pg.Client(logins.app);
-    await application.connect();
-    await extra.add(application);
-    await application.end();
-}
-
 function compare(expected) {
-    return account(expected, receiver.channel, subscribers.map((subscriber) => subscriber.channel));
+    const [webhook, ...streams] = world.channels;
+    return account(expected, webhook, streams);
 }
 
-async function startFleet() {
-    const start = (program, number, ...args) => fleet.start(`${program}-${number}`,
-        `${options.binaries}/${program}/rowbell-${program}`, ['--database-url', logins[program], ...args]);
-    for (const number of [1, 2]) {
-        start('relay', number);
-        start('dispatcher', number, '--lease', `${LEASE_S}s`, '--allow-egress', '127.0.0.0/8');
-        // A subscriber comes back soon, and what it missed meanwhile is replayed: a reset would be our own doing.
-        start('gateway', number, '--auth', 'none', '--listen', `127.0.0.1:${options['gateway-port'][number - 1]}`, '--retry', '250ms',
-            '--max-replay', '20000');
-    }
-    await Promise.all(fleet.names().map((name) => fleet.ready(name)));
-}
-
-async function loadRun() {
-    say(`load: ${rate} transactions a second for ${seconds} s${options.faults ? ', one process killed every 2 s' : ''}`);
-    const roaming = roam(subscribers.at(-1), gatewayUrls, load.signal);
-    const killing = options.faults ? kill(load.signal) : null;
-    const cutting = outage ? cut(load.signal) : null;
-    const recording = recorderRun(logins.app, Math.max(1, rate / 10), load.signal);
-    try {
-        await Promise.race([pgbenchRun(options.pgbench, logins.app, rate, seconds, ending.signal), recording]);
-    } finally {
-        load.abort();
-    }
-    await Promise.all([roaming, killing, cutting]);
-    return recording;
-}
-
-async function kill(signal) {
-    for (;;) {
-        await sleep(KILL_EVERY_MS, signal);
-        if (signal.aborted) return;
-        const names = fleet.names();
-        const name = names[Math.floor(Math.random() * names.length)];
-        await fleet.killAndRestart(name);
-        say(`killed ${name}`);
-    }
-}
-
-// The database, then Redis, are away for `outage` seconds: half of the time refused, half of it silent.
-async function cut(signal) {
-    for (const [name, wire] of Object.entries(wires)) {
-        await sleep(3000, signal);
-        const before = fleet.cpuSeconds();
-        for (const state of ['refused', 'silent']) {
-            wire.set(state);
-            say(`the ${name} is ${state} for ${outage / 2} s`);
-            await sleep(outage * 500, signal);
+// Runs the application and the faults. Returns how the recorder's transactions ended.
+async function loadRun(schedule) {
+    say(`load: ${rate} transactions a second for at least ${seconds} s${options.faults ? `; --seed ${options.seed}` : ''}`);
+    const transactions = { commit: 0, part: 0, rollback: 0, error: 0 };
+    // Only a fault of the server may make the application fail.
+    const mayFail = schedule.faults.some((fault) => fault.track === 'server');
+    const keepRunning = async (writer) => {
+        while (!load.signal.aborted) {
+            await writer().catch((error) => (mayFail ? sleep(500) : Promise.reject(error)));
         }
-        for (const [member, used] of fleet.cpuSeconds()) {
-            const share = (used - before.get(member)) / outage;
-            if (name === 'database' && share > HOT_SHARE) fleet.problems.push(`${member} used ${(share * 100).toFixed(0)} % of a core without a ${name}`);
-        }
-        wire.set('open');
-        say(`the ${name} is back`);
-    }
+    };
+    const faults = Promise.all([schedule.run(kills || 1, now() + seconds * 1000), outageSeconds && outage(world, outageSeconds, say)]);
+    await Promise.all([
+        faults.then(() => load.abort()),
+        keepRunning(() => pgbenchRun(options.pgbench, world.logins.app, rate, load.signal)),
+        keepRunning(() => recorderRun(world.logins.app, Math.max(1, rate / 10), transactions, load.signal)),
+        roam(world.subscribers.at(-1), world.gatewayUrls, load.signal),
+    ]);
+    await world.expect('the last commits end', () => servers.value(`select count(*) = 0 from pg_stat_activity where usename = 'reconcile_app'`));
+    return transactions;
+}
+
+async function judgeTakeovers() {
+    const { ms, jobs, interrupted } = await longestWait(servers);
+    console.log(`${interrupted} attempts were interrupted; the longest wait of ${jobs} jobs was ${(ms / 1000).toFixed(1)} s `
+        + `(lease ${LEASE_MS / 1000} s, limit ${TAKEOVER_MS / 1000} s)`);
+    if (ms > TAKEOVER_MS) problems.push('a job waited longer than its lease and 5 s');
+    if (interrupted < kills) problems.push(`${kills} kills interrupted only ${interrupted} attempts`);
 }
 
 // Waits until everything has arrived and nothing is in hand any more, at most DRAIN_S. Returns how long it took (s).
 async function drain(expected) {
     const began = now();
-    for (let said = began; now() < began + DRAIN_S * 1000; await sleep(200, ending.signal)) {
+    for (let said = began; now() < began + DRAIN_S * 1000; await sleep(500)) {
         const { lost } = compare(expected);
-        const open = await openWork(client, extra?.stuck);
+        const open = await openWork(servers, extra?.stuck);
         if (lost === 0 && !extra?.missing(expected.domain) && open.events + open.jobs + open.waiting === 0) break;
         if (now() > said + 5000) {
             say(`draining: ${lost} deliveries missing, ${open.events} events and ${open.jobs + open.waiting} jobs in hand`);
@@ -204,7 +136,7 @@ async function drain(expected) {
 
 // From the commit's timestamp to the first arrival, ms: of domain events by webhook, of updated accounts on the stream.
 async function latencies() {
-    const times = await commitTimes(client);
+    const times = await commitTimes(servers);
     const waits = (channel, committedAt) => {
         const found = [];
         for (const [id, { change, at }] of channel.deliveries) {
@@ -216,8 +148,8 @@ async function latencies() {
     const onStream = (_, change) => times.changes.get(change);
     return {
         webhook: waits(receiver.channel, (id, change) => (change === null ? times.domain.get(id) : times.changes.get(change))),
-        stream: subscribers.slice(0, -1).flatMap((subscriber) => waits(subscriber.channel, onStream)),
-        roaming: waits(subscribers.at(-1).channel, onStream),
+        stream: world.subscribers.slice(0, -1).flatMap((subscriber) => waits(subscriber.channel, onStream)),
+        roaming: waits(world.subscribers.at(-1).channel, onStream),
     };
 }
 
@@ -233,9 +165,6 @@ function print(report, transactions, waits) {
     }
     console.log(`recorder: ${transactions.commit} commits, ${transactions.part} with a part rolled back, `
         + `${transactions.rollback} rollbacks, ${transactions.error} failed`);
-    console.log(`connections: ${subscribers.map((each) => `${each.channel.name} ${each.opened}`).join(', ')}`);
-    if (options.faults) {
-        console.log(`killed: ${[...fleet.kills].sort().map(([name, times]) => `${name} x${times}`).join(', ') || 'none'}`);
-    }
+    console.log(`connections: ${world.subscribers.map((each) => `${each.channel.name} ${each.opened}`).join(', ')}`);
     console.log(`committed = ${report.changes} row changes (webhook and stream) + ${report.domain} domain events (webhook only)`);
 }

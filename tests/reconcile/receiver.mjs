@@ -2,12 +2,15 @@
 // and writes it down before it answers. What does not verify is refused, and counts as foreign.
 import { createServer } from 'node:http';
 import { Webhook } from 'standardwebhooks';
-import { now } from './clock.mjs';
+import { now, sleep } from './clock.mjs';
 import { Channel, changeOf } from './report.mjs';
 
 const BODY_MOST = 64 * 1024;
 
 export class Receiver {
+    #ignore = null;
+    ignored = new Set(); // ids
+
     constructor() {
         this.channel = new Channel('webhook', true);
         this.server = createServer((request, response) => this.#handle(request, response));
@@ -22,6 +25,13 @@ export class Receiver {
     // Until this is called everything is refused.
     trust(secret) {
         this.verifier = new Webhook(secret);
+    }
+
+    // The next request is neither recorded nor answered, so it has to be sent again. Returns it, or null if none comes in time.
+    async ignoreNext(timeoutMs) {
+        const request = await Promise.race([new Promise((resolve) => (this.#ignore = resolve)), sleep(timeoutMs)]);
+        this.#ignore = null;
+        return request ?? null;
     }
 
     close() {
@@ -41,6 +51,14 @@ export class Receiver {
             // The sender went away in the middle of its request (it was killed): nothing was delivered.
             if (request.complete) this.channel.refused.push(error.message);
             request.destroy();
+            return;
+        }
+        // Only a first attempt: a job that loses six attempts in a row is poisoned.
+        const id = request.headers['webhook-id'];
+        if (this.#ignore && !this.ignored.has(id) && !this.channel.deliveries.has(id)) {
+            this.ignored.add(id);
+            this.#ignore(request);
+            this.#ignore = null;
             return;
         }
         const status = this.#receive(request, body);

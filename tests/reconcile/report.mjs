@@ -3,6 +3,11 @@
 // A change is the text of a row change's address (changeOf). How often it was committed is compared with how many
 // different deliveries named it: two commits of one row are two deliveries, and a delivery received twice is a duplicate,
 // not a second one. Domain events are compared by id.
+//
+// A reset is justified only if a failover lost the position that the subscriber had, and the reset gives that reason. It then
+// stands in for the entries that it skips. Every other reset is false, and what it skips is lost.
+
+const FAILOVER_REASONS = ['stream_rewound', 'id_ahead'];
 
 export const changeOf = (table, key, op) => JSON.stringify([table, key ?? '', op]);
 
@@ -12,8 +17,10 @@ export class Channel {
         this.name = name;
         this.takesDomainEvents = takesDomainEvents;
         this.deliveries = new Map(); // id (webhook-id, position) -> {change or domain, body, at}
-        this.duplicates = new Map(); // id -> how many beyond the first
-        this.resets = [];
+        this.folded = new Map();     // change -> how many deliveries are only counted any more
+        this.covered = new Map();    // change -> how many entries a justified reset skipped
+        this.duplicates = new Map(); // table -> how many deliveries came again
+        this.resets = [];            // {reason, from, to (positions), justified}
         this.refused = [];           // what no honest delivery looks like: a bad signature, a body that changed
     }
 
@@ -23,11 +30,35 @@ export class Channel {
         if (!known) {
             this.deliveries.set(id, { change, body, at });
         } else {
-            this.duplicates.set(id, (this.duplicates.get(id) ?? 0) + 1);
+            increment(this.duplicates, tableOf(change));
             if (known.body !== body) this.refused.push(`${id} came again with another body`);
         }
     }
+
+    // Keeps only a count of the row changes that arrived before `time`, to bound memory. If one comes again, it is foreign.
+    fold(time) {
+        for (const [id, { change, at }] of this.deliveries) {
+            if (at >= time) break;
+            if (change === null) continue;
+            increment(this.folded, change);
+            this.deliveries.delete(id);
+        }
+    }
+
+    // lost: the Set of event ids and positions that a failover lost. entries: [{id, change}], the new server's log from before
+    // the loss on. Forgets the deliveries of lost commits, and returns their number.
+    failOver(lost, entries) {
+        const reset = this.resets.find(({ from, reason }) => lost.has(from) && FAILOVER_REASONS.includes(reason));
+        if (reset) {
+            reset.justified = true;
+            const skipped = entries.filter(({ id }) => Number(id) > Number(reset.from) && Number(id) <= Number(reset.to));
+            for (const { change } of skipped) increment(this.covered, change);
+        }
+        return [...lost].filter((id) => this.deliveries.delete(id)).length;
+    }
 }
+
+const increment = (counts, key) => counts.set(key, (counts.get(key) ?? 0) + 1);
 
 // committed: {changes: Map change -> how often, domain: Set of ids}. Returns what is printed, and {lost, foreign, ...}.
 export function account(committed, webhook, subscribers) {
@@ -49,26 +80,27 @@ export function account(committed, webhook, subscribers) {
         sse_delivered: everywhere,
         duplicates: total('duplicates'),
         resets: total('resets'),
-        // Nothing in a run gives a reason for a reset, so each one counts as a loss besides what it covers.
-        lost: total('lost') + total('resets'),
+        lost: total('lost'),
         foreign: total('foreign'),
+        false_resets: total('false_resets'),
         details: channels.flatMap((channel) => channel.details),
     };
 }
 
 function accountChannel(committed, channel) {
-    const received = new Map();
+    const received = new Map(channel.folded);
     const details = [];
     let domain = 0;
     let foreign = channel.refused.length;
     let lost = 0;
     const say = (text) => details.push(`${channel.name}: ${text}`);
 
-    for (const reason of channel.resets) say(`reset: ${reason}`);
+    const falseResets = channel.resets.filter((reset) => !reset.justified);
+    for (const { reason, from, to } of falseResets) say(`false reset: ${reason}, from ${from} to ${to}`);
     for (const text of channel.refused) say(`foreign: ${text}`);
     for (const [id, { change }] of channel.deliveries) {
         if (change !== null) {
-            received.set(change, (received.get(change) ?? 0) + 1);
+            increment(received, change);
         } else if (channel.takesDomainEvents && committed.domain.has(id)) {
             domain++;
         } else {
@@ -80,8 +112,9 @@ function accountChannel(committed, channel) {
     for (const [change, count] of committed.changes) {
         const came = received.get(change) ?? 0;
         delivered.set(change, Math.min(came, count));
-        if (came < count) say(`lost: ${change} was committed ${count} times, ${came} came`);
-        lost += Math.max(0, count - came);
+        const missing = count - came - (channel.covered.get(change) ?? 0);
+        if (missing > 0) say(`lost: ${change} was committed ${count} times, ${came} came`);
+        lost += Math.max(0, missing);
     }
     for (const [change, came] of received) {
         const count = committed.changes.get(change) ?? 0;
@@ -97,21 +130,12 @@ function accountChannel(committed, channel) {
     return {
         name: channel.name, takesDomainEvents: channel.takesDomainEvents, delivered, domain, lost, foreign,
         duplicates: sum(channel.duplicates.values()), resets: channel.resets.length, details,
-        duplicatesByTable: duplicatesByTable(channel),
+        false_resets: falseResets.length, duplicatesByTable: channel.duplicates,
     };
 }
 
 const DOMAIN = 'rowbell.record()';
 const tableOf = (change) => (change === null ? DOMAIN : JSON.parse(change)[0]);
-
-function duplicatesByTable(channel) {
-    const counts = new Map();
-    for (const [id, count] of channel.duplicates) {
-        const table = tableOf(channel.deliveries.get(id).change);
-        counts.set(table, (counts.get(table) ?? 0) + count);
-    }
-    return counts;
-}
 
 // One row for each table: how often committed, and what each channel delivered of that.
 function tableRows(committed, channels) {
@@ -137,11 +161,11 @@ const sum = (numbers) => [...numbers].reduce((total, number) => total + number, 
 // ---- text ----------------------------------------------------------------------------------------------------------
 
 export function lastLine(report) {
-    return ['committed', 'webhook_delivered', 'sse_delivered', 'duplicates', 'resets', 'lost', 'foreign']
+    return ['committed', 'webhook_delivered', 'sse_delivered', 'duplicates', 'resets', 'lost', 'foreign', 'false_resets']
         .map((name) => `${name} ${report[name]}`).join(' ');
 }
 
-export const exitCode = (report) => (report.lost || report.foreign ? 1 : 0);
+export const exitCode = (report) => (report.lost || report.foreign || report.false_resets ? 1 : 0);
 
 export function table(report) {
     const cell = (value) => (value === null ? '-' : String(value));

@@ -25,7 +25,7 @@ function run() {
 
 test('a complete run has nothing lost and nothing foreign', () => {
     const report = run().report();
-    assert.equal(lastLine(report), 'committed 4 webhook_delivered 4 sse_delivered 3 duplicates 0 resets 0 lost 0 foreign 0');
+    assert.equal(lastLine(report), 'committed 4 webhook_delivered 4 sse_delivered 3 duplicates 0 resets 0 lost 0 foreign 0 false_resets 0');
     assert.equal(exitCode(report), 0);
     assert.deepEqual(report.details, []);
 });
@@ -33,7 +33,7 @@ test('a complete run has nothing lost and nothing foreign', () => {
 test('one webhook that did not come is lost', () => {
     const { webhook, report } = run();
     webhook.deliveries.delete('w2');
-    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 3 sse_delivered 3 duplicates 0 resets 0 lost 1 foreign 0');
+    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 3 sse_delivered 3 duplicates 0 resets 0 lost 1 foreign 0 false_resets 0');
     assert.equal(exitCode(report()), 1);
     assert.match(report().details.join(), /webhook: lost: .*accounts.* was committed 2 times, 1 came/);
 });
@@ -48,7 +48,7 @@ test('a domain event that did not come is lost', () => {
 test('a change that one subscriber of two missed is lost', () => {
     const { streams, report } = run();
     streams[1].deliveries.delete('2');
-    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 4 sse_delivered 2 duplicates 0 resets 0 lost 1 foreign 0');
+    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 4 sse_delivered 2 duplicates 0 resets 0 lost 1 foreign 0 false_resets 0');
     assert.equal(exitCode(report()), 1);
 });
 
@@ -56,7 +56,7 @@ test('a duplicate does not make up for a loss', () => {
     const { webhook, report } = run();
     webhook.deliveries.delete('w2');
     webhook.receive('w1', update, 'w1', 0);
-    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 3 sse_delivered 3 duplicates 1 resets 0 lost 1 foreign 0');
+    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 3 sse_delivered 3 duplicates 1 resets 0 lost 1 foreign 0 false_resets 0');
 });
 
 test('duplicates alone are allowed, and counted for each channel', () => {
@@ -90,11 +90,42 @@ for (const [what, add] of Object.entries({
     });
 }
 
-test('a reset counts as a loss', () => {
+test('a reset without a failover is false', () => {
     const { streams, report } = run();
-    streams[0].resets.push('replay_limit');
-    assert.equal(lastLine(report()), 'committed 4 webhook_delivered 4 sse_delivered 3 duplicates 0 resets 1 lost 1 foreign 0');
+    streams[0].resets.push({ reason: 'stream_rewound', from: '3', to: '3' });
+    assert.match(lastLine(report()), /resets 1 lost 0 foreign 0 false_resets 1$/);
     assert.equal(exitCode(report()), 1);
+});
+
+// A failover loses position 4, which the subscriber had received. The new server appends 10 and 11, which it does not receive.
+const rewound = { reason: 'stream_rewound', from: '4', to: '11' };
+for (const [name, resets, expected] of [
+    ['a reset from a lost position covers what it skips', [rewound], 'lost 0 foreign 0 false_resets 0'],
+    ['a reset covers nothing after its position', [{ ...rewound, to: '10' }], 'lost 1 foreign 0 false_resets 0'],
+    ['a reset from a surviving position is false', [{ ...rewound, from: '3' }], 'lost 2 foreign 0 false_resets 1'],
+    ['a reset with another reason is false', [{ ...rewound, reason: 'replay_limit' }], 'lost 2 foreign 0 false_resets 1'],
+    ['a second reset is false', [rewound, rewound], 'lost 0 foreign 0 false_resets 1'],
+]) {
+    test(`after a failover, ${name}`, () => {
+        const { committed, webhook, streams: [stream] } = run();
+        const entries = ['10', '11'].map((id) => ({ id, change: create }));
+        committed.changes.set(create, 3);
+        for (const { id } of entries) webhook.receive(`w${id}`, create, '', 0);
+        stream.receive('4', update, update, 0);
+        stream.resets.push(...resets.map((reset) => ({ ...reset })));
+        assert.equal(stream.failOver(new Set(['4', '5']), entries), 1);
+        assert.match(lastLine(account(committed, webhook, [stream])), new RegExp(`${expected}$`));
+    });
+}
+
+test('folding frees old row changes and keeps the result', () => {
+    const { webhook, report } = run();
+    webhook.receive('w1', update, 'w1', 0);
+    webhook.receive('w9', update, 'w9', 10);
+    const before = table(report());
+    webhook.fold(10);
+    assert.deepEqual([...webhook.deliveries.keys()], ['d1', 'w9']);
+    assert.equal(table(report()), before);
 });
 
 test('the table has a row for each table and a column for each channel', () => {

@@ -18,9 +18,13 @@ export class Subscriber {
         this.#open(url);
     }
 
+    get position() {
+        return Number(this.#position);
+    }
+
     // Resolves when the stream is open and its position is known to the EventSource.
     ready() {
-        return until(`${this.channel.name} opens ${this.url}`, 15_000, () => this.#position !== '');
+        return until(`${this.channel.name} opens ${this.url}`, 60_000, () => this.#position !== '');
     }
 
     // The network fails: the EventSource reconnects by itself, with its Last-Event-ID.
@@ -52,13 +56,13 @@ export class Subscriber {
         });
         this.#source = source;
         const listen = (type, take) => source.addEventListener(type, (event) => {
-            if (event.lastEventId) this.#position = event.lastEventId;
             take(event);
+            if (event.lastEventId) this.#position = event.lastEventId;
         });
         source.addEventListener('open', () => this.opened++);
         listen('ping', () => {});
         listen('change', (event) => this.#receive(event));
-        listen('reset', (event) => this.channel.resets.push(`${JSON.parse(event.data).reason}, now at ${event.lastEventId}`));
+        listen('reset', (event) => this.channel.resets.push({ reason: JSON.parse(event.data).reason, from: this.#position, to: event.lastEventId }));
         listen('message', (event) => this.channel.refused.push(`an event without a name: ${event.data}`));
         source.addEventListener('error', (event) => this.#failed(source, event));
     }

@@ -1,45 +1,59 @@
-// The wire between our processes and a server, which can be cut: refused, or silent as a black hole.
+// A TCP proxy between our processes and a server, with the faults of a network.
 import { connect, createServer } from 'node:net';
 
 export class Wire {
-    #sockets = new Set();
+    #links = new Set();
     #state = 'open';
+    #delayed = []; // what happened while the wire was silent
+    stopped = 0;   // writes and closes that were delayed or dropped
 
-    // Returns the port on 127.0.0.1 that leads to host:port.
-    async lay(host, port) {
-        this.server = createServer((near) => {
-            this.#keep(near);
+    // Returns the port on 127.0.0.1 that leads to `port`.
+    async lay(port) {
+        this.server = createServer({ noDelay: true }, (near) => {
             if (this.#state === 'refused') near.destroy();
-            if (this.#state !== 'open') return;
-            const far = connect(port, host);
-            this.#keep(far);
-            near.on('data', (bytes) => this.#pass(far, bytes));
-            far.on('data', (bytes) => this.#pass(near, bytes));
-            near.on('close', () => far.destroy());
-            far.on('close', () => near.destroy());
+            else this.#link(near, connect({ port, host: '127.0.0.1', noDelay: true }));
         });
         await new Promise((resolve) => this.server.listen(0, '127.0.0.1', resolve));
         return this.server.address().port;
     }
 
-    // `refused`: connections end, and new ones too. `silent`: they stay, and nothing passes.
+    // `refused`: connections end, and new ones too. `silent`: nothing passes until the wire is `open` again. Then everything
+    // arrives late, as TCP would deliver it, including the statements of a client that has given up.
     set(state) {
         this.#state = state;
-        // What was silent has lost bytes: it must not go on.
-        if (state !== 'silent') for (const socket of this.#sockets) socket.destroy();
+        if (state === 'refused') this.cut();
+        if (state !== 'silent') for (const action of this.#delayed.splice(0)) action();
     }
 
-    close() {
-        this.set('refused');
-        this.server?.close();
+    // The current connections never pass anything again, not even a close. New ones work. Returns the links, for cut().
+    blackHole() {
+        for (const link of this.#links) link.dead = true;
+        return [...this.#links];
     }
 
-    #pass(socket, bytes) {
-        if (this.#state === 'open') socket.write(bytes);
+    cut(links = this.#links) {
+        for (const link of links) for (const socket of link.sockets) socket.destroy();
     }
 
-    #keep(socket) {
-        this.#sockets.add(socket);
-        socket.on('close', () => this.#sockets.delete(socket)).on('error', () => {});
+    #link(near, far) {
+        const link = { sockets: [near, far], dead: false };
+        this.#links.add(link);
+        for (const [from, to] of [[near, far], [far, near]]) {
+            from.on('error', () => {});
+            from.on('data', (bytes) => this.#pass(link, () => to.write(bytes)));
+            from.on('close', () => {
+                if (to.destroyed) this.#links.delete(link);
+                else this.#pass(link, () => to.destroySoon());
+            });
+        }
+    }
+
+    #pass(link, action) {
+        if (!link.dead && this.#state !== 'silent') {
+            action();
+            return;
+        }
+        this.stopped++;
+        if (!link.dead) this.#delayed.push(action);
     }
 }

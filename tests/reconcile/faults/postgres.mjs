@@ -1,0 +1,97 @@
+// Faults of the PostgreSQL server. They also interrupt the application.
+import { execFileSync } from 'node:child_process';
+import { statfsSync } from 'node:fs';
+import { sleep } from '../clock.mjs';
+import { recordMany } from '../load.mjs';
+import { changeOf } from '../report.mjs';
+import { withSession } from '../servers.mjs';
+import { evidence, expectLog, Missed } from './evidence.mjs';
+
+const BURST_EVENTS = 1000;
+const FULL_MS = 3000;
+
+export async function crash({ servers, fleet }) {
+    const noticed = expectLog(fleet, 'database_lost', fleet.members.length);
+    await servers.crashPostgres();
+    await servers.startPostgres();
+    return noticed();
+}
+
+// Returns false if the tmpfs holds more than that.
+function resize(disk, bytes) {
+    try {
+        execFileSync('mount', ['-o', `remount,size=${bytes}`, disk], { stdio: 'ignore' });
+        return true;
+    } catch {
+        return false;
+    }
+}
+
+// The server's private tmpfs shrinks to what it holds. Then a burst commits, so that our processes have to write.
+export async function diskFull({ servers, fleet, logins, options: { disk } }) {
+    const { blocks, bsize } = statfsSync(disk);
+    // If a table cannot grow, a statement fails. If the WAL cannot, the server stops.
+    const noticed = expectLog(fleet, 'could not extend file|No space left|database_lost');
+    const panicked = fleet.watch(/database_lost/);
+    try {
+        await withSession(logins.app, async (client) => {
+            await client.query('begin');
+            await recordMany(client, BURST_EVENTS);
+            await evidence('a full disk', () => resize(disk, (blocks - statfsSync(disk).bfree + 1) * bsize), 0);
+            await client.query('commit').catch(() => {}); // the ledger says whether it did
+        });
+        const sign = await noticed();
+        await sleep(FULL_MS);
+        return sign;
+    } finally {
+        resize(disk, blocks * bsize);
+        await sleep(500);
+        if ((await panicked()).length > 0) {
+            await servers.crashPostgres();
+            await servers.startPostgres();
+        }
+    }
+}
+
+// The ids of the events and stream entries that this server has committed since `mark`.
+async function idsSince(client, mark) {
+    const { rows } = await client.query(`
+        select rowbell.event_id(occurred_at, seq)::text as id from rowbell.events where not pg_visible_in_snapshot(xact, $1)
+        union all
+        select position::text from rowbell.stream_log where stream_id = 1 and position > $2`, [mark.snapshot, mark.position]);
+    return rows.map((row) => row.id);
+}
+
+async function entriesAfter(servers, position) {
+    const { rows } = await servers.query('select * from rowbell.stream_log where stream_id = 1 and position > $1', [position]);
+    return rows.map((row) => ({ id: row.position, change: changeOf(row.name, row.key, row.op) }));
+}
+
+// Consumers receive commits that the standby lacks, and then the standby takes over. The lost tail is the difference
+// between the two servers.
+export async function failover(world) {
+    const { servers, subscribers } = world;
+    const mark = { snapshot: await servers.value('select pg_current_snapshot()'), position: await world.streamEnd() };
+    await servers.makeStandby();
+    const copied = await world.streamEnd();
+    await evidence('entries that the standby lacks', async () => await world.streamEnd() > copied);
+    await world.streamReceived();
+
+    await servers.crashPostgres();
+    const lost = new Set(await servers.inspectPostgres((client) => idsSince(client, mark)));
+    await servers.startStandby();
+    await servers.query('select pg_promote()');
+    const promoted = await world.streamEnd();
+    for (const id of await idsSince(servers, mark)) lost.delete(id);
+    await world.expect('the stream continues', async () => await world.streamEnd() > promoted);
+    await world.recovered();
+
+    const entries = await entriesAfter(servers, mark.position);
+    const undone = world.channels.map((channel) => channel.failOver(lost, entries));
+    if (undone.every((count) => count === 0)) throw new Missed('no consumer had received a lost commit');
+    // Not the roaming one: docs/guarantees.md says when a client that resumes gets no reset.
+    for (const { channel } of subscribers.slice(0, -1)) {
+        if (!channel.resets.some((reset) => lost.has(reset.from))) world.problems.push(`${channel.name} got no reset after a failover`);
+    }
+    return `${lost.size} events and entries were lost; consumers had received ${undone.join(', ')} of them`;
+}
