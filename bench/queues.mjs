@@ -2,6 +2,7 @@
 //   fill: N jobs; run: works until all are done. The last line is jobs/s from the first to the last, then CPU seconds.
 // Each at its fastest documented settings: graphile-worker with a local queue and completion in batches, pg-boss with batches
 // of 500 and no polling wait. With --urls the task POSTs a signed body with undici, else it does nothing.
+// For worker.sh, QUEUE can be rowbell, and --batch 1 makes every queue fetch and complete single jobs in four loops.
 import { createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { performance } from "node:perf_hooks";
@@ -10,6 +11,7 @@ const [queue, action, url, ...rest] = process.argv.slice(2);
 const options = Object.fromEntries(rest.map((word, i) => [word, rest[i + 1]]).filter((_, i) => i % 2 === 0));
 const jobs = Number(options["--jobs"] ?? 100000);
 const concurrency = Number(options["--concurrency"] ?? 64);
+const batchSize = Number(options["--batch"] ?? 500);
 const urls = options["--urls"] && readFileSync(options["--urls"], "utf8").trim().split("\n");
 
 let request;
@@ -52,6 +54,23 @@ function report(last) {
 }
 
 const queues = {
+  rowbell: {
+    async run() {
+      const { default: pg } = await import("pg");
+      const pool = new pg.Pool({ connectionString: url });
+      const loop = async () => {
+        for (;;) {
+          const { rows } = await pool.query({ name: "fetch", text: "select * from rowbell.worker_fetch('task', $1)" }, [batchSize]);
+          if (!rows.length) return;
+          first ||= performance.now();
+          await pool.query({ name: "complete", text: "select rowbell.worker_complete($1)" }, [rows.map((job) => job.token)]);
+          count(rows.length);
+        }
+      };
+      await Promise.all([loop(), loop(), loop(), loop()]);
+      report(await finished);
+    },
+  },
   graphile: {
     async fill() {
       const { default: pg } = await import("pg");
@@ -74,10 +93,10 @@ const queues = {
         logger: new Logger(() => () => {}),
         taskList: { task: request ? (payload) => request(payload.n).then(() => count()) : () => count() },
         preset: {
-          worker: {
+          worker: batchSize === 1 ? { concurrentJobs: 4 } : {
             concurrentJobs: request ? concurrency : 24,
             maxPoolSize: 10,
-            localQueue: { size: 500 },
+            localQueue: { size: batchSize },
             completeJobBatchDelay: 0,
             failJobBatchDelay: 0,
           },
@@ -109,7 +128,7 @@ const queues = {
       await boss.start();
       const loop = async () => {
         for (;;) {
-          const batch = await boss.fetch("task", { batchSize: 500 });
+          const batch = await boss.fetch("task", { batchSize });
           if (!batch?.length) return;
           if (request) await Promise.all(batch.map((job) => request(job.data.n)));
           first ||= performance.now();

@@ -51,11 +51,37 @@ static void print_published(const PGresult *published, const struct relation *re
     }
 }
 
+static void print_visibility(bool scoped, bool webhook) {
+    puts("\nEvents show the table's name, the row's key and the operation to:");
+    printf("  stream clients        %s\n", scoped
+                                               ? "whose grant covers the row's scope"
+                                               : "all of them, if the gateway has --auth none or --unscoped deliver");
+    puts(webhook ? "  webhooks and workers  of any role that may subscribe; --no-webhook forbids this"
+                 : "  workers               that an operator or the table's owner sets up; never to webhooks");
+}
+
+// Whether webhooks are allowed: by a flag, or else by the installation's default.
+static bool read_webhook(struct cli *cli, bool *ret_webhook, struct error *ret_error) {
+    bool allowed = option_given(cli, "webhook"), forbidden = option_given(cli, "no-webhook");
+    if (allowed && forbidden) {
+        return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
+    }
+    PGresult *fallback = NULL;
+    if (!cli_query(cli, &sql_webhook_default, 0, NULL, &fallback, ret_error)) {
+        return false;
+    }
+    *ret_webhook = allowed || (!forbidden && db_bool(fallback, 0, 0));
+    PQclear(fallback);
+    return true;
+}
+
 bool run_publish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
     struct buffer watch = {0}, key = {0};
     PGresult *published = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error);
+    bool webhook = false;
+    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error) &&
+              read_webhook(cli, &webhook, ret_error);
     if (!ok) {
         goto done;
     }
@@ -66,7 +92,7 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
         parameter_array(cli, "watch", ',', &watch),
         parameter_array(cli, "key", ',', &key),
         option_value(cli, "name"),
-        option_given(cli, "no-webhook") ? "false" : "true",
+        webhook ? "true" : "false",
         option_value(cli, "capture"),
         option_value(cli, "lastval"),
     };
@@ -81,6 +107,9 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
         published = NULL;
     }
     print_published(published, &relation, cli->json);
+    if (!cli->json) {
+        print_visibility(option_given(cli, "scope"), webhook);
+    }
 done:
     PQclear(published);
     PQclear(relation.row);

@@ -96,6 +96,7 @@ const jobStates = {
 const attemptClasses = {
   "delivered": "good", "dns": "warn", "connect": "warn", "tls": "warn", "timeout": "warn", "http_4xx": "bad",
   "http_5xx": "warn", "rejected": "bad", "lost": "warn", "egress_denied": "bad", "condition": "bad", "aborted": "",
+  "failed": "warn",
 };
 // end
 const tones = new Map(Object.entries({ ...eventStates, ...jobStates, ...attemptClasses, active: "good", ok: "good", paused: "warn", disabled: "bad", failed: "bad" }));

@@ -18,6 +18,7 @@ migration_files = files(
   '0014_housekeeping.sql',
   '0015_published.sql',
   '0016_lastval.sql',
+  '0017_workers.sql',
 )
 function_files = files(
   'functions/replace.sql',
@@ -46,6 +47,9 @@ function_files = files(
   'functions/failover.sql',
   'functions/search.sql',
   'functions/housekeeping.sql',
+  'functions/workers.sql',
+  'functions/worker_finish.sql',
+  'functions/worker_fetch.sql',
   'functions/stream_keys.sql',
   'functions/sequences.sql',
   'functions/views.sql',

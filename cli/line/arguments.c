@@ -88,6 +88,9 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
                 return unknown_command(path, flags.value, ret_error);
             }
             snprintf(program, sizeof program, "rowbell %s", path);
+        } else if (flags.ended && strstr(cli->command->arguments, " -- ")) {
+            cli->program = flags.next - 1;
+            break;
         } else if (cli->argument_count < cli->command->most) {
             assert(cli->argument_count < COMMAND_ARGUMENTS_MAX);
             cli->arguments[cli->argument_count++] = flags.value;
@@ -173,8 +176,10 @@ void arguments_print_tree(FILE *file, const struct command *table, const char *p
 }
 
 void arguments_print_command(FILE *file, const struct command *command) {
-    fprintf(file, "Usage: rowbell %s%s%s [FLAGS]\n\n%s.\n\n", command->path, command->arguments[0] != 0 ? " " : "",
-            command->arguments, command->sentence);
+    const char *program = strstr(command->arguments, " -- ");
+    int length = program ? (int)(program - command->arguments) : (int)strlen(command->arguments);
+    fprintf(file, "Usage: rowbell %s%s%.*s [FLAGS]%s\n\n%s.\n\n", command->path, length > 0 ? " " : "", length,
+            command->arguments, command->arguments + length, command->sentence);
     if (command->options) {
         fputs("Flags:\n", file);
         print_options(file, command->options);

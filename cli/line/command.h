@@ -19,7 +19,7 @@ struct command_option {
 
 struct command {
     const char *path;      // "subscription add webhook"; NULL ends the table
-    const char *arguments; // positional ones, for --help; "" for none
+    const char *arguments; // positional ones, for --help; "" for none; " -- " in it allows cli.program
     int least, most;       // how many positional arguments
     const char *sentence;
     const struct command_option *options; // besides the global ones; may be NULL
@@ -38,6 +38,7 @@ struct cli {
     const struct command *command;
     const char *arguments[COMMAND_ARGUMENTS_MAX]; // views of argv
     int argument_count;
+    char **program;             // view of argv: the words after `--`, ending with NULL; NULL if there are none
     struct given_option *given; // owned; in the order of the command line
     int given_count;
     bool json;
@@ -50,6 +51,8 @@ bool run_migrate(struct cli *cli, struct error *ret_error);
 bool run_publish(struct cli *cli, struct error *ret_error);
 bool run_unpublish(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_index(struct cli *cli, struct error *ret_error);
+bool run_subscription_add_worker(struct cli *cli, struct error *ret_error);
+bool run_worker(struct cli *cli, struct error *ret_error);
 bool run_index_rebuild(struct cli *cli, struct error *ret_error);
 bool run_index_status(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error);

@@ -20,6 +20,7 @@ static const struct command_option publish_options[] = {
     FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),
     FLAG("name", "NAME", "the name to use in events, instead of the table's name"),
     FLAG("no-webhook", NULL, "never send its events to webhooks"),
+    FLAG("webhook", NULL, "allow webhooks, even if the installation's default forbids them"),
     FLAG("capture", "rows|collection", "one event per row, or one per statement at a constant cost"),
     FLAG("lastval", "true|false", "preserve lastval(); the default is true if a column uses a sequence"),
     {0},
@@ -56,7 +57,26 @@ static const struct command_option index_options[] = {
     FLAG("authorization-file", "FILE",
          "its first line is the Authorization header for the engine (- for standard input)"),
     FLAG("max-in-flight", "N", "changes in one batch, 1 to 1000 (200)"),
+    FLAG("no-coalesce", NULL, "make a job for every change, even if a later change of the row is queued with it"),
     FLAG("allow-http", NULL, "allow an http: URL"),
+    {0},
+};
+
+static const struct command_option add_worker_options[] = {
+    ROUTING_OPTIONS,
+    FLAG("coalesce", NULL, "skip an event if a later one of its subject is queued with it"),
+    FLAG("retry", "1s,5s,5m", "delays between attempts; the default is that of webhooks", .setting = "retry"),
+    FLAG("max-in-flight", "N", "limit the running jobs of all workers together", .setting = "max_in_flight"),
+    {0},
+};
+
+static const struct command_option worker_options[] = {
+    FLAG("concurrency", "N", "commands that run at the same time, 1 to 256 (1)"),
+    FLAG("deadline", "5m", "time limit of one command; it then gets SIGTERM, and SIGKILL 5 s later"),
+    FLAG("lease", "1m", "how long the jobs of a dead runner stay leased; extended while the command runs"),
+    FLAG("rate", "10|30/m", "commands that this runner starts per second, minute (/m) or hour (/h)"),
+    FLAG("try-later", "1m", "the delay after exit status 75 or 111"),
+    FLAG("poll", "1s", "how often to look for jobs without a notification"),
     {0},
 };
 
@@ -71,6 +91,7 @@ static const struct command_option set_options[] = {
 #define SETTING SETTING_OPTION
 #define STORED(...)
 #include "common/rules/settings.def"
+    FLAG("coalesce", NULL, "for a worker: skip an event if a later one of its subject is queued with it"),
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, rate, header, ordered, ..."),
     {0},
 };
@@ -195,10 +216,13 @@ const struct command commands[] = {
      webhook_options, run_subscription_add_webhook},
     {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows",
      index_options, run_subscription_add_index},
+    {"subscription add worker", "NAME", 1, 1, "Queue events for your own code", add_worker_options,
+     run_subscription_add_worker},
     {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
     {"subscription pause", "NAME", 1, 1, "Hold its jobs until it is resumed", NULL, run_subscription_pause},
-    {"subscription set", "NAME", 1, 1, "Change the given settings of a webhook", set_options, run_subscription_set},
+    {"subscription set", "NAME", 1, 1, "Change the given settings of a webhook or worker", set_options,
+     run_subscription_set},
     {"subscription set-owner", "NAME ROLE", 2, 2,
      "Give a subscription to another role, whose members may then change it", NULL, run_subscription_set_owner},
     {"subscription rotate-secret", "NAME", 1, 1, "Sign with a new secret, and with the old one for a while",
@@ -210,6 +234,8 @@ const struct command commands[] = {
     {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
     {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", NULL, run_subscription_remove},
+    {"worker", "NAME -- COMMAND...", 1, 1, "Run a command for each event of a worker subscription", worker_options,
+     run_worker},
     {"index rebuild", "SUBSCRIPTION", 1, 1, "Rebuild an index online and show the progress", index_rebuild_options,
      run_index_rebuild},
     {"index status", "SUBSCRIPTION", 1, 1, "Show the last walk over each table of an index", NULL, run_index_status},

@@ -24,13 +24,12 @@ static const char *environment(const char *name) {
     return value && value[0] != 0 ? value : NULL;
 }
 
-static const char *database_url(const struct cli *cli, enum connect_for purpose) {
+const char *cli_database_url(const struct cli *cli, bool direct) {
     const char *url = option_value(cli, "database-url");
-    // Long statements: a pooler may have a limit for them.
-    if (!url && purpose == CONNECT_FOR_MIGRATE) {
+    if (!url && direct) {
         url = environment("ROWBELL_DIRECT_DATABASE_URL");
     }
-    if (!url && purpose == CONNECT_FOR_MIGRATE) {
+    if (!url && direct) {
         url = environment("DIRECT_DATABASE_URL");
     }
     if (!url) {
@@ -210,7 +209,8 @@ static bool connect_blocking(struct cli *cli, const char *url) {
 }
 
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
-    const char *url = database_url(cli, purpose);
+    // A pooler may limit the long statements of a migration.
+    const char *url = cli_database_url(cli, purpose == CONNECT_FOR_MIGRATE);
     if (!url) {
         return error_set(ret_error, ERROR_USAGE, "no database given: set DATABASE_URL or give --database-url (%s)",
                          expected_url);

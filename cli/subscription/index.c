@@ -71,6 +71,9 @@ static bool read_options(struct cli *cli, json_object *options, struct error *re
     if (option_given(cli, "allow-http")) {
         json_object_object_add(options, "allow_http", json_object_new_boolean(true));
     }
+    if (option_given(cli, "no-coalesce")) {
+        json_object_object_add(options, "coalesce", json_object_new_boolean(false));
+    }
     if (option_given(cli, "columns")) {
         json_object *columns = json_object_new_array();
         json_object_object_add(options, "columns", columns);

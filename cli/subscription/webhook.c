@@ -1,4 +1,4 @@
-// webhook: the commands `subscription add webhook`, `set` and `rotate-secret`.
+// webhook: the commands `subscription add webhook`, `add worker`, `set` and `rotate-secret`.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -50,6 +50,12 @@ static bool as_usage(struct error *error) {
         error->code = ERROR_USAGE;
     }
     return false;
+}
+
+static bool check_types(const struct cli *cli, struct error *ret_error) {
+    return option_given(cli, "type") ||
+           error_set(ret_error, ERROR_USAGE,
+                     "--type is missing: give at least one pattern such as posts.update, 'posts.*' or '*'");
 }
 
 static bool check_url(struct cli *cli, const char *url, struct error *ret_error) {
@@ -106,12 +112,8 @@ static bool store_sealed(struct cli *cli, const struct seal_keys *keys, const st
 
 bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
     const char *url = cli->arguments[1];
-    if (!option_given(cli, "type")) {
-        return error_set(ret_error, ERROR_USAGE,
-                         "--type is missing: give at least one pattern such as posts.update, 'posts.*' or '*'");
-    }
     struct seal_keys keys;
-    if (!check_url(cli, url, ret_error) || !secrets_keys(&keys, ret_error)) {
+    if (!check_types(cli, ret_error) || !check_url(cli, url, ret_error) || !secrets_keys(&keys, ret_error)) {
         return false;
     }
     json_object *options = json_object_new_object();
@@ -153,9 +155,34 @@ bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
     return ok;
 }
 
+bool run_subscription_add_worker(struct cli *cli, struct error *ret_error) {
+    json_object *options = json_object_new_object();
+    struct buffer types = {0};
+    PGresult *added = NULL;
+    copy_option(cli, "ordered", options);
+    copy_option(cli, "coalesce", options);
+    copy_option(cli, "condition", options);
+    bool ok = check_types(cli, ret_error) &&
+              setting_flag_read(cli, "retry", setting_find("retry"), options, ret_error) &&
+              setting_flag_read(cli, "max-in-flight", setting_find("max_in_flight"), options, ret_error) &&
+              cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
+    const char *values[] = {cli->arguments[0], parameter_array(cli, "type", 0, &types), option_value(cli, "scope"),
+                            text_of(options)};
+    ok = ok && (cli_query(cli, &sql_subscription_add_worker, 4, values, &added, ret_error) || as_usage(ret_error));
+    if (ok && cli->json) {
+        output_json(output_json_row(added, 0));
+    } else if (ok) {
+        printf("subscription %s was added; run its jobs with: rowbell worker %s -- COMMAND\n", values[0], values[0]);
+    }
+    PQclear(added);
+    buffer_free(&types);
+    json_object_put(options);
+    return ok;
+}
+
 static bool print_changed(struct cli *cli, const PGresult *result, struct error *ret_error) {
     if (!db_bool(result, 0, 0)) {
-        return error_set(ret_error, ERROR_SQL, "there is no webhook %s: see rowbell subscription list",
+        return error_set(ret_error, ERROR_SQL, "there is no webhook or worker %s: see rowbell subscription list",
                          cli->arguments[0]);
     }
     output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
@@ -171,7 +198,8 @@ static const char *key_to_unset(const char *flag) {
             return setting->key;
         }
     }
-    return strcmp(flag, "scope") == 0 || strcmp(flag, "condition") == 0 || strcmp(flag, "ordered") == 0 ? flag : NULL;
+    static const char *const columns[] = {"scope", "condition", "ordered", "coalesce", NULL};
+    return option_check_choice("unset", flag, columns, NULL) ? flag : NULL;
 }
 
 static bool read_unset(void *arg, const char *flag) {
@@ -203,6 +231,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     bool ok = read_options(cli, &keys, changes, &client_key, ret_error);
     copy_option(cli, "url", changes);
     copy_option(cli, "scope", changes);
+    copy_option(cli, "coalesce", changes);
     if (ok && option_given(cli, "type")) {
         struct reading types = {.json = json_object_new_array(), .error = ret_error};
         json_object_object_add(changes, "types", types.json);
@@ -219,7 +248,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     seal_keys_close(&keys);
     secret_wipe(&client_key);
     const char *values[] = {cli->arguments[0], text_of(changes)};
-    ok = ok && (cli_query(cli, &sql_subscription_set_webhook, 2, values, &result, ret_error) || as_usage(ret_error)) &&
+    ok = ok && (cli_query(cli, &sql_subscription_set, 2, values, &result, ret_error) || as_usage(ret_error)) &&
          print_changed(cli, result, ret_error);
     PQclear(result);
     json_object_put(changes);

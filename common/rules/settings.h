@@ -9,6 +9,9 @@ struct json_object;
 
 enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000, SETTINGS_DELAYS_MOST = 50 };
 
+// The default of `retry`: 5 s, 5 min, 30 min, 2 h, 5 h, 10 h, 14 h, 20 h, 24 h.
+#define SETTINGS_RETRY_MS 5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000
+
 struct setting_delays {
     bool given;
     int count;

@@ -2,13 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define SECOND ((uint64_t)1000)
-#define MINUTE (60 * SECOND)
-#define HOUR (60 * MINUTE)
-
-static const uint64_t default_delays_ms[] = {
-    5 * SECOND, 5 * MINUTE, 30 * MINUTE, 2 * HOUR, 5 * HOUR, 10 * HOUR, 14 * HOUR, 20 * HOUR, 24 * HOUR,
-};
+static const uint64_t default_delays_ms[] = {SETTINGS_RETRY_MS};
 static const double jitter_share = 0.2;
 enum { FAILURES_MOST = 30000 }; // jobs.attempts is a smallint
 

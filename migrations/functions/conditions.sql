@@ -234,7 +234,7 @@ begin
   end if;
   select s.* into slow from rowbell.subscriptions s
    where s.id = split_part(key, ':', 1)::int and not s.condition_aside and rowbell.condition_key(s.id, s.condition) = key
-     for update skip locked;
+     for no key update skip locked;
   if not found then
     return false;
   end if;

@@ -75,9 +75,9 @@ begin
     raise exception 'rowbell.add_index: options must be a JSON object' using errcode = 'invalid_parameter_value';
   end if;
   for option in select jsonb_object_keys(options) loop
-    if option <> all (array['target', 'url', 'authorization', 'secret', 'columns', 'language', 'index', 'allow_http', 'max_in_flight']) then
+    if option <> all (array['target', 'url', 'authorization', 'secret', 'columns', 'language', 'index', 'allow_http', 'max_in_flight', 'coalesce']) then
       raise exception 'rowbell.add_index: there is no option %', quote_literal(option) using errcode = 'invalid_parameter_value',
-        hint = 'Options are target, url, authorization, secret, columns, language, index, allow_http, max_in_flight.';
+        hint = 'Options are target, url, authorization, secret, columns, language, index, allow_http, max_in_flight, coalesce.';
     end if;
   end loop;
   target := options ->> 'target';
@@ -94,9 +94,11 @@ begin
     raise exception 'rowbell.add_index: % is not the URL of a search engine', coalesce(quote_literal(left(url, 200)), 'NULL')
       using errcode = 'invalid_parameter_value', hint = 'Give https://host or https://host/path: no user name, no query.';
   end if;
-  if jsonb_typeof(options -> 'allow_http') not in ('boolean', 'null') then
-    raise exception 'rowbell.add_index: allow_http must be true or false' using errcode = 'invalid_parameter_value';
-  end if;
+  foreach option in array array['allow_http', 'coalesce'] loop
+    if jsonb_typeof(options -> option) not in ('boolean', 'null') then
+      raise exception 'rowbell.add_index: % must be true or false', option using errcode = 'invalid_parameter_value';
+    end if;
+  end loop;
   if url ~* '^http:' and options -> 'allow_http' is distinct from 'true' then
     raise exception 'rowbell.add_index: % is not https', quote_literal(left(url, 200))
       using errcode = 'invalid_parameter_value', hint = 'Allow it for this index: options {"allow_http": true}.';
@@ -146,7 +148,7 @@ begin
     raise exception 'rowbell.add_index: %', fault using errcode = 'insufficient_privilege', hint = 'An index reads what its owner may read.';
   end if;
   -- An unavailable target is retried forever. A rejected document is poisoned at once.
-  settings := options - 'authorization' - 'secret' || jsonb_build_object(
+  settings := options - 'authorization' - 'secret' - 'coalesce' || jsonb_build_object(
     'max_in_flight', coalesce(options -> 'max_in_flight', '200'),
     'retry', '[1000, 1000, 2000, 2000, 5000, 5000, 10000, 10000, 30000]'::jsonb, 'retry_forever', true);
   if target <> 'postgres' and not settings ? 'index' then
@@ -154,7 +156,8 @@ begin
   end if;
   begin
     insert into rowbell.subscriptions as s (name, kind, types, scope, owner, "coalesce", settings, secrets)
-      values (name, 'index', types, rowbell.subscription_scope(caller, scope, (arguments ->> 'all_scopes')::boolean), caller, true, settings,
+      values (name, 'index', types, rowbell.subscription_scope(caller, scope, (arguments ->> 'all_scopes')::boolean), caller,
+              options -> 'coalesce' is distinct from 'false', settings,
               case when options ? 'secret' then array[options ->> 'secret']
                    when options ? 'authorization' then array['plain:' || (options ->> 'authorization')] else '{}' end)
       returning s.* into added;
@@ -181,6 +184,7 @@ end $$;
 --                  subscription may write to it
 --   allow_http     true: the URL may be http:
 --   max_in_flight  1 to 1000: how many changes one batch may take; default 200
+--   coalesce       false: one job for each change; by default, changes of a row that are fanned out together share one job
 -- scope: only rows of this scope; all_scopes: of every scope (rowbell.subscription_scope says who must give which).
 drop function if exists rowbell.add_index(text, text[], text, jsonb);   -- had no all_scopes
 create or replace function rowbell.add_index(name text, types text[], scope text default null, options jsonb default '{}',

@@ -138,7 +138,7 @@ begin
   p.relation := class.oid;
   p.scope := arguments ->> 'scope';
   p.soft_delete := arguments ->> 'soft_delete';
-  p.webhook := coalesce((arguments ->> 'webhook')::boolean, true);
+  p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
   p.name := coalesce(arguments ->> 'name', class.relname);
   p.capture := coalesce(arguments ->> 'capture', 'rows');
   p.lastval := arguments ->> 'lastval';
@@ -248,10 +248,11 @@ begin
            capture = p.capture, lastval = p.lastval
      where o.id = p.id;
   end if;
-  insert into rowbell.event_types (type, published_id, description, webhook)
-    select p.name || '.' || op, p.id, format('A row of %s: %s', p.relation, op), p.webhook
+  insert into rowbell.event_types (type, published_id, description, webhook, owner)
+    select p.name || '.' || op, p.id, format('A row of %s: %s', p.relation, op), p.webhook,
+           (select pg_get_userbyid(c.relowner) from pg_class c where c.oid = p.relation)
       from unnest(array['create', 'update', 'delete']) as op
-    on conflict on constraint event_types_type_key do update set published_id = excluded.published_id, webhook = excluded.webhook
+    on conflict on constraint event_types_type_key do update set published_id = excluded.published_id, webhook = excluded.webhook, owner = excluded.owner
       where (event_types.published_id, event_types.webhook) is distinct from (excluded.published_id, excluded.webhook);
   perform rowbell.capture_create(p);
   if was.id is not null then
@@ -269,12 +270,12 @@ end $$;
 --   watch        only updates that change one of these columns count; NULL: every column
 --   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
 --   name         `table` on the wire; NULL: the table's name without its schema
---   webhook      whether its events may be sent to webhooks
+--   webhook      whether its events may be sent to webhooks; NULL: rowbell.webhook_default()
 --   capture      rows: an event for each row; collection: one for each statement, at a constant cost
 --   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
 -- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
 create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
-  watch name[] default null, key name[] default null, name text default null, webhook boolean default true, capture text default 'rows',
+  watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default 'rows',
   lastval boolean default null)
 returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -432,7 +433,7 @@ begin atomic
          || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now) filter (where c.was = any ((p).watch) and c.now is not null))::text), '')
          || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null) filter (where c.was = any ((p).key))
               then array_agg(c.now::text order by array_position((p).key, c.was)) filter (where c.was = any ((p).key)) end)::text), '')
-         || format(', name => %L', (p).name) || case when (p).webhook then '' else ', webhook => false' end
+         || format(', name => %L', (p).name) || case when (p).webhook and rowbell.webhook_default() then '' else ', webhook => ' || (p).webhook end
          || case when (p).capture = 'rows' then '' else format(', capture => %L', (p).capture) end || coalesce(', lastval => ' || (p).lastval, '') || ')'
     from rowbell.published_columns(p) c;
 end;

@@ -156,3 +156,15 @@ begin
     end;
   end loop;
 end $$;
+
+-- Whether a table's events may be sent to webhooks if rowbell.publish is not told.
+create or replace function rowbell.webhook_default() returns boolean
+language sql stable security definer set search_path = pg_catalog, pg_temp
+return coalesce((select d.webhook from rowbell.publish_defaults d), true);
+
+-- Sets that default for later calls of rowbell.publish.
+create or replace function rowbell.set_webhook_default(allowed boolean) returns void
+language sql security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  insert into rowbell.publish_defaults (webhook) values (allowed) on conflict (singleton) do update set webhook = excluded.webhook;
+end;

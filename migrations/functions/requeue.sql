@@ -300,7 +300,7 @@ begin
                 select k.ctid as at, k.blocked
                   from rowbell.jobs_waiting k
                  where k.subscription_id = s.id and k.subject = of_subject and k.state <> 'cancelled'
-                 order by k.event_seq limit 1 for update) as h
+                 order by k.event_seq limit 1 for update skip locked) as h
               where s.ordered and h.blocked))
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)

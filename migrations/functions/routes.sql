@@ -13,9 +13,16 @@ return case
   else pattern = type
 end;
 
+-- A type that may not leave by webhook is private. A worker gets it only if an operator (chosen_by is NULL) or a member of the type's
+-- owner chose the worker's types and scope.
+create or replace function rowbell.worker_may_get(chosen_by name, t rowbell.event_types) returns boolean
+language sql stable
+return t.webhook or chosen_by is null
+       or pg_has_role(to_regrole(quote_ident(chosen_by))::oid, to_regrole(quote_ident(t.owner))::oid, 'usage') is true;
+
 create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean
 language sql stable
-return case s.kind when 'webhook' then t.webhook else t.published_id is not null end
+return case s.kind when 'webhook' then t.webhook when 'worker' then rowbell.worker_may_get(s.chosen_by, t) else t.published_id is not null end
        and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
 
 -- A subscription and a type that are created concurrently would not see each other. So creating a type takes this lock exclusively, and

@@ -30,8 +30,8 @@ begin
   end if;
 end $$;
 
--- Checks the settings of a webhook, including its URL, as the dispatcher does. Returns the problem, or NULL if they are valid.
-create or replace function rowbell.webhook_settings_problem(settings jsonb) returns text
+-- Checks settings as the dispatcher does. Returns the problem, or NULL if they are valid.
+create or replace function rowbell.settings_problem(settings jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   -- generated from common/rules/settings.def and common/webhook
@@ -64,10 +64,6 @@ declare
   option  text;
   header  record;
 begin
-  if jsonb_typeof(settings -> 'url') is distinct from 'string' or rowbell.url_problem(url) is not null then
-    return format('%s is not a URL for a webhook: %s', coalesce(quote_literal(left(url, 200)), 'NULL'), rowbell.url_problem(url));
-  end if;
-
   for setting in select s.key, s.value, jsonb_typeof(s.value) as json_type, s.value #>> '{}' as text, r.*
                    from jsonb_each(settings) as s
                   cross join jsonb_to_record(coalesce(rules -> s.key, '{}')) as r (type text, min numeric, max numeric, choices text[]) loop
@@ -150,6 +146,18 @@ begin
     return 'ca and client_certificate cannot be used without https';
   end if;
   return null;
+end $$;
+
+-- The same for a webhook, which also needs a valid URL.
+create or replace function rowbell.webhook_settings_problem(settings jsonb) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  url constant text := settings ->> 'url';
+begin
+  if jsonb_typeof(settings -> 'url') is distinct from 'string' or rowbell.url_problem(url) is not null then
+    return format('%s is not a URL for a webhook: %s', coalesce(quote_literal(left(url, 200)), 'NULL'), rowbell.url_problem(url));
+  end if;
+  return rowbell.settings_problem(settings);
 end $$;
 
 -- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
@@ -330,7 +338,7 @@ begin
   end if;
   new_end_s := ceil(extract(epoch from clock_timestamp()) + grace_s);
   found_row := rowbell.subscription_find(caller, name, true);
-  if found_row.id is null or found_row.kind = 'sse' or found_row.settings ->> 'target' = 'postgres' then
+  if found_row.id is null or found_row.kind in ('sse', 'worker') or found_row.settings ->> 'target' = 'postgres' then
     raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %', coalesce(quote_literal(name), 'NULL')
       using errcode = 'undefined_object';
   end if;
@@ -425,6 +433,11 @@ begin
     raise exception 'rowbell.remove_subscription: % feeds the stream', quote_literal(found_row.name)
       using errcode = 'object_in_use', hint = 'Pause it instead.';
   end if;
+  -- Wait for open transactions of its workers first, while we hold no lock that other owners need.
+  if found_row.kind = 'worker' then
+    delete from rowbell.worker_slots k where k.subscription_id = found_row.id;
+    delete from rowbell.subscription_state h where h.subscription_id = found_row.id;
+  end if;
   -- A walk locks its own row first and the subscription later. The same order here avoids a deadlock.
   delete from rowbell.index_walks w where w.subscription_id = found_row.id;
   delete from rowbell.subscriptions s where s.id = found_row.id;
@@ -467,7 +480,8 @@ begin
   update rowbell.subscriptions s set state = new_state where s.id = changed.id;
   if new_state = 'active' then
     -- Restarts the period after which a failing subscription is disabled.
-    update rowbell.subscription_state h set failing_since = null, not_before = null where h.subscription_id = changed.id;
+    update rowbell.subscription_state h set failing_since = null, not_before = null
+     where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row
     if changed.kind = 'sse' then
       with released as (
         delete from rowbell.jobs_waiting w where w.subscription_id = changed.id and w.state = 'held' returning w.*)

@@ -16,11 +16,11 @@ wanting as materialized (
 ),
 examined as materialized (
   -- The input of conditions and coalescing.
-  select l.seq, l.type_id, l.scope, l.subject, l.data
-    from (select c.seq, c.type_id, m.scope, e.subject, e.data, sum(e.bytes) over (order by c.seq) - e.bytes as bytes_before
+  select l.seq, l.type_id, l.scope, l.subject, l.op, l.data
+    from (select c.seq, c.type_id, m.scope, e.subject, e.op, e.data, sum(e.bytes) over (order by c.seq) - e.bytes as bytes_before
             from matched m
             join claimed c on c.type_id = m.type_id and coalesce(c.scope, '') = m.scope
-           cross join lateral (select v.subject, coalesce(pg_column_size(v.data), 0) as bytes, coalesce(v.data, jsonb_build_object(
+           cross join lateral (select v.subject, v.op, coalesce(pg_column_size(v.data), 0) as bytes, coalesce(v.data, jsonb_build_object(
                          'table', case when v.key is null then v.subject else left(v.subject, -1 - length(v.key)) end,
                          'key', coalesce(v.key, ''), 'op', v.op)) as data
                                  from rowbell.events v where v.ctid = c.row_id) e
@@ -29,10 +29,12 @@ examined as materialized (
 ),
 verdicts as materialized (
   select x.seq, x.subscription_id, x.kind, x.state, x.verdict, x.ordered_by,
-         -- Coalescing: within the batch, the latest event of a subject stands for those before it.
-         case when x."coalesce" and x.verdict = 'true' then max(x.seq) over (
-           partition by x.subscription_id, x.subject, x."coalesce" and coalesce(x.verdict = 'true', false)) end as latest
+         -- Coalescing: within the batch, the latest event of a subject stands for those before it. For workers, it must also have
+         -- the same scope and, if it is a domain event, the same type.
+         case when x."coalesce" and x.verdict = 'true' and x.subject is not null then max(x.seq) over (
+           partition by x.subscription_id, x.subject, x.scope, x.domain_type, x."coalesce" and coalesce(x.verdict = 'true', false)) end as latest
     from (select c.seq, c.subject, w.subscription_id, w.kind, w.state, w."coalesce", case when w.ordered then c.subject end as ordered_by,
+                 case when w.kind = 'worker' then c.scope end as scope, case when c.op is null then c.type_id end as domain_type,
                  case when w.condition is null then 'true'
                       when w.aside then '"aside"'
                       when $2::boolean then rowbell.condition_alone(c.data, w.condition)

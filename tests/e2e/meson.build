@@ -21,6 +21,20 @@ test_programs += {'migrate-e2e': {
   'sources': files('cli/test_migrate.c'),
 }}
 
+test_programs += {'worker-e2e': {
+  'sources': files(
+    'worker/main.c',
+    'worker/world.c',
+    'worker/test_isolation.c',
+    'worker/test_jobs.c',
+    'worker/test_kills.c',
+    'worker/test_runner.c',
+    'worker/test_subscriptions.c',
+  ),
+  'logins': 'long',
+  'shares': 2,
+}}
+
 test_programs += {'index-e2e': {
   'sources': files('dispatcher/index/test_index.c'),
   'logins': 'long',

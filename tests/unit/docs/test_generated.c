@@ -165,6 +165,14 @@ static void settings_sql(struct buffer *text, const void *rows) {
     }
 }
 
+static void retry_sql(struct buffer *text, const void *rows) {
+    static const int delays_ms[] = {SETTINGS_RETRY_MS};
+    for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
+        buffer_format(text, "%s%d", i == 0 ? "  default_ms constant jsonb := '[" : ", ", delays_ms[i]);
+    }
+    buffer_text(text, "]';\n");
+}
+
 static void states_markdown(struct buffer *text, const void *rows) {
     buffer_text(text, "| name | meaning |\n|---|---|\n");
     for (const struct state_row *row = rows; row->name; row++) {
@@ -219,6 +227,7 @@ static const struct part {
     {PAGE("reference", "job states"), states_markdown, job_states},
     {PAGE("reference", "attempt classes"), states_markdown, attempt_classes},
     {PAGE("reference", "event types"), types_markdown, event_types},
+    {"migrations/functions/worker_finish.sql", "common/rules/settings.h\n", "  -- end\n", retry_sql, NULL},
     {"migrations/functions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
      setting_rows},
     {"migrations/functions/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},

@@ -1,0 +1,8 @@
+-- Leases jobs. $1 subscription, $2 the most jobs, $3 the lease in milliseconds.
+-- Rows: token, the command's input, and its variables (cli/worker/runner.c). Locks: those jobs, SKIP LOCKED.
+select j.token,
+       json_build_object('id', j.id, 'type', j.type, 'timestamp', j.occurred_at, 'subject', j.subject, 'scope', j.scope,
+                         'attempt', j.attempt, 'data', j.data) || e'\n' as input,
+       j.id as "ROWBELL_EVENT_ID", j.type as "ROWBELL_EVENT_TYPE", j.subject as "ROWBELL_EVENT_SUBJECT", j.scope as "ROWBELL_EVENT_SCOPE",
+       j.attempt as "ROWBELL_ATTEMPT"
+  from rowbell.worker_fetch($1, $2::int, $3::bigint * interval '1 millisecond') j;

@@ -1,0 +1,258 @@
+-- Ends and extends the leases of worker jobs (docs/workers.md).
+--
+-- These functions and those of worker_fetch.sql run in the application's transactions, which may stay open for any time. So they lock
+-- only rows of the caller's own subscriptions, and every statement that serves all subscriptions skips locked rows. They use
+-- clock_timestamp(), because now() may be long ago. The helpers rely on the settings of the public functions (docs/decisions/0006).
+--
+-- The arguments `ticket` and `kept` are internal. Their defaults identify the caller (caller.sql) and save its lastval() (lastval.sql).
+
+-- A token names one lease: subscription (32 bits), event (64 bits) and the low 32 bits of jobs.lease_token, which is the time of the
+-- fetch in microseconds. A token is not a secret: every use checks the caller's rights.
+create or replace function rowbell.worker_token(subscription_id int, event_seq bigint, lease_token bigint) returns uuid
+language sql immutable
+return encode(int4send(subscription_id) || int8send(event_seq) || int4send(lease_token::bit(32)::int), 'hex')::uuid;
+
+-- Groups tokens by the fetch that returned them. Leaves out those that are not of the caller's worker subscriptions. The callers also
+-- give the range of the seqs to the index, because the planner may use the array only as a filter.
+create or replace function rowbell.worker_leases(caller name, tokens uuid[])
+returns table (subscription_id int, ordered boolean, stamp bit(32), seqs bigint[], lowest bigint, highest bigint)
+language sql stable
+begin atomic
+  select g.id, s.ordered, g.stamp, g.seqs, g.lowest, g.highest
+    from (select t.id, t.stamp, array_agg(t.seq) as seqs, min(t.seq) as lowest, max(t.seq) as highest
+            from (select b.bits::bit(32)::int as id, (b.bits << 32)::bit(64)::bigint as seq, (b.bits << 96)::bit(32) as stamp
+                    from (select ('x' || encode(uuid_send(unnest(tokens)), 'hex'))::bit(128) as bits) b offset 0) t
+           group by t.id, t.stamp order by t.id, t.stamp) g
+   cross join lateral (select k.kind, k.owner, k.ordered from rowbell.subscriptions k where k.id = g.id limit 1) s
+   where s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
+end;
+
+-- The tokens that are not among the accepted ones.
+create or replace function rowbell.worker_refused(tokens uuid[], accepted uuid[]) returns uuid[]
+language plpgsql immutable as $$
+begin
+  if tokens is null then
+    raise exception 'rowbell: the array of tokens is NULL' using errcode = 'null_value_not_allowed',
+      hint = 'array(select ...) gives an empty array where array_agg gives NULL.';
+  elsif cardinality(tokens) = cardinality(accepted) then
+    return '{}';
+  end if;
+  return array(select unnest(tokens) except select unnest(accepted));
+end $$;
+
+-- The end of a lease that starts now. Raises an error if the duration is out of range.
+create or replace function rowbell.worker_lease_end(lease interval) returns timestamptz
+language plpgsql as $$
+begin
+  if (lease between interval '1 millisecond' and interval '1 day') is not true then
+    raise exception 'rowbell: a lease must be 1 millisecond to 1 day, not %', lease using errcode = 'invalid_parameter_value';
+  end if;
+  return clock_timestamp() + lease;
+end $$;
+
+-- Makes the first blocked job of each of these events' subjects ready. The next fetch checks again for earlier jobs.
+create or replace function rowbell.worker_unblock(worker_id int, seqs bigint[]) returns void
+language plpgsql as $$
+begin
+  with next as (
+    delete from rowbell.jobs_waiting w
+     where w.ctid = any (array(
+             select h.at
+               from (select distinct (select e.subject from rowbell.events e where e.seq = u.seq) from unnest(seqs) as u (seq)) s
+              cross join lateral (
+                select k.ctid as at, k.blocked from rowbell.jobs_waiting k
+                 where k.subscription_id = worker_id and k.subject >= s.subject and k.subject <= s.subject and k.state <> 'cancelled'
+                 order by k.subject, k.event_seq limit 1 for update skip locked) h
+              where h.blocked))
+    returning w.*)
+  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
+end $$;
+
+-- Updates a subscription's health, unless another worker has locked it. error is NULL after a success.
+create or replace function rowbell.worker_note_health(worker_id int, error text) returns void
+language plpgsql as $$
+begin
+  perform from rowbell.subscription_state h where h.subscription_id = worker_id for no key update skip locked;
+  if found and error is null then
+    update rowbell.subscription_state h set failing_since = null, last_success_at = clock_timestamp() where h.subscription_id = worker_id;
+  elsif found then
+    update rowbell.subscription_state h
+       set failing_since = coalesce(h.failing_since, clock_timestamp()), last_failure_at = clock_timestamp(), last_error = error
+     where h.subscription_id = worker_id;
+  end if;
+end $$;
+
+-- Records the attempt that holds a job's lease as unsuccessful.
+create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text) returns void
+language plpgsql as $$
+begin
+  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, response_head)
+    values (job.subscription_id, job.event_seq, job.attempts, job.uncounted >= job.attempts, to_timestamp(job.lease_token / 1e6),
+            case when class <> 'lost' then date_part('epoch', clock_timestamp()) * 1000 - job.lease_token / 1e3 end, class, error);
+  perform rowbell.worker_note_health(job.subscription_id, error);
+end $$;
+
+-- Moves a locked job to jobs_waiting until run_at. If run_at is NULL, it poisons the job and raises an alert. Returns the new state.
+create or replace function rowbell.worker_set_aside(job rowbell.jobs, class text, run_at timestamptz, kept bigint) returns text
+language plpgsql as $$
+declare
+  state  constant text := case when run_at is null then 'poisoned' else 'waiting' end;
+  worker record;
+  event  record;
+begin
+  select s.name, s.ordered into worker from rowbell.subscriptions s where s.id = job.subscription_id;
+  select e.subject, (select t.type from rowbell.event_types t where t.id = e.type_id) into event
+    from rowbell.events e where e.seq = job.event_seq;
+  delete from rowbell.jobs j where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq;
+  insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
+    values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class,
+            case when worker.ordered then event.subject end)
+    on conflict do nothing;
+  if state = 'poisoned' and starts_with(event.type, 'rowbell.') is not true then
+    perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || worker.name,
+                          jsonb_build_object('subscription', worker.name, 'jobs', 1, 'class', class, 'seqs', array[job.event_seq]));
+    perform rowbell.lastval_put(kept);
+  end if;
+  return state;
+end $$;
+
+-- Ends jobs as done. A token is stale once its job has ended or was fetched again. A stale token raises SQLSTATE 55000, which also
+-- undoes the effects in the caller's transaction. With strict => false, the other jobs are ended and the stale tokens are returned.
+create or replace function rowbell.worker_complete(tokens uuid[], "strict" boolean default true,
+                                                  ticket text default rowbell.caller_ticket()) returns uuid[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  caller   constant name := rowbell.caller_of(ticket);
+  now_ms   constant float8 := date_part('epoch', clock_timestamp()) * 1000;
+  leases   record;
+  ended    uuid[];
+  noted    boolean;   -- a success is noted at most once a second, because that row is hot
+  accepted uuid[] := '{}';
+  refused  uuid[];
+begin
+  for leases in select * from rowbell.worker_leases(caller, tokens) loop
+    with done as (
+      delete from rowbell.jobs j
+       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
+         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
+      returning j.subscription_id, j.event_seq, j.lease_token, j.attempts, j.uncounted),
+    logged as (
+      insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
+      select d.subscription_id, d.event_seq, d.attempts, d.uncounted >= d.attempts, to_timestamp(d.lease_token::float8 / 1e6),
+             now_ms - d.lease_token::float8 / 1e3, 'delivered'
+        from done d)
+    select array(select rowbell.worker_token(d.subscription_id, d.event_seq, d.lease_token) from done d),
+           (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
+              from rowbell.subscription_state h where h.subscription_id = leases.subscription_id)
+      into ended, noted;
+    continue when ended = '{}';
+    accepted := accepted || ended;
+    if leases.ordered then
+      perform rowbell.worker_unblock(leases.subscription_id, leases.seqs);
+    end if;
+    if noted is not true then
+      perform rowbell.worker_note_health(leases.subscription_id, null);
+    end if;
+  end loop;
+  refused := rowbell.worker_refused(tokens, accepted);
+  if refused <> '{}' and "strict" is not false then
+    raise exception 'rowbell.worker_complete: the token % is stale', refused[1] using errcode = 'object_not_in_prerequisite_state',
+      hint = 'Its job has ended, was fetched again after the lease expired, or belongs to another role. Roll back, and fetch again.';
+  end if;
+  return refused;
+end $$;
+
+-- The delay after a job's failed attempt, or NULL if it has no retries left. It is the rule of dispatcher/lane/retry_schedule.h. The
+-- jitter comes from a hash, because random() would advance the session's seed.
+create or replace function rowbell.worker_retry_delay(job rowbell.jobs) returns interval
+language plpgsql stable as $$
+declare
+  -- generated from common/rules/settings.h
+  default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]';
+  -- end
+  delays_ms constant jsonb := (select s.settings -> 'retry' from rowbell.subscriptions s where s.id = job.subscription_id);
+  failures  constant int := greatest(job.attempts - job.uncounted, 1);
+  jitter    constant float8 := 0.2 * hashint8(job.lease_token + job.event_seq) / 2 ^ 31;
+begin
+  return (coalesce(delays_ms, default_ms) -> (failures - 1))::float8 * (1 + jitter) * interval '1 millisecond';
+end $$;
+
+-- Ends an attempt as failed, and keeps the first 1,000 characters of `error`. The job follows its retry schedule. With retry_after (up
+-- to 7 days) it waits that long instead and uses no retry, during its first 1,000 attempts. With `final` it is poisoned at once.
+-- Returns 'waiting' or 'poisoned', or NULL if the token is stale.
+create or replace function rowbell.worker_fail(token uuid, error text, retry_after interval default null, final boolean default false,
+                                              ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns text language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  lease  record;
+  job    rowbell.jobs;
+  delay  interval;
+begin
+  if retry_after not between interval '0' and interval '7 days' then
+    raise exception 'rowbell.worker_fail: retry_after must be 0 to 7 days, not %', retry_after using errcode = 'invalid_parameter_value';
+  end if;
+  select * into lease from rowbell.worker_leases(caller, array[token]);
+  select * into job from rowbell.jobs j
+   where j.subscription_id = lease.subscription_id and j.event_seq = lease.lowest and j.lease_token::bit(32) = lease.stamp for update;
+  if not found then
+    return null;
+  end if;
+  perform rowbell.worker_note_failure(job, 'failed', left(coalesce(error, ''), 1000));
+  if final then
+    delay := null;
+  elsif retry_after is not null and job.attempts <= 1000 then
+    -- In seconds, so that an interval of many years minus as many days cannot give a time far away.
+    delay := make_interval(secs => least(greatest(date_part('epoch', retry_after), 0), 604800));
+    job.uncounted := job.uncounted + 1;
+  else
+    delay := rowbell.worker_retry_delay(job);
+  end if;
+  return rowbell.worker_set_aside(job, 'failed', clock_timestamp() + delay, kept);
+end $$;
+
+-- Lets leases end after `lease` from now. Returns the tokens whose lease is lost, including those that have only expired.
+create or replace function rowbell.worker_extend(tokens uuid[], lease interval default '1 minute',
+                                                ticket text default rowbell.caller_ticket()) returns uuid[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  caller   constant name := rowbell.caller_of(ticket);
+  until    constant timestamptz := rowbell.worker_lease_end(lease);
+  leases   record;
+  accepted uuid[] := '{}';
+begin
+  for leases in select * from rowbell.worker_leases(caller, tokens) loop
+    with extended as (
+      update rowbell.jobs j set lease_until = until
+       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
+         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
+         and j.lease_until > clock_timestamp()   -- the slot of an expired lease may have another job
+      returning rowbell.worker_token(j.subscription_id, j.event_seq, j.lease_token) as token)
+    select accepted || array_agg(e.token) into accepted from extended e;
+  end loop;
+  return rowbell.worker_refused(tokens, accepted);
+end $$;
+
+-- Gives jobs back without counting their attempts. Returns the stale tokens.
+create or replace function rowbell.worker_release(tokens uuid[], ticket text default rowbell.caller_ticket()) returns uuid[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  caller   constant name := rowbell.caller_of(ticket);
+  leases   record;
+  accepted uuid[] := '{}';
+begin
+  for leases in select * from rowbell.worker_leases(caller, tokens) loop
+    with released as (
+      update rowbell.jobs j set lease_until = null, lease_token = null, attempts = j.attempts - 1
+       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
+         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
+      returning rowbell.worker_token(j.subscription_id, j.event_seq, leases.stamp::bigint) as token)
+    select accepted || array_agg(r.token) into accepted from released r;
+  end loop;
+  return rowbell.worker_refused(tokens, accepted);
+end $$;

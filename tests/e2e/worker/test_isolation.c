@@ -1,0 +1,81 @@
+// A worker is an untrusted login with long transactions. It must not reach or delay anybody else (G7, G8).
+#include "tests/e2e/worker/world.h"
+
+START_TEST(another_role_cannot_use_the_subscription_or_its_tokens) {
+    set_up("{}");
+    add_events(2, "n");
+    fetch(one, 1);
+    PGconn *other = open_session(fixture_login("rowbell_app"));
+    EXPECT_ERROR(other, "42704", "select rowbell.worker_fetch('w')");
+    EXPECT_ERROR(other, "42501",
+                 "select rowbell.worker_fetch('w', ticket => left(rowbell.caller_ticket(), 64) || '%s')", PQuser(one));
+    EXPECT_ERROR(other, "42501", "select rowbell.worker_fetch('w', ticket => '%s')",
+                 sql_text(one, "select rowbell.caller_ticket()"));
+    EXPECT_ERROR(other, "42501", "select rowbell.worker_fetch('w', ticket => null)");
+    EXPECT_ERROR(other, "55000", "select rowbell.worker_complete(%s)", tokens);
+    sql_run(other, "begin");
+    EXPECT(
+        other, "(t,t,,f)",
+        "select (rowbell.worker_extend(t) = t, rowbell.worker_release(t) = t, rowbell.worker_fail(t[1], ''), rowbell.set_worker('w', '{}')) from (select %s as t) s",
+        tokens);
+    COMPLETE(one, tokens);
+    PQfinish(other);
+}
+END_TEST
+
+START_TEST(the_jobs_of_a_dispatcher_cannot_be_fetched_or_ended) {
+    set_up("{}");
+    add_events(1, "n");
+    fetch(one, 1);
+    sql_run(admin, "update rowbell.subscriptions set kind = 'webhook' where name = 'w'");
+    EXPECT_ERROR(one, "42704", "select rowbell.worker_fetch('w')");
+    EXPECT_ERROR(one, "55000", "select rowbell.worker_complete(%s)", tokens);
+}
+END_TEST
+
+START_TEST(a_private_type_needs_its_owner_or_an_operator) {
+    set_up("{}");
+    PGconn *other = open_session(fixture_login("rowbell_app"));
+    EXPECT_ERROR(other, "42501", "select rowbell.add_worker('x', '{mail}', 't')");
+    sql_run(other, "select rowbell.add_worker('x', '{*}', 't')");
+    sql_run(admin, text("select rowbell.set_subscription_owner('w', '%s')", PQuser(other)));
+    sql_run(other, "select rowbell.set_worker('w', '{\"retry\": []}')");
+    EXPECT_ERROR(other, "42501", "select rowbell.set_worker('w', '{\"scope\": \"u\"}')");
+    add_events(1, "n");
+    sql_run(other, "select rowbell.replay('x', '-infinity')");
+    EXPECT(other, "0", "select count(*) from rowbell.worker_fetch('x')");
+    ck_assert_str_eq(fetch(other, 1), "1");
+    sql_run(admin, "update rowbell.subscriptions set chosen_by = 'A dropped role'; select rowbell.declare_type('new')");
+    PQfinish(other);
+}
+END_TEST
+
+START_TEST(the_session_keeps_its_lastval_settings_and_seed) {
+    static const char settings[] = "select md5(string_agg(setting, ' ' order by name)) from pg_settings";
+    set_up("{}");
+    add_events(4, "n");
+    if (_i) { // the fetch raises the first alert
+        fetch(one, 1);
+        sql_run(admin, "update rowbell.jobs set lost = 5, lease_until = now() where lease_until is not null");
+    }
+    sql_run(one, "create temp sequence own start 77; select nextval('own'); begin");
+    const char *before = sql_text(one, settings), *random = sql_text(one, "select setseed(0.5); select random()");
+    sql_run(one, "select setseed(0.5)");
+    fetch(one, 4);
+    EXPECT(
+        one, "(poisoned,waiting,{})",
+        "select (rowbell.worker_fail(t[1], '', final => true), rowbell.worker_fail(t[2], ''), rowbell.worker_complete(t[3:])) from (select %s as t) s",
+        tokens);
+    EXPECT(one, "77", "select lastval()");
+    EXPECT(one, random, "select random()");
+    EXPECT(one, before, "%s", settings);
+}
+END_TEST
+
+void isolation_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "isolation", 600);
+    tcase_add_test(tcase, another_role_cannot_use_the_subscription_or_its_tokens);
+    tcase_add_test(tcase, the_jobs_of_a_dispatcher_cannot_be_fetched_or_ended);
+    tcase_add_test(tcase, a_private_type_needs_its_owner_or_an_operator);
+    tcase_add_loop_test(tcase, the_session_keeps_its_lastval_settings_and_seed, 0, 2);
+}
