@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Fan-out by the real relay: events/s against the bound (the same job rows by one INSERT ... SELECT), and what slows others.
 # [--rounds N] (3); [--events N] a run (100000); [--backlog N] events for the parts long_writer and backlog (1000000);
-# [--only PART] bound, subscriptions, held, long_writer, requeued or backlog.
+# [--only PART,...] of bound, subscriptions, held, long_writer, requeued, backlog.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 rounds=3 events=100000 backlog=1000000 parts=(bound subscriptions held long_writer requeued backlog)
@@ -10,7 +10,7 @@ while [ $# -gt 0 ]; do
     --rounds) rounds=$2 ;;
     --events) events=$2 ;;
     --backlog) backlog=$2 ;;
-    --only) [[ " ${parts[*]} " = *" $2 "* ]] && parts=("$2") || die "there is no part $2" 2 ;;
+    --only) choose_parts "$2" ;;
     *) die "there is no option $1" 2 ;;
     esac
     shift 2

@@ -73,6 +73,14 @@ tps() {
         sed -n 's/^tps = \([0-9.]*\).*/\1/p' ||
         { cat "$run/pgbench.log" >&2 && die 'pgbench failed'; }
 }
+# choose_parts NAME,...: narrows the array `parts` to these names.
+choose_parts() {
+    local part
+    for part in ${1//,/ }; do
+        [[ " ${parts[*]} " = *" $part "* ]] || die "there is no part $part; there are: ${parts[*]}" 2
+    done
+    IFS=, read -ra parts <<<"$1"
+}
 median() { sort -g | awk '{v[NR] = $1} END {print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2}'; }
 divide() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.3f\n", a / b}'; }
 ratio() { printf 'ratio %s %.3f\n' "$1" "$2"; }

@@ -2,23 +2,23 @@
 # Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
 # [--jobs N] per run (20000; tripled when the receiver has no delay, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
-# [--only https] runs only the https rows; [--baseline PROGRAM] alternates them with another build of the dispatcher.
+# [--only PART,...] of https, 0ms, 20ms, 100ms, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usual=20000 rounds=3 seconds=15 only='' baseline=''
+usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms isolation) baseline=''
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) usual=$2 ;;
     --rounds) rounds=$2 ;;
     --seconds) seconds=$2 ;;
-    --only) only=$2 && [ "$only" = https ] || die '--only takes https' 2 ;;
+    --only) choose_parts "$2" ;;
     --baseline) baseline=$2 ;;
     *) die "there is no option $1" 2 ;;
     esac
     shift 2
 done
 packages_need bench_webhook
-[ -n "$only" ] || bench_npm
+bench_npm
 bench_start
 pg_psql -c 'create database graphile'
 sql "create table posts (id int primary key); select rowbell.publish('posts')" >/dev/null
@@ -91,12 +91,14 @@ theirs() {
     cpu=$(awk -v n="$jobs" -v s="$cpu" 'BEGIN {print s * 1e6 / n}')
 }
 
-# https_rows LABEL REQUESTS ENDPOINTS JOBS
+# https_rows LABEL REQUESTS ENDPOINTS JOBS: sets https_speed to the median.
 https_rows() {
     receiver 0 "$2" && endpoints "$3"
     jobs=$4
+    : >"$run/speeds"
     for ((round = 0; round < rounds; round++)); do
         ours "${dispatcher[0]}" --ca-file "$run/cert.pem"
+        echo "$speed" >>"$run/speeds"
         printf '%-22s %10s %10.0f %14.1f' "$1" "$3" "$speed" "$cpu"
         if [ -n "$baseline" ]; then
             ours "$baseline" --ca-file "$run/cert.pem"
@@ -104,19 +106,25 @@ https_rows() {
         fi
         echo
     done
+    https_speed=$(median <"$run/speeds")
 }
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
-    -keyout "$run/key.pem" -out "$run/cert.pem" 2>/dev/null
-printf '%-22s %10s %10s %14s %14s\n' 'https connections' endpoints rowbell/s 'rowbell us' "${baseline:+baseline us}"
-https_rows kept 10000000 1 $((3 * usual))
-https_rows kept 10000000 1000 $((3 * usual))
-https_rows 'one per delivery' 1 1 $((usual / 10))
-[ -z "$only" ] || exit 0
-echo
+part_https() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
+        -keyout "$run/key.pem" -out "$run/cert.pem" 2>/dev/null
+    printf '%-22s %10s %10s %14s %14s\n' 'https connections' endpoints rowbell/s 'rowbell us' "${baseline:+baseline us}"
+    https_rows 'none (plain http)' '' 1 $((3 * usual))
+    local plain=$https_speed
+    https_rows kept 10000000 1 $((3 * usual))
+    results+=("$(ratio webhook_https_vs_http "$(divide "$https_speed" "$plain")")")
+    https_rows kept 10000000 1000 $((3 * usual))
+    https_rows 'one per delivery' 1 1 $((usual / 10))
+    results+=("$(ratio webhook_handshake_vs_http "$(divide "$https_speed" "$plain")")")
+}
 
-results=()
-printf '%-22s %10s %10s %10s %14s %14s\n' receiver endpoints rowbell/s graphile/s 'rowbell us' 'graphile us'
-for delay in 0 20 100; do
+# part_delay MILLISECONDS
+part_delay() {
+    local delay=$1
+    printf '%-22s %10s %10s %10s %14s %14s\n' receiver endpoints rowbell/s graphile/s 'rowbell us' 'graphile us'
     receiver $delay
     jobs=$((delay == 0 ? 3 * usual : usual))
     for count in 1 1000; do
@@ -131,7 +139,7 @@ for delay in 0 20 100; do
         name=$delay$([ $count = 1 ] && echo ms || echo ms_1000)
         results+=("$(ratio webhook_vs_graphile_$name "$(median <"$run/speeds")")" "$(ratio webhook_cpu_vs_graphile_$name "$(median <"$run/cpus")")")
     done
-done
+}
 
 # 100 endpoints get 200 jobs per second. Either all are healthy, or one refuses connections and one answers after 30 s.
 late() {
@@ -145,16 +153,26 @@ late() {
            from rowbell.attempts a join rowbell.events e on e.seq = a.event_seq join rowbell.subscriptions s on s.id = a.subscription_id
           where a.class = 'delivered' and s.name not in ('w1', 'w2')"
 }
-receiver 5
-: >"$run/isolation"
-for ((round = 0; round < rounds; round++)); do
-    endpoints 100 && well=$(late)
-    sql "update rowbell.subscriptions set settings = settings || '{\"url\": \"http://127.0.0.1:1/\"}' where name = 'w1';
-         update rowbell.subscriptions set settings = settings || '{\"url\": \"$receiver_url/slow\"}' where name = 'w2'"
-    ill=$(late)
-    divide "$ill" "$well" >>"$run/isolation"
-    printf 'p99 of the healthy: %.1f ms; beside 1 %% dead and 1 %% slow: %.1f ms\n' "$well" "$ill"
+part_isolation() {
+    receiver 5
+    : >"$run/isolation"
+    for ((round = 0; round < rounds; round++)); do
+        endpoints 100 && well=$(late)
+        sql "update rowbell.subscriptions set settings = settings || '{\"url\": \"http://127.0.0.1:1/\"}' where name = 'w1';
+             update rowbell.subscriptions set settings = settings || '{\"url\": \"$receiver_url/slow\"}' where name = 'w2'"
+        ill=$(late)
+        divide "$ill" "$well" >>"$run/isolation"
+        printf 'p99 of the healthy: %.1f ms; beside 1 %% dead and 1 %% slow: %.1f ms\n' "$well" "$ill"
+    done
+    results+=("$(ratio webhook_p99_isolation "$(median <"$run/isolation")")")
+}
+
+results=()
+for part in "${parts[@]}"; do
+    case $part in
+    *ms) part_delay "${part%ms}" ;;
+    *) "part_$part" ;;
+    esac
+    echo
 done
-results+=("$(ratio webhook_p99_isolation "$(median <"$run/isolation")")")
-echo
 printf '%s\n' "${results[@]}"

@@ -1,0 +1,8 @@
+#!/usr/bin/env bash
+# Runs the benchmarks of bench/report/plan.mjs, records them in bench/results.json, and rewrites the figures in the docs.
+# [RUN...] only these runs, also the extra ones (soak); [--list] the runs; [--docs] only rewrites the docs;
+# [--smoke] tiny sizes, to check the scripts; it writes only to .rowbell/smoke.
+set -euo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
+packages_need node
+exec "$(node_find)" "$root/bench/report/all.mjs" "$@"
