@@ -28,6 +28,7 @@ enum {
 enum chore_id {
     FOLLOW_FAILOVER,
     RELEASE_STREAM,
+    PENDING_ALERTS,
     PRUNE_EVENTS,
     PRUNE_ATTEMPTS,
     PRUNE_STREAM,
@@ -56,6 +57,7 @@ static const struct chore {
 } chores[CHORES] = {
     [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0},
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000},
+    [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000},
     [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0},
     [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, WHILE_FULL, 5000},
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000},

@@ -20,7 +20,7 @@ grant execute on function rowbell.set_webhook_default to rowbell_operator;
 -- These change only the caller's own subscriptions.
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,
-  rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
+  rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.cancel_jobs, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_extend, rowbell.worker_release to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.add_index, rowbell.rebuild_index to rowbell_index, rowbell_operator;
@@ -54,7 +54,7 @@ grant execute on function rowbell.prune_events(bigint, bigint, int), rowbell.pru
   rowbell.prune_stream_log(bigint, int) to rowbell_dispatcher;
 grant execute on function rowbell.prune_orphans(int), rowbell.disable_failing(bigint), rowbell.unblock_subjects(text, int),
   rowbell.alert_backlog(bigint, bigint), rowbell.list_set_aside(bigint, int), rowbell.follow_failover(),
-  rowbell.housekeeping_result(text, text) to rowbell_dispatcher;
+  rowbell.alert_pending(int), rowbell.housekeeping_result(text, text) to rowbell_dispatcher;
 grant select on rowbell.streams, rowbell.stream_log to rowbell_gateway;
 -- Only dispatchers (to sign) and gateways (to verify) may read the keys of Redis messages.
 grant select on rowbell.stream_keys to rowbell_dispatcher, rowbell_gateway;
@@ -72,6 +72,11 @@ grant select (id, wake, timeline, system_identifier, event_bytes, most_per_owner
 grant execute on function rowbell.administer, rowbell.all_scopes, rowbell.declare_type, rowbell.requeue_events, rowbell.cancel_event,
   rowbell.prune_events, rowbell.prune_attempts, rowbell.prune_stream_log, rowbell.rotate_stream_key, rowbell.set_wake, rowbell.doctor, rowbell.published_tables, rowbell.published_candidates, rowbell.subscription_settings,
   rowbell.subscription_secrets, rowbell.subscription_sealed_secrets, rowbell.secret_parts to rowbell_operator;
+
+-- The filters of lists, and `event show`. These functions run with the caller's rights.
+grant select on sequence rowbell.events_seq_seq to rowbell_operator;
+grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_digest, rowbell.type_matches,
+  rowbell.warn_unknown_types, rowbell.text_similarity, rowbell.attempt_code, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
 -- Index subscriptions. The tables that are indexed are the application's: grant select on them to rowbell_dispatcher.
 grant select on rowbell.published to rowbell_dispatcher;

@@ -19,6 +19,7 @@ migration_files = files(
   '0015_published.sql',
   '0016_lastval.sql',
   '0017_workers.sql',
+  '0018_attempt_errors.sql',
 )
 function_files = files(
   'functions/replace.sql',
@@ -46,6 +47,7 @@ function_files = files(
   'functions/indexes.sql',
   'functions/failover.sql',
   'functions/search.sql',
+  'functions/alerts.sql',
   'functions/housekeeping.sql',
   'functions/workers.sql',
   'functions/worker_finish.sql',

@@ -1,22 +1,32 @@
-// event: lists, shows and cancels events.
+// event: lists, requeues and cancels events.
+#include "cli/event/scan.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
-#include "cli/line/list.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"
-#include "common/rules/states.h"
-#include <stdio.h>
 
 bool run_event_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_event_list, "state", event_state_names, "type", ret_error);
+    return scan_list(cli, &(struct scan){.step = &sql_event_list, .key_length = 1}, ret_error);
+}
+
+static bool change_events(struct cli *cli, const struct db_statement *step, const char *verb, struct error *ret_error) {
+    struct filter_defaults defaults = {.events = cli->arguments[0], .states = "{poisoned}"};
+    return scan_change(cli, &(struct scan){.step = step, .defaults = defaults, .noun = "events", .verb = verb},
+                       ret_error);
+}
+
+bool run_requeue_events(struct cli *cli, struct error *ret_error) {
+    return change_events(cli, &sql_requeue_events, "requeued", ret_error);
 }
 
 bool run_event_cancel(struct cli *cli, struct error *ret_error) {
     const char *id = cli->arguments[0];
+    if (!filter_is_single(cli, id)) {
+        return change_events(cli, &sql_cancel_events, "cancelled", ret_error);
+    }
     PGresult *result = NULL;
-    if (!parameter_event(id, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_event_cancel, 1, &id, &result, ret_error)) {
         return false;
     }
@@ -29,37 +39,4 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error) {
     }
     PQclear(result);
     return found;
-}
-
-bool run_event_show(struct cli *cli, struct error *ret_error) {
-    const char *id = cli->arguments[0];
-    if (!parameter_event(id, ret_error)) {
-        return false;
-    }
-    PGresult *event = NULL, *fanout = NULL, *attempts = NULL;
-    bool ok =
-        cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_query(cli, &sql_event_show, 1, &id, &event, ret_error);
-    if (ok && PQntuples(event) == 0) {
-        ok = error_set(ret_error, ERROR_SQL,
-                       "there is no event %s: it was never committed, or pruned after its retention", id);
-    }
-    const char *seq = ok ? PQgetvalue(event, 0, 0) : NULL;
-    ok = ok && cli_query(cli, &sql_event_fanout, 1, &seq, &fanout, ret_error) &&
-         cli_query(cli, &sql_event_attempts, 1, &seq, &attempts, ret_error);
-    if (ok && cli->json) {
-        json_object *json = output_json_row(event, 0);
-        json_object_object_add(json, "fanout", output_json_rows(fanout));
-        json_object_object_add(json, "attempts", output_json_rows(attempts));
-        output_json(json);
-    } else if (ok) {
-        output_record(event, 0);
-        puts("\nfanned out to");
-        output_table(fanout);
-        puts("\nattempts");
-        output_table(attempts);
-    }
-    PQclear(event);
-    PQclear(fanout);
-    PQclear(attempts);
-    return ok;
 }

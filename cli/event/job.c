@@ -1,21 +1,35 @@
-// job: lists jobs and attempts; retries or cancels one job. requeue.c handles many jobs at once.
+// job: lists jobs and attempts; requeues, retries and cancels jobs.
+#include "cli/event/scan.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
-#include "cli/line/list.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"
-#include "common/rules/states.h"
-#include <stdio.h>
 #include <string.h>
 
 bool run_job_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_job_list, "state", job_state_names, "subscription", ret_error);
+    return scan_list(cli, &(struct scan){.step = &sql_job_list, .key_length = 2}, ret_error);
 }
 
 bool run_attempt_list(struct cli *cli, struct error *ret_error) {
-    return list_some(cli, &sql_attempt_list, "class", attempt_class_names, "subscription", ret_error);
+    return scan_list(cli, &(struct scan){.step = &sql_attempt_list, .uses_brin = true, .key_length = 4}, ret_error);
+}
+
+bool run_attempt_errors(struct cli *cli, struct error *ret_error) {
+    struct scan scan = {.step = &sql_attempt_errors, .uses_brin = true, .defaults.since = "1h"};
+    return scan_list(cli, &scan, ret_error);
+}
+
+static bool change_jobs(struct cli *cli, const struct db_statement *step, const char *states, const char *verb,
+                        struct error *ret_error) {
+    struct filter_defaults defaults = {
+        .subscription = cli->arguments[0], .events = cli->arguments[1], .states = states};
+    return scan_change(cli, &(struct scan){.step = step, .defaults = defaults, .noun = "jobs", .verb = verb},
+                       ret_error);
+}
+
+bool run_requeue_jobs(struct cli *cli, struct error *ret_error) {
+    return change_jobs(cli, &sql_requeue_jobs, "{poisoned}", "requeued", ret_error);
 }
 
 static void print_job(const struct cli *cli, const char *key, const char *value, const char *text) {
@@ -25,8 +39,12 @@ static void print_job(const struct cli *cli, const char *key, const char *value,
 }
 
 bool run_job_retry(struct cli *cli, struct error *ret_error) {
+    if (!filter_is_single(cli, cli->arguments[1])) {
+        const struct db_statement *step = cli->arguments[1] ? &sql_retry_named : &sql_requeue_jobs;
+        return change_jobs(cli, step, "{waiting,poisoned}", "retried", ret_error);
+    }
     PGresult *result = NULL;
-    if (!parameter_event(cli->arguments[1], ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_job_retry, 2, cli->arguments, &result, ret_error)) {
         return false;
     }
@@ -47,8 +65,11 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_job_cancel(struct cli *cli, struct error *ret_error) {
+    if (!filter_is_single(cli, cli->arguments[1])) {
+        return change_jobs(cli, &sql_cancel_jobs, "{ready,waiting,held,poisoned}", "cancelled", ret_error);
+    }
     PGresult *result = NULL;
-    if (!parameter_event(cli->arguments[1], ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_query(cli, &sql_job_cancel, 2, cli->arguments, &result, ret_error)) {
         return false;
     }

@@ -189,6 +189,10 @@ void arguments_print_command(FILE *file, const struct command *command) {
     print_options(file, global_options);
 }
 
+const struct command_option *option_find(const struct cli *cli, const char *flag) {
+    return find_option(cli->command, flag);
+}
+
 static const struct given_option *last_given(const struct cli *cli, const char *flag) {
     const struct command_option *option = find_option(cli->command, flag);
     assert(option); // catches a misspelt flag in our own code
@@ -209,7 +213,7 @@ const char *option_value(const struct cli *cli, const char *flag) {
     return given ? given->value : NULL;
 }
 
-static bool each_part(const char *value, char separator, bool (*each)(void *arg, const char *value), void *arg) {
+bool option_each_part(const char *value, char separator, bool (*each)(void *arg, const char *value), void *arg) {
     if (separator == 0) {
         return each(arg, value);
     }
@@ -232,7 +236,7 @@ bool option_each(const struct cli *cli, const char *flag, char separator, bool (
     const struct command_option *option = find_option(cli->command, flag);
     assert(option);
     for (int i = 0; i < cli->given_count; i++) {
-        if (cli->given[i].option == option && !each_part(cli->given[i].value, separator, each, arg)) {
+        if (cli->given[i].option == option && !option_each_part(cli->given[i].value, separator, each, arg)) {
             return false;
         }
     }

@@ -15,6 +15,8 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
 void arguments_print_tree(FILE *file, const struct command *table, const char *prefix);
 void arguments_print_command(FILE *file, const struct command *command);
 
+// Returns NULL if the command that runs has no such flag.
+const struct command_option *option_find(const struct cli *cli, const char *flag);
 // Options of the command that runs. The flag must be in its table. The last one given wins.
 bool option_given(const struct cli *cli, const char *flag);
 const char *option_value(const struct cli *cli, const char *flag); // view; NULL when not given
@@ -22,6 +24,8 @@ const char *option_value(const struct cli *cli, const char *flag); // view; NULL
 // each returns false.
 bool option_each(const struct cli *cli, const char *flag, char separator, bool (*each)(void *arg, const char *value),
                  void *arg);
+// The same for one value.
+bool option_each_part(const char *value, char separator, bool (*each)(void *arg, const char *value), void *arg);
 // True when the flag was not given, or is one of these (ends with NULL).
 bool option_choice(const struct cli *cli, const char *flag, const char *const *choices, struct error *ret_error);
 // The same check for one value of the flag.

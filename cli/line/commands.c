@@ -118,50 +118,100 @@ static const struct command_option dry_run_options[] = {
     {0},
 };
 
+static const struct command_option remove_options[] = {
+    FLAG("yes", NULL, "do not ask for confirmation on a terminal"),
+    {0},
+};
+
+// The flags that cli/event/filter.c reads. `what` names the rows whose time is compared.
+#define FILTER_OPTIONS(what)                                                                                           \
+    FLAG("id", "ID,...", "only these events (numbers or UUIDs)"),                                                      \
+        FLAG("since", "TIME", what " since this time: 2026-11-29T20:00Z, or an age such as 2h"),                       \
+        FLAG("until", "TIME", what " before this time"),                                                               \
+        FLAG("type", "PATTERN,...", "only these event types: posts.update, 'posts.*'"),                                \
+        FLAG("subject", "SUBJECT", "only this subject: posts/42, or a prefix such as 'posts/4*'"),                     \
+        FLAG("scope", "SCOPE", "only events of this scope"),                                                           \
+        FLAG("search", "TEXT", "only if the subject, data, error or response contains this text, in any case")
+#define DELIVERY_OPTIONS(what)                                                                                         \
+    FILTER_OPTIONS(what), FLAG("subscription", "NAME", "only this subscription"),                                      \
+        FLAG("class", "CLASS,...", "only these results", attempt_class_names),                                         \
+        FLAG("code", "CODE", "only this error code, as in attempt errors: http_401, certificate_expired")
+#define PAGE_OPTIONS                                                                                                   \
+    FLAG("internal", NULL, "include rowbell.* events; any filter other than a time also does"),                        \
+        FLAG("limit", "N", "maximum number of rows (50)"),                                                             \
+        FLAG("after", "CURSOR", "continue where the last page ended"),                                                 \
+        FLAG("page", NULL, "stop searching after 3 s; with --json, print {rows, next}, where next is the cursor")
+#define CHANGE_OPTIONS                                                                                                 \
+    FLAG("all", NULL, "confirm that no filter is wanted"),                                                             \
+        FLAG("dry-run", NULL, "print the count without changing anything")
+
 static const struct command_option event_list_options[] = {
-    FLAG("type", "TYPE", "only this type, such as posts.update"),
-    FLAG("state", "STATE", "only this state", event_state_names),
-    FLAG("limit", "N", "maximum number of rows (50)"),
+    FILTER_OPTIONS("events"),
+    FLAG("subscription", "NAME", "only events that were fanned out to this subscription"),
+    FLAG("state", "STATE,...", "only these states", event_state_names),
+    PAGE_OPTIONS,
+    {0},
+};
+
+static const struct command_option event_show_options[] = {
+    FLAG("subscription", "NAME", "only this subscription"),
+    FLAG("limit", "N", "maximum number of subscriptions that did not get the event (50)"),
+    {0},
+};
+
+static const struct command_option poisoned_events_options[] = {
+    FILTER_OPTIONS("events poisoned"),
+    CHANGE_OPTIONS,
     {0},
 };
 
 static const struct command_option job_list_options[] = {
-    FLAG("state", "STATE", "only this state", job_state_names),
-    FLAG("subscription", "NAME", "only this subscription"),
-    FLAG("limit", "N", "maximum number of rows (50)"),
+    DELIVERY_OPTIONS("jobs of events"),
+    FLAG("state", "STATE,...", "only these states", job_state_names),
+    PAGE_OPTIONS,
     {0},
 };
 
-static const struct command_option attempt_list_options[] = {
-    FLAG("subscription", "NAME", "only this subscription"),
-    FLAG("class", "CLASS", "only this class", attempt_class_names),
-    FLAG("limit", "N", "maximum number of rows (50)"),
+static const struct command_option job_retry_options[] = {
+    DELIVERY_OPTIONS("jobs of events"),
+    FLAG("state", "STATE,...", "these states instead of waiting and poisoned", JOB_WAITING_STATE_NAMES),
+    CHANGE_OPTIONS,
     {0},
 };
 
-static const struct command_option requeue_events_options[] = {
-    FLAG("id", "ID", "this event (number or UUID); can be repeated or comma-separated"),
-    FLAG("since", "TIME", "poisoned since this time: 2026-11-29T20:00Z, or an age such as 2h"),
-    FLAG("until", "TIME", "poisoned before this time"),
-    FLAG("all", NULL, "every poisoned event"),
-    FLAG("dry-run", NULL, "print the count without changing anything"),
+static const char *const cancellable_states[] = {"ready", "waiting", "held", "poisoned", NULL};
+static const struct command_option job_cancel_options[] = {
+    DELIVERY_OPTIONS("jobs of events"),
+    FLAG("state", "STATE,...", "only these states", cancellable_states),
+    CHANGE_OPTIONS,
     {0},
 };
 
 static const struct command_option requeue_jobs_options[] = {
-    FLAG("subscription", "NAME", "jobs of this subscription"),
-    FLAG("id", "ID", "jobs of this event (number or UUID); can be repeated or comma-separated"),
-    FLAG("since", "TIME", "jobs of events since this time: 2026-11-29T20:00Z, or an age such as 2h"),
-    FLAG("until", "TIME", "jobs of events before this time"),
-    FLAG("state", "STATE", "jobs in this state (can be repeated)", JOB_WAITING_STATE_NAMES),
-    FLAG("all", NULL, "every poisoned or cancelled job"),
-    FLAG("dry-run", NULL, "print the count without changing anything"),
+    DELIVERY_OPTIONS("jobs of events"),
+    FLAG("state", "STATE,...", "these states instead of poisoned", JOB_WAITING_STATE_NAMES),
+    CHANGE_OPTIONS,
+    {0},
+};
+
+static const struct command_option attempt_list_options[] = {
+    DELIVERY_OPTIONS("attempts"),
+    PAGE_OPTIONS,
+    {0},
+};
+
+static const struct command_option attempt_errors_options[] = {
+    DELIVERY_OPTIONS("attempts"),
+    FLAG("limit", "N", "maximum number of groups (50)"),
     {0},
 };
 
 static const struct command_option replay_options[] = {
     FLAG("since", "TIME", "events since this time: 2026-11-29T20:00Z, or an age such as 2h"),
     FLAG("until", "TIME", "events before this time"),
+    FLAG("type", "PATTERN,...", "only these event types: posts.update, 'posts.*'"),
+    FLAG("again", NULL, "also send events that were already delivered"),
+    FLAG("rate", "20|30/m", "events to send per second, minute (/m) or hour (/h)"),
     FLAG("dry-run", NULL, "print the count without changing anything"),
     {0},
 };
@@ -233,25 +283,31 @@ const struct command commands[] = {
      run_subscription_resume},
     {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
-    {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", NULL, run_subscription_remove},
+    {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", remove_options,
+     run_subscription_remove},
     {"worker", "NAME -- COMMAND...", 1, 1, "Run a command for each event of a worker subscription", worker_options,
      run_worker},
     {"index rebuild", "SUBSCRIPTION", 1, 1, "Rebuild an index online and show the progress", index_rebuild_options,
      run_index_rebuild},
     {"index status", "SUBSCRIPTION", 1, 1, "Show the last walk over each table of an index", NULL, run_index_status},
     {"event list", "", 0, 0, "List the newest events", event_list_options, run_event_list},
-    {"event show", "ID", 1, 1, "Show an event, where it went, and every attempt", NULL, run_event_show},
-    {"event cancel", "ID", 1, 1, "Cancel a poisoned event; webhooks and indexes skip it", NULL, run_event_cancel},
+    {"event show", "ID", 1, 1, "Show an event, why each subscription got it or not, and every attempt",
+     event_show_options, run_event_show},
+    {"event cancel", "[IDS]", 0, 1, "Cancel poisoned events; webhooks and indexes skip them", poisoned_events_options,
+     run_event_cancel},
     {"job list", "", 0, 0, "List jobs that are not delivered yet", job_list_options, run_job_list},
-    {"job retry", "SUBSCRIPTION EVENT", 2, 2, "Send an event now, even if it was already delivered", NULL,
-     run_job_retry},
-    {"job cancel", "SUBSCRIPTION EVENT", 2, 2, "Cancel a job; an ordered subscription continues without it", NULL,
-     run_job_cancel},
+    {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", NULL, run_job_show},
+    {"job retry", "[NAME [IDS]]", 0, 2, "Send jobs now; events given as 7,8,9 are sent even if they were delivered",
+     job_retry_options, run_job_retry},
+    {"job cancel", "[NAME [IDS]]", 0, 2, "Cancel jobs; an ordered subscription continues without them",
+     job_cancel_options, run_job_cancel},
     {"attempt list", "", 0, 0, "List the latest delivery attempts", attempt_list_options, run_attempt_list},
-    {"requeue events", "", 0, 0, "Queue poisoned events again", requeue_events_options, run_requeue_events},
-    {"requeue jobs", "", 0, 0, "Queue poisoned and cancelled jobs again", requeue_jobs_options, run_requeue_jobs},
-    {"replay", "SUBSCRIPTION", 1, 1, "Send matching past events that a subscription never received", replay_options,
-     run_replay},
+    {"attempt errors", "", 0, 0, "Count failed attempts by subscription and error, by default in the last hour",
+     attempt_errors_options, run_attempt_errors},
+    {"requeue events", "", 0, 0, "Queue poisoned events again", poisoned_events_options, run_requeue_events},
+    {"requeue jobs", "", 0, 0, "Queue poisoned jobs again", requeue_jobs_options, run_requeue_jobs},
+    {"replay", "SUBSCRIPTION", 1, 1, "Send matching past events that a subscription never received, or has lost",
+     replay_options, run_replay},
     {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
      run_secrets_rekey},
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},

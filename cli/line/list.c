@@ -1,5 +1,4 @@
 #include "cli/line/list.h"
-#include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
 
@@ -13,15 +12,4 @@ bool list_rows(struct cli *cli, const struct db_statement *statement, int value_
     output_rows(rows, cli->json);
     PQclear(rows);
     return true;
-}
-
-bool list_some(struct cli *cli, const struct db_statement *statement, const char *choice_flag,
-               const char *const *choices, const char *other_flag, struct error *ret_error) {
-    int64_t limit = 50;
-    if (!option_integer(cli, "limit", 1, 100000, &limit, ret_error) ||
-        !option_choice(cli, choice_flag, choices, ret_error)) {
-        return false;
-    }
-    const char *values[] = {DB_INT(limit), option_value(cli, choice_flag), option_value(cli, other_flag)};
-    return list_rows(cli, statement, 3, values, ret_error);
 }

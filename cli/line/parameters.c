@@ -52,7 +52,18 @@ static bool check_event(void *arg, const char *value) {
            error_set(arg, ERROR_USAGE, "--id %s: expected an event's number or UUID, as in rowbell event list", value);
 }
 
-bool parameter_events(const struct cli *cli, struct buffer *buffer, const char **ret_array, struct error *ret_error) {
+static bool check_argument(void *arg, const char *value) {
+    return parameter_event(value, arg);
+}
+
+bool parameter_events(const struct cli *cli, const char *argument, struct buffer *buffer, const char **ret_array,
+                      struct error *ret_error) {
+    if (argument) {
+        db_array_begin(buffer);
+        option_each_part(argument, ',', add_value, buffer);
+        *ret_array = db_array_end(buffer);
+        return option_each_part(argument, ',', check_argument, ret_error);
+    }
     if (!option_each(cli, "id", ',', check_event, ret_error)) {
         return false;
     }
@@ -61,7 +72,11 @@ bool parameter_events(const struct cli *cli, struct buffer *buffer, const char *
 }
 
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error) {
-    const char *text = option_value(cli, flag);
+    return parameter_time_text(cli, flag, option_value(cli, flag), ret_time, ret_error);
+}
+
+bool parameter_time_text(struct cli *cli, const char *flag, const char *text, char **ret_time,
+                         struct error *ret_error) {
     *ret_time = NULL;
     if (!text) {
         return true;

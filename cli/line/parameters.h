@@ -10,9 +10,13 @@ const char *parameter_array(const struct cli *cli, const char *flag, char separa
 // An event's seq (decimal) or id (UUID)?
 bool parameter_is_event(const char *text);
 bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE names what is neither
-// Like parameter_array, for --id. ERROR_USAGE if a value is neither a seq nor a UUID.
-bool parameter_events(const struct cli *cli, struct buffer *buffer, const char **ret_array, struct error *ret_error);
+// Like parameter_array, for a comma-separated argument or, if that is NULL, --id. ERROR_USAGE if a value is neither a
+// seq nor a UUID.
+bool parameter_events(const struct cli *cli, const char *argument, struct buffer *buffer, const char **ret_array,
+                      struct error *ret_error);
 
 // Reads a flag that takes a time ("2026-11-29 20:00", UTC by default) or an age ("2h", by the database's clock). Needs
 // a connection. *ret_time is owned, or NULL if the flag was not given. An invalid value is ERROR_USAGE.
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error);
+// The same for a given text, which may be NULL.
+bool parameter_time_text(struct cli *cli, const char *flag, const char *text, char **ret_time, struct error *ret_error);

@@ -1,4 +1,47 @@
--- The latest requests that were made. $1 limit, $2 class or NULL, $3 subscription or NULL. Rows: newest first. Locks: none. Index:
--- attempts_started.
-select l.subscription, l.seq, l.attempt, l.manual, l.started_at, l.class, l.status, l.total_ms, l.peer
-  from rowbell.attempt_log($3::text, $2::text, $1::int) l;
+-- One step of `attempt list`. Parameters: filter.sql. Rows: newest first; if none is found, one with only the cursor. Locks: none.
+--
+-- attempts has no index in time order, because every delivery would pay for it. So a step sorts one period, which the BRIN index
+-- attempts_started finds. The period grows while it has few matches, and shrinks when it has too many. The cursor is the last attempt's
+-- time (Unix microseconds), seq, subscription id and number, and then the length of the next period in microseconds.
+\ir filter.sql
+, period as materialized (
+  select p.*, case when f.seqs is null and p.length_us < 365 * 86400e6
+                   then coalesce(p.ends_at, f.until, now()) - p.length_us * interval '1 microsecond'
+                   else '-infinity' end as begins_at
+    from filter f, lateral (
+      select 'epoch'::timestamptz + f.after[1] * interval '1 microsecond' as ends_at,
+             greatest(coalesce(f.after[5], 10000000), 1000) as length_us) p
+),
+examined as materialized (
+  select array[(extract(epoch from k.started_at) * 1000000)::bigint, k.event_seq, k.subscription_id, k.attempt] as place, k.*
+    from (select a.* from filter f, rowbell.attempts a
+           where a.started_at between (select p.begins_at from period p) and (select coalesce(p.ends_at, 'infinity') from period p)
+             and (f.after is null or (a.started_at, a.event_seq, a.subscription_id, a.attempt)
+                                     < ((select p.ends_at from period p), f.after[2], f.after[3], f.after[4]))
+             and
+\ir filter_attempt.sql
+           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc limit $2) k
+),
+found as materialized (
+  select a.*, e.type_id, e.subject
+    from filter f
+   cross join (select * from examined k order by k.place desc offset 0) a
+    left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
+   where (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
+     and
+\ir filter_event.sql
+   order by a.place desc limit $1
+),
+next as materialized (
+  select coalesce(
+           (select min(a.place) from found a having count(*) = $1),
+           (select min(a.place) || 2 * (max(a.place[1]) - min(a.place[1])) from examined a having count(*) = $2),
+           (select array[(extract(epoch from p.begins_at) * 1000000)::bigint, 0, 0, 0, 4 * p.length_us]
+              from filter f, period p where p.begins_at > coalesce(f.since, '-infinity'))) as cursor
+)
+select coalesce((select s.name from rowbell.subscriptions s where s.id = a.subscription_id), '#' || a.subscription_id) as subscription,
+       a.event_seq as seq, a.attempt, a.manual, a.started_at, a.class, a.status, round(a.total_ms::numeric, 1) as total_ms, a.peer,
+       rowbell.attempt_code(a.code, a.class, a.status, a.error) as code,
+       (select t.type from rowbell.event_types t where t.id = a.type_id), a.subject, a.error, n.cursor
+  from next n left join found a on true
+ order by a.place desc;

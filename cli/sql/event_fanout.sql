@@ -1,10 +1,23 @@
--- Where an event went. $1 seq. Rows: one for each subscription that got a job, with the job's state now (a job that is
--- gone was delivered). Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey.
+-- Where an event went. $1 seq, $2 subscription or NULL. Rows: one for each subscription that got a job, with the job's present state.
+-- `inferred` is true if no record proves that state. Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, attempts_event.
 select coalesce(s.name, '#' || f.id) as subscription, s.kind,
-       case when j.state is not null then j.state when s.id is null then 'removed' else 'delivered' end as state,
-       j.attempts, j.run_at, j.lease_until, j.last_class
+       case when j.state is not null then j.state when s.id is null and not a.delivered then 'removed' else 'delivered' end as state,
+       coalesce(j.attempts, a.attempts) as attempts, j.run_at, j.lease_until, j.last_class,
+       j.state is null and s.id is not null and not a.delivered as inferred,
+       case when s.id is null then 'the subscription was removed'
+            when j.state is null and s.kind = 'sse' then 'the job is gone, and the stream keeps no attempts'
+            when j.state is null and not a.delivered then 'the job is gone, but no successful attempt is on record'
+            when j.state = 'poisoned' and j.last_class = 'condition' then 'the condition could not be evaluated'
+            when w.blocked then 'it waits for an earlier event of its subject'
+            when j.state in ('ready', 'waiting', 'held') and s.state <> 'active' then 'the subscription is ' || s.state
+            when j.state = 'held' then 'it waits for a dispatcher to release it'
+            when j.state is not null and a.delivered then 'it was delivered before, and then queued again' end as detail
   from rowbell.events e cross join unnest(e.fanout) as f (id)
   left join rowbell.subscriptions s on s.id = f.id
-  left join rowbell.job_states j on j.subscription_id = f.id and j.event_seq = e.seq
- where e.seq = $1::bigint
+  left join lateral (select * from rowbell.job_states k where k.subscription_id = f.id and k.event_seq = e.seq limit 1) j on true
+  left join lateral (select k.blocked from rowbell.jobs_waiting k where k.subscription_id = f.id and k.event_seq = e.seq limit 1) w on true
+ cross join lateral (
+   select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
+     from rowbell.attempts k where k.event_seq = e.seq and k.subscription_id = f.id) a
+ where e.seq = $1::bigint and ($2::text is null or s.name = $2)
  order by f.id;

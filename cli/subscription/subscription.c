@@ -9,6 +9,8 @@
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
+#include <unistd.h>
 
 bool run_subscription_list(struct cli *cli, struct error *ret_error) {
     return list_rows(cli, &sql_subscription_list, 0, NULL, ret_error);
@@ -61,8 +63,21 @@ bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
     return true;
 }
 
+// Asks only on a terminal, so scripts need no flag.
+static bool confirm_removal(const struct cli *cli, struct error *ret_error) {
+    if (option_given(cli, "yes") || !isatty(STDIN_FILENO) || !isatty(STDERR_FILENO)) {
+        return true;
+    }
+    fprintf(stderr, "Remove subscription %s with its secrets and undelivered jobs? This cannot be undone. [y/N] ",
+            cli->arguments[0]);
+    char answer[16];
+    bool yes =
+        fgets(answer, sizeof answer, stdin) && (strcasecmp(answer, "y\n") == 0 || strcasecmp(answer, "yes\n") == 0);
+    return yes || error_set(ret_error, ERROR_CANCELLED, "subscription %s was not removed", cli->arguments[0]);
+}
+
 bool run_subscription_remove(struct cli *cli, struct error *ret_error) {
-    return change(cli, &sql_subscription_remove, 1, cli->arguments, ret_error) &&
+    return confirm_removal(cli, ret_error) && change(cli, &sql_subscription_remove, 1, cli->arguments, ret_error) &&
            print_state(cli, "removed", "and its jobs were removed");
 }
 

@@ -191,6 +191,7 @@ static void handle_end_of_stream(struct call *call, const char *text) {
     struct http_answer *answer = &call->answer;
     if (answer->header_bytes == 0) {
         set_failure(call, HTTP_CONNECT, "%s", *text ? text : "the connection was closed before an answer");
+        call->outcome.code = "connection_closed";
     } else if (*text || http_answer_end(answer) == HTTP_ANSWER_BAD) {
         set_failure(call, HTTP_BAD_ANSWER, "%s", *text ? text : answer->reason);
     }
@@ -244,6 +245,7 @@ static void on_opened(void *user) {
         return;
     }
     copy_facts(call);
+    call->outcome.code = facts->code;
     if (facts->failure == HTTP_EGRESS_DENIED) {
         set_failure(call, facts->failure, "%.100s: %.120s", call->url->target.host, facts->error);
     } else {
@@ -291,6 +293,7 @@ static struct call *call_take(struct http_client *client) {
     DL_APPEND(client->active, call);
     client->in_flight++;
     call->outcome.failure = HTTP_OK;
+    call->outcome.code = NULL;
     call->outcome.dns_ms = call->outcome.connect_ms = call->outcome.tls_ms = call->outcome.first_byte_ms = -1;
     call->outcome.peer[0] = call->outcome.error[0] = '\0';
     return call;

@@ -54,7 +54,8 @@ struct http_outcome {
     // The body and a NUL, when answer_max_bytes was set (incomplete if it was longer); view.
     const char *answer;
     size_t answer_length;
-    char error[256]; // one line when failure is not HTTP_OK
+    char error[256];  // one line when failure is not HTTP_OK
+    const char *code; // the cause, if it is known: "certificate_expired"; else NULL. Static storage.
 };
 typedef void http_done(void *arg,
                        const struct http_outcome *outcome); // exactly once, never from inside http_client_send

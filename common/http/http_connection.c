@@ -330,6 +330,36 @@ static enum http_failure curl_failure_of(CURLcode code) {
     return HTTP_CONNECT;
 }
 
+static const struct cause {
+    CURLcode result;
+    long detail; // errno after CURLE_COULDNT_CONNECT, else OpenSSL's verification result
+    const char *code;
+} causes[] = {
+    {CURLE_COULDNT_CONNECT, ECONNREFUSED, "connection_refused"},
+    {CURLE_COULDNT_CONNECT, EHOSTUNREACH, "host_unreachable"},
+    {CURLE_COULDNT_CONNECT, ENETUNREACH, "host_unreachable"},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_HAS_EXPIRED, "certificate_expired"},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_CERT_NOT_YET_VALID, "certificate_not_yet_valid"},
+    // libcurl checks the name itself, after OpenSSL has accepted the chain and before it stores OpenSSL's result.
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_OK, "certificate_wrong_name"},
+    {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_UNSPECIFIED, "certificate_wrong_name"},
+};
+
+static const char *cause_of(CURL *easy, CURLcode result) {
+    long detail = 0;
+    if (result == CURLE_COULDNT_CONNECT) {
+        curl_easy_getinfo(easy, CURLINFO_OS_ERRNO, &detail);
+    } else {
+        curl_easy_getinfo(easy, CURLINFO_SSL_VERIFYRESULT, &detail);
+    }
+    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+        if (causes[i].result == result && causes[i].detail == detail) {
+            return causes[i].code;
+        }
+    }
+    return result == CURLE_PEER_FAILED_VERIFICATION ? "certificate_untrusted" : NULL;
+}
+
 static void on_tcp(void *arg) {
     struct http_connection *connection = arg;
     connection->facts.tcp_connected = true;
@@ -391,9 +421,11 @@ static void on_connected(void *easy_private, CURLcode code) {
                  connection->egress_rule);
     } else if (code == CURLE_OPERATION_TIMEDOUT) {
         facts->failure = facts->tcp_connected ? HTTP_TLS : HTTP_CONNECT;
+        facts->code = facts->tcp_connected ? "handshake_timeout" : "connect_timeout";
         snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, %s", took_ms,
                  facts->tcp_connected ? "in the TLS handshake" : "connecting");
     } else {
+        facts->code = cause_of(connection->easy, code);
         snprintf(facts->error, sizeof facts->error, "%s",
                  connection->curl_error[0] ? connection->curl_error : curl_easy_strerror(code));
     }

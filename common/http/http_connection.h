@@ -31,6 +31,7 @@ struct http_connect {
 struct http_connection_facts {
     enum http_failure failure; // set before opened is called
     char error[256];           // one line when it failed
+    const char *code;          // as in struct http_outcome
     char peer[64];
     bool tcp_connected, open;
     double connect_ms, tls_ms; // how long each took; -1: not reached

@@ -59,7 +59,8 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
         db_array_text(column++, outcome->error);
         db_array_int(column++, (int64_t)end->pause_ms);
         db_array_text(column++, end->subject);
-        db_array_int(column, end->uncounted);
+        db_array_int(column++, end->uncounted);
+        db_array_text(column, outcome->code);
     }
 }
 

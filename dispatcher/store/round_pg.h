@@ -4,7 +4,7 @@
 #include "common/db/db_conn.h"
 #include "dispatcher/lane/job_store.h"
 
-enum { ROUND_PG_COLUMNS = 20 }; // of job_finish.sql, the widest statement
+enum { ROUND_PG_COLUMNS = 21 }; // of job_finish.sql, the widest statement
 
 // Zeroed memory is a valid start. The buffers are reused from round to round.
 struct round_pg {

@@ -162,6 +162,7 @@ struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const 
         outcome.verdict = failure_rules[http->failure].verdict;
         outcome.class = failure_rules[http->failure].class;
         outcome.error = http->error;
+        outcome.code = http->failure == HTTP_BAD_ANSWER ? "invalid_answer" : http->code;
         if (http->failure == HTTP_DNS) { // the log of attempts has its code
             outcome.response_head = http->error;
         }

@@ -1,21 +1,32 @@
--- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional.
+-- The most exact name of an attempt's failure: certificate_expired, dns_nxdomain, http_401, or else its class. NULL after a success.
+create or replace function rowbell.attempt_code(code text, class text, status smallint, error text) returns text
+language sql immutable parallel safe
+return case when class = 'delivered' then null
+            when class = 'dns' then coalesce('dns_' || substring(error from '^dns ([a-z]+):'), class)   -- common/net/resolver.h
+            else coalesce(code, case when status >= 300 then 'http_' || status::text end, class) end;
+
+-- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional. `until` leaves out
+-- attempts that began after that time.
 --
 -- attempts has no index by subscription and time, because every delivery would pay for it. The BRIN index attempts_started finds the
 -- last minute, then the two before, then four, until there are enough rows. The search stops after about three seconds, so old attempts
 -- of a rarely used subscription may be left out.
-create or replace function rowbell.attempt_log(of_subscription text default null, of_class text default null, most int default 50)
+create or replace function rowbell.attempt_log(of_subscription text default null, of_class text default null, most int default 50,
+                                              until timestamptz default null)
 returns table (subscription text, seq bigint, attempt smallint, manual boolean, started_at timestamptz, class text, status smallint,
-               total_ms numeric, peer text)
+               total_ms numeric, peer text, code text, error text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   answer jsonb;
 begin
   insert into rowbell.calls (name, arguments)
-    values ('attempt_log', jsonb_build_object('subscription', of_subscription, 'class', of_class, 'most', most)) returning result into answer;
-  return query select l.subscription, l.seq, l.attempt, l.manual, l.started_at, l.class, l.status, l.total_ms, l.peer
+    values ('attempt_log', jsonb_build_object('subscription', of_subscription, 'class', of_class, 'most', most, 'until', until))
+    returning result into answer;
+  return query select l.subscription, l.seq, l.attempt, l.manual, l.started_at, l.class, l.status, l.total_ms, l.peer, l.code, l.error
                  from jsonb_to_recordset(answer) as l (subscription text, seq bigint, attempt smallint, manual boolean, started_at timestamptz,
-                                                       class text, status smallint, total_ms numeric, peer text);
+                                                       class text, status smallint, total_ms numeric, peer text, code text, error text);
 end $$;
+select rowbell.replace_function('rowbell.attempt_log(text, text, int)', 'rowbell.attempt_log(text, text, int, timestamptz)');
 
 create or replace function rowbell.attempt_log_as(caller name, arguments jsonb) returns jsonb
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = on as $$
@@ -24,8 +35,8 @@ declare
   most     int := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
   every    constant boolean := arguments ->> 'subscription' is null and rowbell.is_operator(caller);
   targets  int[];
-  upper_at timestamptz := 'infinity';
-  lower_at timestamptz := now() - interval '1 minute';
+  upper_at timestamptz := coalesce(arguments ->> 'until', 'infinity');
+  lower_at timestamptz := least(upper_at, now()) - interval '1 minute';
   span     interval := '1 minute';
   found_rows jsonb;
   answer   jsonb := '[]';
@@ -38,7 +49,8 @@ begin
   while most > 0 and span < interval '128 days' and clock_timestamp() < statement_timestamp() + interval '3 seconds' loop
     select coalesce(jsonb_agg(to_jsonb(f) order by f.started_at desc, f.seq desc, f.attempt desc), '[]') into found_rows
       from (select coalesce(s.name, '#' || a.subscription_id) as subscription, a.event_seq as seq, a.attempt, a.manual, a.started_at, a.class,
-                   a.status, round(a.total_ms::numeric, 1) as total_ms, a.peer
+                   a.status, round(a.total_ms::numeric, 1) as total_ms, a.peer,
+                   rowbell.attempt_code(a.code, a.class, a.status, a.error) as code, a.error
               from rowbell.attempts a left join rowbell.subscriptions s on s.id = a.subscription_id
              where a.started_at > lower_at and a.started_at <= upper_at
                and (every or a.subscription_id = any (targets)) and (of_class is null or a.class = of_class)

@@ -1,19 +1,4 @@
--- Alerts and retention.
-
--- An alert is an ordinary event of a reserved type. A subscription must name the type to get it. Callers must not raise alerts about
--- alerts.
-create or replace function rowbell.alert(type text, subject text, data jsonb) returns void
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  -- As in record(): the transaction's id before the sequence value.
-  perform pg_current_xact_id();
-  insert into rowbell.events (type_id, subject, data)
-    select t.id, left(alert.subject, 256), alert.data from rowbell.event_types t
-     where t.type = alert.type and starts_with(t.type, 'rowbell.');
-  if (select i.wake = 'notify' from rowbell.installation i) and rowbell.relays_sleep() then
-    perform rowbell.wake_relay();
-  end if;
-end $$;
+-- Retention and other periodic work.
 
 -- Records the result of a chore's step; error is NULL after a success. Returns the Unix time at which the chore began to fail, or NULL.
 create or replace function rowbell.housekeeping_result(chore text, error text) returns double precision

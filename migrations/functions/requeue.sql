@@ -45,7 +45,7 @@ end $$;
 create or replace function rowbell.requeue_jobs(subscription text default null, ids bigint[] default null,
                                                since timestamptz default null, until timestamptz default null,
                                                dry_run boolean default false,
-                                               states text[] default '{poisoned,cancelled}', most int default null)
+                                               states text[] default '{poisoned}', most int default null)
 returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   answer jsonb;
@@ -225,47 +225,85 @@ create or replace function rowbell.cancel_job_as(caller name, arguments jsonb) r
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  seq        constant bigint := arguments ->> 'seq';
-  target     constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
-  open_job   rowbell.jobs;
-  of_subject text;
+  seq    constant bigint := arguments ->> 'seq';
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+begin
+  -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
+  perform from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
+  perform from rowbell.jobs j
+    where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now()) for update;
+  if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
+    raise exception 'rowbell.cancel_job: it is being sent at this moment' using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
+  end if;
+  return to_jsonb(rowbell.cancel_seqs(target, array[seq]) > 0);
+end $$;
+
+-- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the number cancelled.
+create or replace function rowbell.cancel_jobs(subscription text, ids bigint[]) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('cancel_jobs', jsonb_build_object('subscription', subscription, 'ids', ids)) returning result into answer;
+  return answer::bigint;
+end $$;
+
+create or replace function rowbell.cancel_jobs_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.cancel_seqs(rowbell.subscription_require(caller, arguments ->> 'subscription'), rowbell.call_texts(arguments, 'ids')::bigint[]);
+end $$;
+
+create or replace function rowbell.cancel_seqs(target rowbell.subscriptions, seqs bigint[]) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  subjects text[];   -- one for each cancelled job
 begin
   if target.kind = 'sse' then
     raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled' using errcode = 'invalid_parameter_value';
   end if;
-  -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
-  select * into open_job from rowbell.jobs j
-   where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now()) for update;
-  if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
-    raise exception 'rowbell.cancel_job: it is being sent at this moment' using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
-  elsif found then
-    delete from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq;
+  with ready as (
+    delete from rowbell.jobs j
+     where j.ctid = any (array(
+             select k.ctid from rowbell.jobs k
+              where k.subscription_id = target.id and k.event_seq = any (seqs) and (k.lease_until is null or k.lease_until < now())
+                for update skip locked))
+    returning j.*),
+  moved as (
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
-      select target.id, seq, 'cancelled', open_job.attempts, open_job.uncounted,
-             case when target.ordered then (select e.subject from rowbell.events e where e.seq = seq) end
-      on conflict (subscription_id, event_seq) do update set state = 'cancelled', run_at = null, blocked = false;
-  else
+      select target.id, r.event_seq, 'cancelled', r.attempts, r.uncounted,
+             case when target.ordered then (select e.subject from rowbell.events e where e.seq = r.event_seq) end
+        from ready r
+      on conflict (subscription_id, event_seq) do update set state = 'cancelled', run_at = null, blocked = false
+    returning subject)
+  select array_agg(m.subject) into subjects from moved m;
+  with changed as (
     update rowbell.jobs_waiting w set state = 'cancelled', run_at = null, blocked = false
-     where w.subscription_id = target.id and w.event_seq = seq and w.state <> 'cancelled';
-    if not found then
-      return to_jsonb(false);
-    end if;
+     where w.ctid = any (array(
+             select k.ctid from rowbell.jobs_waiting k
+              where k.subscription_id = target.id and k.event_seq = any (seqs) and k.state <> 'cancelled' for update skip locked))
+    returning w.subject)
+  select subjects || array_agg(c.subject) into subjects from changed c;
+  if subjects is null then
+    return 0;
   end if;
   -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
-  select w.subject into of_subject from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq;
   with next as (
     delete from rowbell.jobs_waiting w
-     where (w.subscription_id, w.event_seq) in (
-             select h.subscription_id, h.event_seq
-               from (select k.* from rowbell.jobs_waiting k
-                      where k.subscription_id = target.id and k.subject = of_subject and k.state <> 'cancelled'
-                      order by k.event_seq limit 1 for update) as h
-              where h.blocked)
+     where w.ctid = any (array(
+             select h.at
+               from (select distinct unnest(subjects) as subject) s
+              cross join lateral (
+                select k.ctid as at, k.blocked from rowbell.jobs_waiting k
+                 where k.subscription_id = target.id and k.subject = s.subject and k.state <> 'cancelled'
+                 order by k.event_seq limit 1 for update skip locked) h
+              where s.subject is not null and h.blocked))
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
     select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
   perform rowbell.notify('rowbell_jobs', 'requeue');
-  return to_jsonb(true);
+  return cardinality(subjects);
 end $$;
 
 -- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still gets it, because
@@ -313,8 +351,12 @@ end $$;
 -- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to 10,000) after
 -- after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass it to the next call; NULL at
 -- the end), and the number examined. Each call may be its own transaction: no event gets a second job.
+-- again: also events that were delivered; not those that still have a job, even a poisoned or cancelled one. types: only events that match
+-- one of these patterns. rate: the jobs become due at this many per second, from start_at (default: now). For the next call, add
+-- queued / rate seconds to start_at.
 create or replace function rowbell.replay(subscription text, since timestamptz, until timestamptz default null, after_seq bigint default 0,
-                                         most int default 1000, dry_run boolean default false)
+                                         most int default 1000, dry_run boolean default false, again boolean default false,
+                                         types text[] default null, rate float8 default null, start_at timestamptz default null)
 returns table (queued bigint, last_seq bigint, looked_at bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -322,15 +364,24 @@ declare
 begin
   insert into rowbell.calls (name, arguments)
     values ('replay', jsonb_build_object('subscription', subscription, 'since', since, 'until', until, 'after_seq', after_seq, 'most', most,
-                                         'dry_run', dry_run)) returning result into answer;
+                                         'dry_run', dry_run, 'again', again, 'types', types, 'rate', rate, 'start_at', start_at))
+    returning result into answer;
   queued := answer ->> 'queued';
   last_seq := answer ->> 'last_seq';
   looked_at := answer ->> 'looked_at';
   return next;
 end $$;
+select rowbell.replace_function('rowbell.replay(text, timestamptz, timestamptz, bigint, int, boolean)',
+  'rowbell.replay(text, timestamptz, timestamptz, bigint, int, boolean, boolean, text[], float8, timestamptz)');
+
+-- True if the subscription has a job of this event, in any state.
+create or replace function rowbell.job_exists(subscription int, seq bigint) returns boolean
+language sql stable
+return exists (select from rowbell.jobs j where j.subscription_id = subscription and j.event_seq = seq)
+    or exists (select from rowbell.jobs_waiting w where w.subscription_id = subscription and w.event_seq = seq);
 
 create or replace function rowbell.replay_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
   since     constant timestamptz := arguments ->> 'since';
@@ -338,6 +389,11 @@ declare
   after_seq constant bigint      := arguments ->> 'after_seq';
   most      constant int         := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
   target    constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  again     constant boolean     := (arguments ->> 'again')::boolean is true;
+  types     constant text[]      := rowbell.call_texts(arguments, 'types');
+  rate      constant float8      := arguments ->> 'rate';
+  -- Times rise with seq only roughly, so the end has a margin.
+  end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
   first_seq bigint;
   wanted    bigint[];
   queued    bigint;
@@ -350,18 +406,27 @@ begin
   if since is null or coalesce(most, 0) < 1 then
     raise exception 'rowbell.replay: since and most must be given' using errcode = 'invalid_parameter_value';
   end if;
+  if rate is not null and target.state <> 'active' then
+    raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace', quote_literal(target.name), target.state
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Replay without a rate, then run rowbell subscription resume --rate.';
+  end if;
+  if rate not between 0.0001 and 100000 then
+    raise exception 'rowbell.replay: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
+  end if;
   first_seq := after_seq + 1;
   if after_seq = 0 then
+    perform rowbell.warn_unknown_types(types, target.kind);
     first_seq := rowbell.seq_before(since) + 1;
   end if;
 
   with looked as materialized (
     select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout
-      from rowbell.events e where e.seq >= first_seq order by e.seq limit most)
+      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit most)
   select max(l.seq), count(*),
          array_agg(l.seq order by l.seq) filter (
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
-             and not target.id = any (l.fanout)
+             and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
+             and (types is null or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p where rowbell.type_matches(p, t.type)))
              -- The relay's rule (relay/sql/fan_out.sql).
              and exists (select from rowbell.routes r
                           where r.type_id = l.type_id and r.subscription_id = target.id
@@ -372,23 +437,41 @@ begin
                              'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);
-  if queued = 0 or (arguments ->> 'dry_run')::boolean then
-    return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
+  if queued > 0 and (arguments ->> 'dry_run')::boolean is not true then
+    queued := rowbell.replay_seqs(target, wanted, again, rate, greatest((arguments ->> 'start_at')::timestamptz, now()));
   end if;
-
-  -- Mark the events first, and create jobs only for the marked ones (G3).
-  with marked as (
-    update rowbell.events e set fanout = e.fanout || target.id
-     where e.seq = any (wanted) and e.fanned_out_at is not null and not target.id = any (e.fanout)
-    returning e.seq, e.subject),
-  ready as (
-    insert into rowbell.jobs (subscription_id, event_seq)
-      select target.id, m.seq from marked m where target.state = 'active' on conflict do nothing),
-  held as (
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, subject)
-      select target.id, m.seq, 'held', case when target.ordered then m.subject end from marked m where target.state <> 'active'
-      on conflict do nothing)
-  select count(*) into queued from marked;
-  perform rowbell.notify('rowbell_jobs', target.kind || ' ' || (target.id % 64) || ' ' || wanted[1]);
   return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
+end $$;
+
+-- Creates the jobs of a replay, for seqs in ascending order. Returns their number. As with retry_job, a repeated delivery counts as manual,
+-- and attempt numbers continue.
+create or replace function rowbell.replay_seqs(target rowbell.subscriptions, seqs bigint[], again boolean, rate float8, start_at timestamptz)
+returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  queued bigint;
+begin
+  -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second one (G3).
+  perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
+  with chosen as materialized (
+    select e.seq, e.subject, a.attempts, case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
+           start_at + (row_number() over (order by e.seq) - 1) / rate * interval '1 second' as run_at
+      from rowbell.events e
+     cross join lateral (
+       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts t where t.event_seq = e.seq and t.subscription_id = target.id) a
+     where e.seq = any (seqs) and (not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq))),
+  marked as (
+    update rowbell.events e set fanout = e.fanout || target.id where e.seq = any (seqs) and not target.id = any (e.fanout)),
+  ready as (
+    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+      select target.id, c.seq, c.attempts, c.uncounted from chosen c where target.state = 'active' and rate is null
+      on conflict do nothing),
+  waiting as (
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, subject)
+      select target.id, c.seq, case when rate is null then 'held' else 'waiting' end, c.run_at, c.attempts, c.uncounted,
+             case when target.ordered then c.subject end
+        from chosen c where target.state <> 'active' or rate is not null
+      on conflict do nothing)
+  select count(*) into queued from chosen;
+  perform rowbell.notify('rowbell_jobs', case when rate is null then target.kind || ' ' || (target.id % 64) || ' ' || seqs[1] else 'requeue' end);
+  return queued;
 end $$;

@@ -13,6 +13,43 @@ return case
   else pattern = type
 end;
 
+-- The share of letter pairs that two texts have in common, from 0 to 1 (Dice's coefficient).
+create or replace function rowbell.text_similarity(a text, b text) returns float8
+language sql immutable strict parallel safe
+return (select 2 * count(*) from (select substr(' ' || lower(a) || ' ', i, 2) from generate_series(1, length(a) + 1) as i
+                                  intersect all
+                                  select substr(' ' || lower(b) || ' ', i, 2) from generate_series(1, length(b) + 1) as i) as shared
+       )::float8 / (length(a) + length(b) + 2);
+
+-- Warns about the first five patterns that match no known type, and suggests similar patterns. It is not an error, because the type may
+-- be published or declared later. kind is that of the subscription, or NULL for an operator's search; only that suggests private types.
+create or replace function rowbell.warn_unknown_types(patterns text[], kind text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  pattern text;
+  near    text;
+begin
+  for pattern in
+      select p from unnest(patterns) as p
+       where p <> '*' and not exists (
+               select from rowbell.event_types t
+                where rowbell.type_matches(p, t.type)
+                  and case kind when 'webhook' then t.webhook when 'index' then t.published_id is not null else true end)
+       limit 5 loop
+    select string_agg(b.candidate, ' or ' order by b.score desc, b.candidate) into near
+      from (select c.candidate, rowbell.text_similarity(btrim(pattern, '.*'), btrim(c.candidate, '.*')) as score
+              from (select distinct case when starts_with(pattern, '*.') then regexp_replace(t.type, '^.*[.]', '*.')
+                                         when pattern ~ '^[^.]*$|[*]$' then regexp_replace(t.type, '[.][^.]*$', '.*')
+                                         else t.type end as candidate
+                      from rowbell.event_types t where kind is null or t.webhook) as c
+             order by score desc, c.candidate limit 3) as b
+     where b.score >= 0.5;
+    raise warning '%', format('no known event type matches %L: %s', pattern,
+                              coalesce('did you mean ' || near || '?', 'publish its table or declare the type'
+                                       || case kind when 'webhook' then ', with webhooks allowed' else '' end));
+  end loop;
+end $$;
+
 -- A type that may not leave by webhook is private. A worker gets it only if an operator (chosen_by is NULL) or a member of the type's
 -- owner chose the worker's types and scope.
 create or replace function rowbell.worker_may_get(chosen_by name, t rowbell.event_types) returns boolean

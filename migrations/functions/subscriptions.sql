@@ -28,6 +28,7 @@ begin
               hint = format('Allow it: rowbell.publish(..., webhook => true) or select rowbell.declare_type(%L, webhook => true).', refused);
     end if;
   end if;
+  perform rowbell.warn_unknown_types(types, kind);
 end $$;
 
 -- Checks settings as the dispatcher does. Returns the problem, or NULL if they are valid.

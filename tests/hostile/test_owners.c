@@ -55,6 +55,8 @@ static const struct {
     {"select rowbell.rotate_secret('anns', '0')", NULL, "42704"},
     {"select rowbell.requeue_jobs('anns')", NULL, "42704"},
     {"select rowbell.requeue_jobs()", "0", NULL},
+    {"select rowbell.cancel_jobs('anns', '{1}')", NULL, "42704"},
+    {"select * from rowbell.replay('anns', '-infinity', again => true)", NULL, "42704"},
     {"select rowbell.retry_job('anns', 1)", NULL, "42704"},
     {"select rowbell.cancel_job('anns', 1)", NULL, "42704"},
     {"select queued from rowbell.replay('anns', '-infinity')", NULL, "42704"},
@@ -111,7 +113,8 @@ START_TEST(a_role_does_not_reach_the_subscription_of_another) {
     expect(ann, "select rowbell.requeue_jobs('anns', dry_run => true)", "1");
     expect(ann, "select rowbell.retry_job('anns', (select seq from rowbell.attempt_log()))", "poisoned");
     expect(ann, "select rowbell.cancel_job('anns', (select seq from rowbell.attempt_log()))", "t");
-    expect(ann, "select rowbell.requeue_jobs()", "1");
+    expect(ann, "select rowbell.requeue_jobs()", "0");
+    expect(ann, "select rowbell.requeue_jobs(states => '{cancelled}')", "1");
     expect(ann, "select looked_at from rowbell.replay('anns', '-infinity')", "1");
     expect(ann, "select rowbell.rotate_secret('anns') like 'whsec\\_%'", "t");
     expect(ann, "select rowbell.set_subscription_state('anns', 'paused')", "t");

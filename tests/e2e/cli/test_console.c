@@ -114,7 +114,7 @@ START_TEST(test_console_words_are_never_flags) {
     expect_run("{\"command\":\"subscription show\",\"arguments\":[\"a'; rm -rf / $(id)\"]}", 200);
     expect_json("j ->> 'command' = 'rowbell subscription show ''a''\\''''; rm -rf / $(id)'''");
     expect_run("{\"command\":\"job list\",\"options\":{\"subscription\":\"--json\"}}", 200);
-    expect_json("j -> 'exit' = '0' and j -> 'output' = '[]'");
+    expect_json("j -> 'exit' = '1' and j ->> 'error' like '%no subscription named ''--json''%'");
 }
 END_TEST
 

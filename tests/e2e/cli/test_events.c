@@ -211,7 +211,7 @@ END_TEST
 START_TEST(test_requeue_events) {
     make_events();
     expect_status(RUN("requeue", "events"), 2);
-    expect_text(err, "select what to requeue with --id, --since, --until, or --all");
+    expect_text(err, "select the events with --id, --since, another filter, or --all");
     expect_status(RUN("requeue", "events", "--all", "--dry-run"), 0);
     ck_assert_str_eq(out, "1 events would be requeued\n");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events where poisoned_at is not null"), 1);

@@ -1,0 +1,119 @@
+#include "cli/event/filter.h"
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/parameters.h"
+#include "cli/sql.h"
+#include "common/db/db_row.h"
+#include <stdlib.h>
+
+// Returns NULL also if the command has no such flag.
+static const char *value_of(const struct cli *cli, const char *flag) {
+    return option_find(cli, flag) ? option_value(cli, flag) : NULL;
+}
+
+static bool given_besides_time(const struct cli *cli) {
+    static const char *const flags[] = {"id",           "type",  "subject", "scope", "search",
+                                        "subscription", "state", "class",   "code"};
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        if (value_of(cli, flags[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool filter_given(const struct cli *cli) {
+    return given_besides_time(cli) || option_given(cli, "since") || option_given(cli, "until");
+}
+
+bool filter_is_single(const struct cli *cli, const char *events) {
+    return events && parameter_is_event(events) && !filter_given(cli) && !option_given(cli, "dry-run");
+}
+
+struct choice_check {
+    const struct command_option *option;
+    struct error *error;
+};
+
+static bool check_choice(void *arg, const char *value) {
+    const struct choice_check *check = arg;
+    return option_check_choice(check->option->flag, value, check->option->choices, check->error);
+}
+
+// Leaves *ret_array unchanged if the flag was not given.
+static bool read_choices(const struct cli *cli, const char *flag, struct buffer *buffer, const char **ret_array,
+                         struct error *ret_error) {
+    if (!value_of(cli, flag)) {
+        return true;
+    }
+    *ret_array = parameter_array(cli, flag, ',', buffer);
+    return option_each(cli, flag, ',', check_choice, &(struct choice_check){option_find(cli, flag), ret_error});
+}
+
+static bool check_flags(const struct cli *cli, const struct filter_defaults *defaults, struct error *ret_error) {
+    if (defaults->events && filter_given(cli)) {
+        return error_set(ret_error, ERROR_USAGE, "to combine events with filters, give them as --id %s",
+                         defaults->events);
+    }
+    if (defaults->subscription && value_of(cli, "subscription")) {
+        return error_set(ret_error, ERROR_USAGE, "give the subscription as an argument or as --subscription, not both");
+    }
+    // An unset shell variable must not select everything.
+    const char *search = option_value(cli, "search");
+    return !search || *search || error_set(ret_error, ERROR_USAGE, "--search is empty: give a text or omit the flag");
+}
+
+static bool resolve(struct filter *filter, struct cli *cli, const char *subscription, const char *events,
+                    struct error *ret_error) {
+    bool hides = option_find(cli, "internal") && !option_given(cli, "internal") && !given_besides_time(cli);
+    const char *types = parameter_array(cli, "type", ',', &filter->types), *scope = option_value(cli, "scope");
+    if (!cli_query(cli, &sql_filter_resolve,
+                   DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f"),
+                   &filter->resolved, ret_error)) {
+        return false;
+    }
+    for (int value = FILTER_SUBSCRIPTION_ID; value <= FILTER_HIGHEST_SEQ; value++) {
+        filter->values[value] = db_text(filter->resolved, 0, value - FILTER_SUBSCRIPTION_ID);
+    }
+    filter->values[FILTER_SINCE] = filter->since;
+    filter->values[FILTER_UNTIL] = filter->until;
+    return !subscription || filter->values[FILTER_SUBSCRIPTION_ID] ||
+           error_set(ret_error, ERROR_SQL, "there is no subscription named '%s': see rowbell subscription list",
+                     subscription);
+}
+
+bool filter_init(struct filter *filter, struct cli *cli, const struct filter_defaults *defaults,
+                 struct error *ret_error) {
+    *filter = (struct filter){0};
+    const char **values = filter->values;
+    values[FILTER_SUBJECT] = option_value(cli, "subject");
+    values[FILTER_SEARCH] = option_value(cli, "search");
+    values[FILTER_CODE] = value_of(cli, "code");
+    values[FILTER_STATES] = defaults->states;
+    values[FILTER_DRY_RUN] = option_find(cli, "dry-run") && option_given(cli, "dry-run") ? "t" : "f";
+    values[FILTER_STEP_ROWS] = values[FILTER_SEARCH] ? "4000" : "20000"; // a search reads the data of each event
+
+    const char *subscription = defaults->subscription ? defaults->subscription : value_of(cli, "subscription");
+    const char *since = option_value(cli, "since"), *events = NULL;
+    if (!since && !option_given(cli, "id") && !option_given(cli, "until")) {
+        since = defaults->since;
+    }
+    return check_flags(cli, defaults, ret_error) &&
+           read_choices(cli, "state", &filter->states, &values[FILTER_STATES], ret_error) &&
+           read_choices(cli, "class", &filter->classes, &values[FILTER_CLASSES], ret_error) &&
+           parameter_events(cli, defaults->events, &filter->events, &events, ret_error) &&
+           cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+           parameter_time_text(cli, "since", since, &filter->since, ret_error) &&
+           parameter_time(cli, "until", &filter->until, ret_error) &&
+           resolve(filter, cli, subscription, events, ret_error);
+}
+
+void filter_close(struct filter *filter) {
+    buffer_free(&filter->events);
+    buffer_free(&filter->types);
+    buffer_free(&filter->states);
+    buffer_free(&filter->classes);
+    free(filter->since);
+    free(filter->until);
+    PQclear(filter->resolved);
+}

@@ -1,0 +1,184 @@
+#include "cli/event/scan.h"
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
+#include "common/base/clock.h"
+#include "common/db/db_row.h"
+#include <assert.h>
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { CHANGE_ROWS = 1000, PAGE_SEARCH_MS = 3000, COLUMNS_MAX = 20 };
+
+// A cursor is "7.42" for users and "{7,42}" for PostgreSQL. It is empty before the first step and after the last.
+static void cursor_convert(const char *from, char separator, struct buffer *to) {
+    for (; *from; from++) {
+        if (*from == '.' || *from == ',') {
+            buffer_char(to, separator);
+        } else if (*from != '{' && *from != '}') {
+            buffer_char(to, *from);
+        }
+    }
+}
+
+static bool cursor_is_valid(const char *text, int key_length) {
+    for (int numbers = 1;; numbers++) {
+        size_t digits = strspn(text, "0123456789");
+        if (digits == 0 || digits > 18) {
+            return false;
+        }
+        if (text[digits] != '.') {
+            return text[digits] == '\0' && numbers >= key_length;
+        }
+        text += digits + 1;
+    }
+}
+
+// Runs one step and advances the cursor.
+static bool step(struct cli *cli, const struct scan *scan, const struct filter *filter, int64_t most,
+                 struct buffer *cursor, PGresult **ret_result, struct error *ret_error) {
+    struct buffer after = {0};
+    buffer_char(&after, '{');
+    cursor_convert(buffer_cstr(cursor), ',', &after);
+    buffer_char(&after, '}');
+    const char *values[FILTER_VALUES];
+    memcpy(values, filter->values, sizeof values);
+    values[FILTER_MOST] = DB_INT(most);
+    values[FILTER_AFTER] = cursor->length > 0 ? buffer_cstr(&after) : NULL;
+    bool ok = cli_query_by_index(cli, scan->uses_brin, scan->step, FILTER_VALUES, values, ret_result, ret_error);
+    buffer_free(&after);
+    buffer_clear(cursor);
+    if (ok && PQntuples(*ret_result) > 0) {
+        cursor_convert(PQgetvalue(*ret_result, 0, PQnfields(*ret_result) - 1), '.', cursor);
+    }
+    return ok;
+}
+
+// ---- lists
+
+// Adds the rows of a step to the page, without the cursor column. A row whose second column is NULL has only a cursor.
+static void page_append(PGresult *page, const PGresult *found) {
+    int columns = PQnfields(found) - 1;
+    if (PQnfields(page) == 0) {
+        assert(columns <= COLUMNS_MAX);
+        PGresAttDesc described[COLUMNS_MAX] = {0};
+        for (int column = 0; column < columns; column++) {
+            described[column] = (PGresAttDesc){.name = PQfname(found, column), .typid = PQftype(found, column)};
+        }
+        PQsetResultAttrs(page, columns, described);
+    }
+    for (int row = 0; row < PQntuples(found) && !PQgetisnull(found, row, 1); row++) {
+        int to = PQntuples(page);
+        for (int column = 0; column < columns; column++) {
+            int length = PQgetisnull(found, row, column) ? -1 : PQgetlength(found, row, column);
+            int stored = PQsetvalue(page, to, column, PQgetvalue(found, row, column), length);
+            assert(stored);
+        }
+    }
+}
+
+static void page_print(const struct cli *cli, const PGresult *page, const char *next, bool as_page) {
+    if (cli->json && as_page) {
+        json_object *json = json_object_new_object();
+        json_object_object_add(json, "rows", output_json_rows(page));
+        json_object_object_add(json, "next", *next ? json_object_new_string(next) : NULL);
+        output_json(json);
+        return;
+    }
+    output_rows(page, cli->json);
+    if (*next && !cli->json) {
+        fflush(stdout);
+        fprintf(stderr, "rowbell: to continue, add --after %s\n", next);
+    }
+}
+
+bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error) {
+    const char *after = scan->key_length > 0 ? option_value(cli, "after") : NULL;
+    bool as_page = scan->key_length > 0 && option_given(cli, "page");
+    int64_t limit = 50;
+    if (!option_integer(cli, "limit", 1, 100000, &limit, ret_error)) {
+        return false;
+    }
+    if (after && !cursor_is_valid(after, scan->key_length)) {
+        return error_set(ret_error, ERROR_USAGE, "--after %s: expected the cursor that the last page printed", after);
+    }
+    struct filter filter;
+    struct buffer cursor = {0};
+    buffer_text(&cursor, after ? after : "");
+    PGresult *page = PQmakeEmptyPGresult(NULL, PGRES_TUPLES_OK);
+    bool ok = filter_init(&filter, cli, &scan->defaults, ret_error);
+    uint64_t deadline_ms = as_page ? clock_ms() + PAGE_SEARCH_MS : UINT64_MAX;
+    for (bool more = ok; more;) {
+        PGresult *found = NULL;
+        ok = step(cli, scan, &filter, limit - PQntuples(page), &cursor, &found, ret_error);
+        if (ok) {
+            page_append(page, found);
+        }
+        PQclear(found);
+        more = cursor.length > 0 && PQntuples(page) < limit && clock_ms() < deadline_ms;
+    }
+    if (ok) {
+        page_print(cli, page, buffer_cstr(&cursor), as_page);
+    }
+    PQclear(page);
+    buffer_free(&cursor);
+    filter_close(&filter);
+    return ok;
+}
+
+// ---- changes
+
+static bool shows_progress(const struct cli *cli) {
+    return !cli->json && isatty(STDERR_FILENO);
+}
+
+void scan_progress(const struct cli *cli, const struct scan *scan, int64_t count) {
+    if (shows_progress(cli)) {
+        fprintf(stderr, "\r%lld %s\x1b[K", (long long)count, scan->noun);
+    }
+}
+
+bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, bool ok, struct error *error) {
+    bool dry_run = option_given(cli, "dry-run");
+    if (shows_progress(cli)) {
+        fputs("\r\x1b[K", stderr);
+    }
+    if (ok && cli->json) {
+        json_object *json = json_object_new_object();
+        json_object_object_add(json, scan->verb, json_object_new_int64(count));
+        json_object_object_add(json, "dry_run", json_object_new_boolean(dry_run));
+        output_json(json);
+    } else if (ok) {
+        printf("%lld %s %s%s\n", (long long)count, scan->noun, dry_run ? "would be " : "", scan->verb);
+    } else if (count > 0 && !dry_run) {
+        error_wrap(error, "%lld %s were %s, then", (long long)count, scan->noun, scan->verb);
+    }
+    return ok;
+}
+
+bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_error) {
+    if (!scan->defaults.events && !filter_given(cli) && !option_given(cli, "all")) {
+        return error_set(ret_error, ERROR_USAGE, "select the %s with --id, %s--since, another filter, or --all",
+                         scan->noun, option_find(cli, "subscription") ? "--subscription, " : "");
+    }
+    struct filter filter;
+    struct buffer cursor = {0};
+    int64_t count = 0;
+    bool ok = filter_init(&filter, cli, &scan->defaults, ret_error);
+    for (bool more = ok; more; more = cursor.length > 0) {
+        PGresult *result = NULL;
+        uint64_t began_ms = clock_ms();
+        ok = step(cli, scan, &filter, CHANGE_ROWS, &cursor, &result, ret_error);
+        count += ok ? db_int64(result, 0, 0) : 0;
+        PQclear(result);
+        scan_progress(cli, scan, count);
+        if (cursor.length > 0 && !option_given(cli, "dry-run")) {
+            poll(NULL, 0, (int)(clock_ms() - began_ms) / 2); // leaves time for other subscriptions' deliveries
+        }
+    }
+    buffer_free(&cursor);
+    filter_close(&filter);
+    return scan_report(cli, scan, count, ok, ret_error);
+}

@@ -1,0 +1,23 @@
+// scan: runs a statement that begins with sql/filter.sql, step by step. Each step is a short transaction that continues
+// after the key where the last one ended. So no snapshot or lock is held for long, however large the table is.
+#pragma once
+#include "cli/event/filter.h"
+#include "common/db/db_statement.h"
+
+struct scan {
+    const struct db_statement *step;
+    struct filter_defaults defaults;
+    bool uses_brin;          // the step needs bitmap scans
+    int key_length;          // of a list: how many numbers --after needs; 0 if it has no pages
+    const char *noun, *verb; // of a change: "jobs", "requeued"
+};
+
+// Prints one page of the selected rows.
+bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error);
+// Changes all selected rows and prints their number. Without a filter or --all, it fails with ERROR_USAGE.
+bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_error);
+
+// Shows the count so far, if stderr is a terminal.
+void scan_progress(const struct cli *cli, const struct scan *scan, int64_t count);
+// Ends a change. Prints the count, or adds it to the error if ok is false. Returns ok.
+bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, bool ok, struct error *error);

@@ -1,0 +1,124 @@
+// show: `event show` and `job show`, which explain what happened to one event.
+#include "cli/line/arguments.h"
+#include "cli/line/command.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
+#include "cli/line/parameters.h"
+#include "cli/sql.h"
+#include "common/db/db_row.h"
+#include <stdio.h>
+
+struct history {
+    PGresult *event, *fanout, *skipped, *skipped_count, *attempts;
+};
+
+static const char *field(const PGresult *result, const char *name) {
+    return PQgetvalue(result, 0, PQfnumber(result, name));
+}
+
+// subscription may be NULL. limit applies to the subscriptions that did not get the event.
+static bool history_read(struct history *history, struct cli *cli, const char *id, const char *subscription,
+                         int64_t limit, struct error *ret_error) {
+    // One snapshot, so that the parts agree while the event is being delivered.
+    if (!parameter_event(id, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+        !cli_script(cli, "begin isolation level repeatable read, read only", ret_error) ||
+        !cli_query(cli, &sql_event_show, 1, &id, &history->event, ret_error)) {
+        return false;
+    }
+    if (PQntuples(history->event) == 0) {
+        return error_set(ret_error, ERROR_SQL,
+                         "there is no event %s: it was never committed, or pruned after its retention", id);
+    }
+    const char *values[] = {field(history->event, "seq"), subscription, DB_INT(limit)};
+    if (!cli_query(cli, &sql_event_skipped_count, 2, values, &history->skipped_count, ret_error)) {
+        return false;
+    }
+    if (!db_bool(history->skipped_count, 0, 1)) {
+        return error_set(ret_error, ERROR_SQL, "there is no subscription named '%s': see rowbell subscription list",
+                         subscription);
+    }
+    return cli_query(cli, &sql_event_fanout, 2, values, &history->fanout, ret_error) &&
+           cli_query(cli, &sql_event_skipped, 3, values, &history->skipped, ret_error) &&
+           cli_query(cli, &sql_event_attempts, 2, values, &history->attempts, ret_error) &&
+           cli_script(cli, "commit", ret_error);
+}
+
+static void history_close(struct history *history) {
+    PQclear(history->event);
+    PQclear(history->fanout);
+    PQclear(history->skipped);
+    PQclear(history->skipped_count);
+    PQclear(history->attempts);
+}
+
+static void print_event(const struct history *history, bool as_json) {
+    int64_t skipped = db_int64(history->skipped_count, 0, 0);
+    if (as_json) {
+        json_object *json = output_json_row(history->event, 0);
+        json_object_object_add(json, "fanout", output_json_rows(history->fanout));
+        json_object_object_add(json, "skipped", output_json_rows(history->skipped));
+        json_object_object_add(json, "skipped_total", json_object_new_int64(skipped));
+        json_object_object_add(json, "attempts", output_json_rows(history->attempts));
+        output_json(json);
+        return;
+    }
+    output_record(history->event, 0);
+    puts("\nfanned out to");
+    output_table(history->fanout);
+    if (skipped > 0) {
+        puts("\nnot sent to (an inferred reason comes from the present settings, which may have changed)");
+        output_table(history->skipped);
+    }
+    if (skipped > PQntuples(history->skipped)) {
+        printf("and %lld more: use --subscription or --limit\n", (long long)(skipped - PQntuples(history->skipped)));
+    }
+    puts("\nattempts");
+    output_table(history->attempts);
+}
+
+bool run_event_show(struct cli *cli, struct error *ret_error) {
+    struct history history = {0};
+    int64_t limit = 50;
+    bool ok = option_integer(cli, "limit", 1, 100000, &limit, ret_error) &&
+              history_read(&history, cli, cli->arguments[0], option_value(cli, "subscription"), limit, ret_error);
+    if (ok) {
+        print_event(&history, cli->json);
+    }
+    history_close(&history);
+    return ok;
+}
+
+static void print_job(const struct history *history, bool as_json) {
+    if (as_json) {
+        json_object *json = output_json_row(history->fanout, 0), *event = output_json_row(history->event, 0);
+        for (const char *const *key = FIELDS("seq", "id", "type", "subject"); *key; key++) {
+            json_object_object_add(json, *key, json_object_get(json_object_object_get(event, *key)));
+        }
+        json_object_put(event);
+        json_object_object_add(json, "history", output_json_rows(history->attempts));
+        output_json(json);
+        return;
+    }
+    output_record(history->fanout, 0);
+    puts("\nevent");
+    output_record(history->event, 0);
+    // Records, because a table would cut the error and the response at the terminal's edge.
+    for (int row = 0; row < PQntuples(history->attempts); row++) {
+        putchar('\n');
+        output_record(history->attempts, row);
+    }
+}
+
+bool run_job_show(struct cli *cli, struct error *ret_error) {
+    const char *subscription = cli->arguments[0], *id = cli->arguments[1];
+    struct history history = {0};
+    bool ok = history_read(&history, cli, id, subscription, 1, ret_error);
+    if (ok && PQntuples(history.fanout) == 0) {
+        ok = error_set(ret_error, ERROR_SQL, "event %s has no job for %s: see rowbell event show %s --subscription %s",
+                       id, subscription, id, subscription);
+    } else if (ok) {
+        print_job(&history, cli->json);
+    }
+    history_close(&history);
+    return ok;
+}

@@ -1,0 +1,27 @@
+-- Failed attempts, grouped by subscription and error. Parameters: filter.sql; it reads the whole period in one step. Rows: most frequent
+-- first, each with its newest event and that event's error text. Locks: none. Indexes: attempts_started, attempts_event.
+\ir filter.sql
+, groups as materialized (
+  select a.subscription_id, a.class, rowbell.attempt_code(a.code, a.class, a.status, a.error) as code, count(*) as attempts,
+         min(a.started_at) as first_at, max(a.started_at) as last_at, max(a.event_seq) as last_seq
+    from filter f
+   cross join rowbell.attempts a
+    left join rowbell.events e on e.seq = a.event_seq
+   where a.class <> 'delivered'
+     and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
+     and
+\ir filter_attempt.sql
+     and
+\ir filter_event.sql
+   group by 1, 2, 3
+   order by attempts desc, last_at desc limit $1
+)
+select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subscription_id), '#' || g.subscription_id) as subscription,
+       g.class, g.code, g.attempts, g.first_at, g.last_at, g.last_seq,
+       (select a.error from rowbell.attempts a
+         where a.event_seq = g.last_seq and a.subscription_id = g.subscription_id
+           and rowbell.attempt_code(a.code, a.class, a.status, a.error) = g.code
+         order by a.attempt desc limit 1),
+       null as cursor
+  from groups g
+ order by g.attempts desc, g.last_at desc;

@@ -1,0 +1,36 @@
+-- Why subscriptions did not get an event. $1 seq, $2 subscription or NULL, $3 limit. Rows: the closest matches first; none until the event
+-- is fanned out. The relay records only which subscriptions got the event. So most reasons come from the present settings, which may
+-- have changed since; those have `inferred`. Locks: none. Indexes: events_pkey, routes_pkey.
+with skipped as materialized (
+  select s.id, s.name, s.kind, s.types, s.scope, s.condition, s.condition_aside, s."coalesce", s.created_at,
+         exists (select from rowbell.routes r where r.type_id = e.type_id and r.subscription_id = s.id) as routed,
+         s.scope is null or split_part(coalesce(e.scope, ''), chr(31), 1) in (s.scope, '*') as in_scope
+    from rowbell.events e, rowbell.subscriptions s
+   where e.seq = $1::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true and ($2::text is null or s.name = $2)
+   order by in_scope desc, routed desc, s.name limit $3::int
+)
+select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
+  from rowbell.events e
+  join rowbell.event_types t on t.id = e.type_id
+ cross join skipped s
+ cross join lateral (
+   select case when s.routed and s.in_scope and s.condition is not null and not s.condition_aside
+               then rowbell.condition_alone(rowbell.condition_data(e), s.condition) end as verdict,
+          (select min(v.seq + 0) from rowbell.events v where s."coalesce" and v.seq = any (e.fanout_via) and s.id = any (v.fanout)) as via
+   offset 0) c
+ cross join lateral (
+   select * from (values
+       (1, s.created_at > e.fanned_out_at, 'created_later', false, 'it was created after the fan-out'),
+       (2, e.poisoned_at is not null and s.kind <> 'sse', 'cancelled', false, 'the event was cancelled'),
+       (3, not exists (select from unnest(s.types) as p where rowbell.type_matches(p, t.type)), 'type', true,
+           'its types are ' || array_to_string(s.types, ', ')),
+       (4, not s.routed, 'type', true, format('%s is not available to %s subscriptions', t.type, s.kind)),
+       (5, not s.in_scope, 'scope', true, 'its scope is ' || s.scope),
+       (6, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
+       (7, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
+       (8, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true, 'its condition cannot be evaluated now'),
+       (9, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
+     ) as v (priority, applies, reason, inferred, detail)
+    where v.applies order by v.priority limit 1) r
+ where e.seq = $1
+ order by s.in_scope desc, s.routed desc, s.name;

@@ -1,0 +1,39 @@
+-- One step over events, newest first: `found` has the selected events and `next` the cursor, which is a seq.
+-- Indexes: events_claim for pending events, events_set_aside_pkey for failed events, events_pkey for the others.
+\ir filter.sql
+, examined as not materialized (
+  (select e.seq as place, e.*
+     from filter f, rowbell.events e
+    where (f.states <@ '{poisoned,retrying}') is not true
+      and (f.states is distinct from '{pending}' or e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null)
+      and e.seq between f.lowest_seq and least(f.highest_seq, f.after[1] - 1)
+      and (f.seqs is null or e.seq = any (f.seqs))
+    order by e.seq desc limit $2)
+  union all
+  (select a.event_seq, e.*
+     from filter f, rowbell.events_set_aside a
+     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
+    where f.states <@ '{poisoned,retrying}'
+      and (f.after is null or a.event_seq < f.after[1])
+      and (f.seqs is null or a.event_seq = any (f.seqs))
+    order by a.event_seq desc limit $2)
+),
+found as materialized (
+  select e.seq, e.type_id, e.subject, e.scope, e.occurred_at, e.fanout, d.state
+    from filter f, examined e, lateral (
+      select case when f.states = '{poisoned}' then e.poisoned_at else e.occurred_at end as at,
+\ir event_state.sql
+             as state) d
+   where (f.states is null or d.state = any (f.states))
+     and (f.since is null or d.at >= f.since)
+     and (f.until is null or d.at < f.until)
+     and (f.subscription_id is null or f.subscription_id = any (e.fanout))
+     and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, e.last_error)), f.search) > 0)
+     and
+\ir filter_event.sql
+   order by e.place desc limit $1
+),
+next as (
+  select coalesce((select array[e.seq] from found e order by e.seq desc offset $1 - 1),
+                  (select array[e.place] from examined e order by e.place desc offset $2 - 1)) as cursor
+)

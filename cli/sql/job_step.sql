@@ -1,0 +1,65 @@
+-- One step over jobs, in key order: `found` has the selected jobs and `next` the cursor, which is a subscription id and a seq.
+-- Indexes: jobs_pkey and jobs_waiting_pkey, merged. jobs_waiting_state finds a few poisoned jobs behind a large backlog.
+\ir filter.sql
+, rare as materialized (
+  select w.subscription_id, w.event_seq, w.state, w.run_at, null::timestamptz as lease_until, w.attempts, w.last_class
+    from filter f, rowbell.jobs_waiting w
+   where w.state = any (f.states) and w.state <> 'waiting'
+   order by w.state limit $2
+),
+range as not materialized (
+  select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after, coalesce(f.subscription_id, 2147483647) as last_id,
+         coalesce(f.states <@ '{held,poisoned,cancelled}', false) and (select count(*) from rare) < f.step_rows as all_rare
+    from filter f
+),
+examined as not materialized (
+  (select j.subscription_id, j.event_seq, j.state, j.run_at, j.lease_until, j.attempts, j.last_class
+     from filter f, range r, rowbell.job_states j
+    where not r.all_rare and f.seqs is null
+      and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2]) and j.subscription_id <= r.last_id
+    order by j.subscription_id, j.event_seq limit $2)
+  union all
+  (select j.*
+     from filter f, range r, rare j
+    where r.all_rare and f.seqs is null
+      and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2]) and j.subscription_id <= r.last_id
+    order by j.subscription_id, j.event_seq)
+  union all
+  (select j.subscription_id, j.event_seq, j.state, j.run_at, j.lease_until, j.attempts, j.last_class
+     from filter f, range r, rowbell.subscriptions s,
+          lateral (select * from rowbell.job_states k where k.subscription_id = s.id and k.event_seq = any (f.seqs) offset 0) j
+    where f.seqs is not null
+      and s.id between r.after[1] and r.last_id and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2])
+    order by j.subscription_id, j.event_seq limit $2)
+),
+found as materialized (
+  select j.*, e.type_id, e.subject, a.code, a.error
+    from filter f
+   cross join (select k.* from filter f, examined k
+                where (f.states is null or k.state = any (f.states))
+                  and (f.classes is null or k.last_class = any (f.classes))
+                  and k.event_seq between f.lowest_seq and f.highest_seq
+                order by k.subscription_id, k.event_seq offset 0) j
+    left join lateral (select * from rowbell.events v where v.seq = j.event_seq limit 1) e on true
+    left join lateral (
+      select rowbell.attempt_code(t.code, t.class, t.status, t.error) as code, t.error, t.response_head
+        from rowbell.attempts t
+       where j.attempts > 0 and t.event_seq = j.event_seq and t.subscription_id = j.subscription_id
+       order by t.attempt desc limit 1) a on true
+   where (f.since is null or e.occurred_at >= f.since)
+     and (f.until is null or e.occurred_at < f.until)
+     and (f.code is null or a.code = f.code)
+     and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
+     and
+\ir filter_event.sql
+   order by j.subscription_id, j.event_seq limit $1
+),
+next as (
+  select coalesce((select array[j.subscription_id, j.event_seq] from found j order by j.subscription_id, j.event_seq offset $1 - 1),
+                  (select array[j.subscription_id, j.event_seq] from examined j order by j.subscription_id, j.event_seq offset $2 - 1)) as cursor
+),
+found_by_subscription as (
+  select s.name, s.kind, array_agg(j.event_seq) as seqs
+    from found j join rowbell.subscriptions s on s.id = j.subscription_id
+   group by s.name, s.kind
+)
