@@ -77,7 +77,7 @@ static bool read_webhook(struct cli *cli, bool *ret_webhook, struct error *ret_e
 
 bool run_publish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
-    struct buffer watch = {0}, key = {0};
+    struct buffer scope = {0}, watch = {0}, key = {0};
     PGresult *published = NULL;
     bool webhook = false;
     bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error) &&
@@ -87,7 +87,7 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
     }
     const char *values[] = {
         relation.oid,
-        option_value(cli, "scope"),
+        parameter_array(cli, "scope", ',', &scope),
         option_value(cli, "soft-delete"),
         parameter_array(cli, "watch", ',', &watch),
         parameter_array(cli, "key", ',', &key),
@@ -113,6 +113,7 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
 done:
     PQclear(published);
     PQclear(relation.row);
+    buffer_free(&scope);
     buffer_free(&watch);
     buffer_free(&key);
     return ok;

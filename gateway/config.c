@@ -88,6 +88,9 @@ static bool check_auth_header(const struct gateway_config *config, struct error 
     if (!is_header_name(config->scopes_header)) {
         return error_set(ret_error, ERROR_USAGE, "--scopes-header takes the name of a header");
     }
+    if (config->grants_header && !is_header_name(config->grants_header)) {
+        return error_set(ret_error, ERROR_USAGE, "--grants-header takes the name of a header");
+    }
     return !config->subject_header || is_header_name(config->subject_header) ||
            error_set(ret_error, ERROR_USAGE, "--subject-header takes the name of a header");
 }

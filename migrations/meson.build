@@ -20,6 +20,7 @@ migration_files = files(
   '0016_lastval.sql',
   '0017_workers.sql',
   '0018_attempt_errors.sql',
+  '0019_rows.sql',
 )
 function_files = files(
   'functions/replace.sql',

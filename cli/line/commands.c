@@ -14,7 +14,7 @@ static const struct command_option migrate_options[] = {
 };
 
 static const struct command_option publish_options[] = {
-    FLAG("scope", "COLUMN", "the column that decides who may see the row's changes"),
+    FLAG("scope", "COLUMN,COLUMN", "the columns that decide who may see the row's changes; the tenant first"),
     FLAG("soft-delete", "COLUMN", "the column that becomes non-null when the row is deleted"),
     FLAG("watch", "A,B", "capture only updates that change one of these columns"),
     FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),

@@ -74,12 +74,12 @@ static bool read_tables(const struct json_value *tables, struct grant *grant) {
     if (!json_is(tables, JSON_ARRAY)) {
         return false;
     }
-    table_filter_add_none(&grant->tables);
+    event_filter_add_none(&grant->tables);
     for (const struct json_value *table = tables->first; table; table = table->next) {
         if (!json_is(table, JSON_STRING)) {
             return false;
         }
-        table_filter_add(&grant->tables, table->text);
+        event_filter_add_table(&grant->tables, table->text);
     }
     return true;
 }
@@ -125,11 +125,12 @@ static bool read_answer(const struct callout_method *method, const struct http_o
                 read_lasts_ms(json_member(root, "expires_in"), ret_lasts_ms) &&
                 read_subject(json_member(root, "subject"), credential, grant);
     if (!read) {
-        error_set(ret_error, ERROR_PROTOCOL,
-                  "the answer is not {\"scopes\": [at most %d texts], \"tables\": [texts], \"expires_in\": seconds, "
-                  "\"subject\": "
-                  "text or number}",
-                  GRANT_SCOPES_MAX);
+        error_set(
+            ret_error, ERROR_PROTOCOL,
+            "the answer is not {\"scopes\": [at most %d scopes and %d valid prefixes or subjects], \"tables\": [texts], \"expires_in\": seconds, "
+            "\"subject\": "
+            "text or number}",
+            GRANT_SCOPES_MAX, GRANT_RULES_MAX);
     }
     json_free(document);
     return read;

@@ -72,10 +72,20 @@ static bool read_scopes(const char *text, bool every_scope, struct grant *grant)
     return read && !grant->overflow;
 }
 
+// --grants-header has the JSON form. It is a separate header, so that no tenant's name can be read as a rule.
+static bool read_grants(const char *text, bool every_scope, struct grant *grant) {
+    struct error error;
+    struct json_document *document = json_read(text, strlen(text), &error);
+    bool read = document && json_is(json_root(document), JSON_ARRAY) &&
+                grant_add_scopes(grant, json_root(document), every_scope);
+    json_free(document);
+    return read && !grant->overflow;
+}
+
 static void check(void *state, struct auth_request *request) {
     const struct header_method *method = state;
     const struct gateway_config *config = method->config;
-    const char *scopes, *subject = NULL;
+    const char *scopes, *subject = NULL, *grants = NULL;
     struct grant grant = {0};
     if (!egress_policy_lists(&method->peers, http_exchange_peer(request->exchange))) {
         auth_refuse(request, 403, "only the proxy may connect here");
@@ -83,11 +93,16 @@ static void check(void *state, struct auth_request *request) {
         auth_refuse(request, 403, "the scopes header is given twice"); // one may come from the client
     } else if (config->subject_header && !auth_header_once(request->http, config->subject_header, &subject)) {
         auth_refuse(request, 403, "the subject header is given twice");
-    } else if (!scopes) {
+    } else if (config->grants_header && !auth_header_once(request->http, config->grants_header, &grants)) {
+        auth_refuse(request, 403, "the grants header is given twice");
+    } else if (!scopes && !grants) {
         auth_refuse(request, 401, "not signed in");
-    } else if (!read_scopes(scopes, config->allow_all_scopes, &grant)) {
+    } else if (scopes && !read_scopes(scopes, config->allow_all_scopes, &grant)) {
         grant_free(&grant);
         auth_refuse(request, 403, "the scopes header cannot be read");
+    } else if (grants && !read_grants(grants, config->allow_all_scopes, &grant)) {
+        grant_free(&grant);
+        auth_refuse(request, 403, "the grants header is not a JSON array of valid scopes, prefixes and subjects");
     } else {
         if (subject && subject[0] != '\0') {
             grant_set_subject(&grant, "subject", subject);

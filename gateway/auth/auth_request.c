@@ -7,7 +7,8 @@
 void auth_admit(struct auth_request *request, struct grant *grant, int64_t lasts_ms) {
     int64_t most_ms = request->max_age_ms;
     grant->end_ms = clock_ms() + (uint64_t)(lasts_ms > 0 && lasts_ms < most_ms ? lasts_ms : most_ms);
-    metric_add(METRIC_AUTH, grant->count > 0 || grant->every_scope ? "admitted" : "admitted_to_nothing", NULL, 1);
+    bool sees_something = grant->count > 0 || grant->rule_count > 0 || grant->every_scope;
+    metric_add(METRIC_AUTH, sees_something ? "admitted" : "admitted_to_nothing", NULL, 1);
     request->done(request, &(struct auth_answer){AUTH_ADMITTED, .grant = grant});
     grant_free(grant);
 }

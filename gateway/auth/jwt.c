@@ -1,4 +1,5 @@
 #include "gateway/auth/jwt.h"
+#include "common/base/buffer.h"
 #include "common/base/json_read.h"
 #include "common/base/memory.h"
 #include <math.h>
@@ -276,9 +277,9 @@ static const struct json_value *find_claim(const struct json_value *claims, cons
 
 static const char *read_scopes(const struct json_value *claims, const struct jwt_rules *rules, struct grant *grant) {
     if (!grant_add_scopes(grant, find_claim(claims, rules->claim), rules->every_scope)) {
-        return "the token's scopes claim is neither a string nor an array of strings";
+        return "the token's scopes claim has an entry that is not a valid scope, scope_prefix, subject or subject_prefix";
     }
-    return grant->overflow ? "the token has too many scopes" : NULL;
+    return grant->overflow ? "the token has too many scopes, prefixes or subjects" : NULL;
 }
 
 // A subject is unique per issuer (RFC 7519, 4.1.2). Without `sub`, the token itself is the subject.

@@ -81,14 +81,29 @@ void admission_give_back(struct admission *admission, struct admission_ticket *t
     *ticket = (struct admission_ticket){0};
 }
 
-// The digest does not depend on the order of the scopes.
+static void digest_add(unsigned char digest[SHA256_DIGEST_LENGTH], const char *scope) {
+    unsigned char one[SHA256_DIGEST_LENGTH];
+    SHA256((const unsigned char *)scope, strlen(scope), one);
+    for (size_t i = 0; i < sizeof one; i++) {
+        digest[i] ^= one[i];
+    }
+}
+
+// The digest does not depend on the order of the scopes. A rule counts as its scope, so grants for different rows of
+// one tenant share one limit.
 static void scopes_digest(const struct grant *grant, unsigned char ret_digest[SHA256_DIGEST_LENGTH]) {
     memset(ret_digest, 0, SHA256_DIGEST_LENGTH);
-    for (const char *s = grant->scopes; s < grant->scopes + grant->scopes_size; s += strlen(s) + 1) {
-        unsigned char one[SHA256_DIGEST_LENGTH];
-        SHA256((const unsigned char *)s, strlen(s), one);
-        for (size_t i = 0; i < sizeof one; i++) {
-            ret_digest[i] ^= one[i];
+    for (size_t at = 0; at < grant->scopes_size; at += strlen(grant->scopes + at) + 1) {
+        digest_add(ret_digest, grant->scopes + at);
+    }
+    for (size_t i = 0; i < grant->rule_count; i++) {
+        const char *scope = grant->rules[i].scope;
+        bool counted = grant_has_scope(grant, scope);
+        for (size_t earlier = 0; earlier < i; earlier++) {
+            counted |= strcmp(grant->rules[earlier].scope, scope) == 0;
+        }
+        if (!counted) {
+            digest_add(ret_digest, scope);
         }
     }
 }
@@ -120,7 +135,7 @@ bool admission_take(struct admission *admission, const struct grant *grant, cons
                                           (size_t)config->max_per_subject, &ret_ticket->shares[0])) {
         return refuse(admission, ret_ticket, "subject", ret_reason);
     }
-    if (grant->count > 0) {
+    if (grant->count > 0 || grant->rule_count > 0) {
         scopes_digest(grant, scopes);
         if (!share_take(admission, 'c', scopes, sizeof scopes, (size_t)config->max_per_scopes,
                         &ret_ticket->shares[1])) {

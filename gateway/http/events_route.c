@@ -13,7 +13,7 @@ enum { IN_AUTH_MOST = 2048, IN_AUTH_PER_ADDRESS_MOST = 256 };
 
 struct events_request {
     struct route_request route;
-    struct subscriber_request stream; // owns its tables until the stream opens
+    struct subscriber_request stream; // owns its filter until the stream opens
 };
 
 bool accept_allows_stream(const char *accept) {
@@ -40,11 +40,51 @@ bool accept_allows_stream(const char *accept) {
     return false;
 }
 
+static bool take_filter(struct event_filter **filter, bool is_row, const char *value, struct error *ret_error) {
+    struct subject row;
+    if (!is_row && value[0] == '\0') {
+        return error_set(ret_error, ERROR_USAGE, "query parameter table is empty");
+    }
+    if (!is_row) {
+        event_filter_add_table(filter, value);
+    } else if (subject_parse(value, false, &row)) {
+        event_filter_add(filter, &row);
+        subject_free(&row);
+    } else {
+        return error_set(
+            ret_error, ERROR_USAGE,
+            "query parameter subject takes TABLE/KEY, with the key as events have it; in a URL, write its %% as %%25");
+    }
+    return (*filter)->count <= EVENT_FILTER_REQUEST_MAX ||
+           error_set(ret_error, ERROR_USAGE, "a stream takes at most %d tables and subjects", EVENT_FILTER_REQUEST_MAX);
+}
+
+// Parameters of other tools are ignored. A misspelled filter is refused, because ignoring it would widen the stream.
+static bool may_ignore(const char *name, struct error *ret_error) {
+    static const struct {
+        const char *name, *advice;
+    } filters[] = {
+        {"table", "the filter is table=NAME"},
+        {"subject", "the filter is subject=TABLE/KEY"},
+        {"scope", "scopes are what the credential grants, not a parameter"},
+    };
+    for (size_t i = 0; i < sizeof filters / sizeof filters[0]; i++) {
+        if (parameter_name_near(name, filters[i].name)) {
+            struct buffer quoted = {0};
+            buffer_json_string(&quoted, name, strnlen(name, 100));
+            error_set(ret_error, ERROR_USAGE, "query parameter %.200s is unknown: %s", quoted.bytes, filters[i].advice);
+            buffer_free(&quoted);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool take_parameter(struct route_request *route, const char *name, const char *value, struct error *ret_error) {
     struct subscriber_request *stream = &((struct events_request *)route)->stream;
-    if (strcmp(name, "table") == 0) {
-        table_filter_add(&stream->tables, value);
-        return value[0] != '\0' || error_set(ret_error, ERROR_USAGE, "query parameter table is empty");
+    bool is_row = strcmp(name, "subject") == 0;
+    if (is_row || strcmp(name, "table") == 0) {
+        return take_filter(&stream->filter, is_row, value, ret_error);
     }
     if (strcmp(name, "ping") == 0) {
         stream->ping = strcmp(value, "1") == 0;
@@ -56,16 +96,7 @@ static bool take_parameter(struct route_request *route, const char *name, const 
         stream->ask = resume_ask_newer(stream->ask, resume_ask_parse(value));
         return true;
     }
-    const char *advice = parameter_name_near(name, "table")   ? "the filter is table=NAME"
-                         : parameter_name_near(name, "scope") ? "scopes are what the credential grants, not a parameter"
-                                                              : NULL;
-    if (advice) {
-        struct buffer quoted = {0};
-        buffer_json_string(&quoted, name, strnlen(name, 100));
-        error_set(ret_error, ERROR_USAGE, "query parameter %.200s is unknown: %s", quoted.bytes, advice);
-        buffer_free(&quoted);
-    }
-    return !advice; // parameters of other tools are ignored
+    return may_ignore(name, ret_error);
 }
 
 // Returns a buffer that is reused by the next call. The body has no length and no chunks: it ends with the connection.
@@ -116,7 +147,7 @@ static const char *find_obstacle(const struct routes *routes) {
 }
 
 static void request_free(struct events_request *request) {
-    table_filter_free(request->stream.tables);
+    event_filter_free(request->stream.filter);
     route_request_free(&request->route);
 }
 
@@ -142,9 +173,9 @@ static void on_auth(struct auth_request *auth, const struct auth_answer *answer)
         }
         request->stream.head = stream_head(&request->route);
         request->stream.grant = answer->grant;
-        table_filter_narrow(&request->stream.tables, answer->grant->tables);
+        grant_narrow_filter(answer->grant, &request->stream.filter);
         stream_socket_open(&routes->sockets, http_exchange_take(auth->exchange), &request->stream, ticket);
-        request->stream.tables = NULL;
+        request->stream.filter = NULL;
     }
     request_free(request);
 }

@@ -1,4 +1,4 @@
--- A fragment of replay.sql and replay_scoped.sql: the bounds of the log. $1 stream, $2 the client's position, $3 the
+-- A fragment of the three replay statements: the bounds of the log. $1 stream, $2 the client's position, $3 the
 -- gateway's head. Uses index probes, because min, max and exists may scan the whole log: docs/decisions/0006.
   select coalesce((select position from rowbell.stream_log where stream_id = $1::int and position >= $2::bigint
                     order by position limit 1) = $2::bigint, false) as holds,

@@ -24,21 +24,24 @@ static size_t text_size(const char *text) {
     return text ? strlen(text) + 1 : 0;
 }
 
+// Copies text to *room, and moves *room past it.
+static const char *place_text(char **room, const char *text) {
+    const char *copy = text ? memcpy(*room, text, text_size(text)) : NULL;
+    *room += text_size(text);
+    return copy;
+}
+
 // The frame, its bytes and its strings are one allocation.
-static struct frame *frame_of(const struct stream_entry *entry, const struct buffer *text, const char *table,
-                              const char *scope) {
-    size_t table_size = text_size(table);
-    size_t scope_size = text_size(scope);
-    struct frame *frame = memory_alloc(sizeof *frame + text->length + table_size + scope_size);
-    char *block = (char *)(frame + 1);
-    memcpy(block, text->bytes, text->length);
-    *frame = (struct frame){.position = entry->position, .prev = entry->prev, .length = text->length, .bytes = block};
-    if (table) {
-        frame->table = memcpy(block + text->length, table, table_size);
-    }
-    if (scope) {
-        frame->scope = memcpy(block + text->length + table_size, scope, scope_size);
-    }
+static struct frame *frame_of(const struct stream_entry *entry, const struct buffer *text,
+                              struct event_address address) {
+    size_t address_size = text_size(address.scope) + text_size(address.table) + text_size(address.key);
+    struct frame *frame = memory_alloc(sizeof *frame + text->length + address_size);
+    char *room = (char *)(frame + 1);
+    *frame = (struct frame){.position = entry->position, .prev = entry->prev, .length = text->length, .bytes = room};
+    room = mempcpy(room, text->bytes, text->length);
+    frame->address.scope = place_text(&room, address.scope);
+    frame->address.table = place_text(&room, address.table);
+    frame->address.key = place_text(&room, address.key);
     return frame;
 }
 
@@ -54,7 +57,7 @@ struct frame *frame_new(const struct stream_entry *entry) {
     buffer_clear(&text);
     if (is_damage_marker(entry)) {
         frame_append_reset(&text, entry->position, reset_reason_name(RESET_STREAM_DAMAGED));
-        return frame_of(entry, &text, NULL, NULL);
+        return frame_of(entry, &text, (struct event_address){.scope = "*"});
     }
     buffer_text(&text, "event: change\ndata: ");
     append_member(&text, "{\"table\":", entry->name);
@@ -63,7 +66,7 @@ struct frame *frame_new(const struct stream_entry *entry) {
     append_member(&text, ",\"op\":", entry->op);
     buffer_text(&text, "}\n");
     end_with_id(&text, entry->position);
-    return frame_of(entry, &text, entry->name, entry->scope);
+    return frame_of(entry, &text, (struct event_address){entry->scope, entry->name, entry->key});
 }
 
 void frame_free(struct frame *frame) {

@@ -5,25 +5,20 @@
 #pragma once
 #include "common/base/buffer.h"
 #include "common/redis/stream_message.h"
+#include "gateway/auth/subject.h"
 #include <stddef.h>
 #include <stdint.h>
 
-// One immutable entry of the stream. Its scope and table decide who may see it. The scope is never on the wire.
+// One immutable entry of the stream. The scope is never on the wire.
 //
-// A damage marker (table NULL) stands for an entry that could not be appended. It is a reset for every subscriber.
+// A damage marker (scope `*`, table NULL) stands for an entry that could not be appended. It resets every subscriber.
 struct frame {
     int64_t position;
     int64_t prev;
-    const char *scope; // NULL: none; views into the same block
-    const char *table; // NULL: a damage marker
+    struct event_address address; // views into the same block
     size_t length;
     const char *bytes;
 };
-
-// The scope that decides who may see the frame: `*` for a damage marker.
-static inline const char *frame_audience(const struct frame *frame) {
-    return frame->table ? frame->scope : "*";
-}
 
 struct frame *frame_new(const struct stream_entry *entry); // returns owned; free with frame_free
 void frame_free(struct frame *frame);

@@ -100,7 +100,7 @@ static void decide(struct replay_request *request, const struct stream_page *pag
     for (size_t i = 0; answer.decision.kind == RESUME_REPLAY && i < page->count; i++) {
         // Isolation (G7) does not depend on the source's filter.
         struct frame *frame = frame_new(&page->entries[i]);
-        if (table_filter_holds(read->tables, frame->table) && scope_rights_see(read->rights, frame_audience(frame))) {
+        if (event_filter_holds(read->filter, &frame->address) && scope_rights_see(read->rights, &frame->address)) {
             buffer_append(&answer.frames, frame->bytes, frame->length);
         }
         frame_free(frame);
@@ -169,12 +169,12 @@ void replay_free(struct replay *replay) {
 }
 
 struct replay_request *replay_start(struct replay *replay, int64_t after, int64_t head,
-                                    const struct table_filter *tables, const struct scope_rights *rights,
+                                    const struct event_filter *filter, const struct scope_rights *rights,
                                     replay_done *done, void *arg) {
     struct replay_request *request = memory_alloc(sizeof *request);
     *request = (struct replay_request){
         .replay = replay,
-        .read = {READ_MISSED, replay->max_replay + 1, .after = after, .head = head, .tables = tables, .rights = rights},
+        .read = {READ_MISSED, replay->max_replay + 1, .after = after, .head = head, .filter = filter, .rights = rights},
         .started_ms = now_ms(replay),
         .done = done,
         .arg = arg,

@@ -16,9 +16,9 @@ typedef void replay_done(void *arg, const struct replay_answer *answer, const st
 
 struct replay *replay_new(const struct stream_source *source, size_t max_replay);
 void replay_free(struct replay *replay); // every request must have ended, and every read must have been answered
-// Borrows tables and rights until done or cancel. NULL means no filter.
+// Borrows filter and rights until done or cancel. NULL means no filter.
 struct replay_request *replay_start(struct replay *replay, int64_t after, int64_t head,
-                                    const struct table_filter *tables, const struct scope_rights *rights,
+                                    const struct event_filter *filter, const struct scope_rights *rights,
                                     replay_done *done, void *arg);
 void replay_cancel(struct replay_request *request);  // NULL is allowed
 uint64_t replay_due_ms(const struct replay *replay); // UINT64_MAX: nothing to retry

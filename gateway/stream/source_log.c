@@ -188,26 +188,71 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
     free(pending);
 }
 
+// The text[] parameters of a replay.
+enum { TABLES, SCOPES, ROWS, RULE_KINDS, RULE_SCOPES, RULE_SUBJECTS, ARRAY_COUNT };
+
+static void array_add_subject(struct buffer *array, const struct subject *subject) {
+    struct buffer text = {0};
+    if (subject->key) {
+        buffer_format(&text, "%s/%s", subject->table, subject->key);
+    }
+    db_array_text(array, subject->key ? text.bytes : subject->table);
+    buffer_free(&text);
+}
+
+// Begins all arrays, and fills those of the filter and the rules. Returns true if there are rows or rules.
+static bool arrays_fill(const struct stream_read *read, struct buffer arrays[ARRAY_COUNT]) {
+    size_t rule_count;
+    const struct grant_rule *rules = scope_rights_rules(read->rights, &rule_count);
+    for (size_t i = 0; i < ARRAY_COUNT; i++) {
+        db_array_begin(&arrays[i]);
+    }
+    for (size_t i = 0; read->filter && i < read->filter->count; i++) {
+        const struct subject *entry = &read->filter->entries[i];
+        array_add_subject(&arrays[entry->key ? ROWS : TABLES], entry);
+    }
+    for (size_t i = 0; i < rule_count; i++) {
+        db_array_text(&arrays[RULE_KINDS], grant_rule_names[rules[i].kind]);
+        db_array_text(&arrays[RULE_SCOPES], rules[i].scope);
+        array_add_subject(&arrays[RULE_SUBJECTS], &rules[i].subject);
+    }
+    return rule_count > 0 || (read->filter && read->filter->row_count > 0);
+}
+
 static void read_missed(struct source_log *source, const struct stream_read *read, struct pending_read *pending) {
-    struct buffer tables = {0}, scopes = {0};
+    struct buffer arrays[ARRAY_COUNT] = {0};
     bool primary = read->primary && source->direct_url;
     if (primary && !source->primary) {
         source->primary = connect_for_reads(source, true);
     }
-    const char *listed = scope_rights_array(read->rights, &scopes);
-    const char *unscoped = scope_rights_see(read->rights, NULL) ? "t" : "f";
-    const char *values[] = {DB_INT(STREAM_ID),
-                            DB_INT(read->after),
-                            DB_INT(read->head),
-                            DB_INT(read->limit),
-                            table_filter_array(read->tables, &tables),
-                            DB_INT(ROWS_LOOKED_AT_MOST),
-                            listed ? listed : unscoped,
-                            unscoped};
-    db_query(primary ? source->primary : source->missed, listed ? &sql_replay_scoped : &sql_replay, listed ? 8 : 7,
-             values, READ_DEADLINE_MS, on_read, pending);
-    buffer_free(&tables);
-    buffer_free(&scopes);
+    struct db_conn *conn = primary ? source->primary : source->missed;
+    bool by_rows = arrays_fill(read, arrays);
+    const char *scopes = scope_rights_array(read->rights, &arrays[SCOPES]);
+    const char *unscoped = scope_rights_see_whole(read->rights, NULL) ? "t" : "f";
+    const char *values[] = {
+        DB_INT(STREAM_ID),
+        DB_INT(read->after),
+        DB_INT(read->head),
+        DB_INT(read->limit),
+        read->filter ? db_array_end(&arrays[TABLES]) : NULL,
+        DB_INT(ROWS_LOOKED_AT_MOST),
+        scopes || by_rows ? scopes : unscoped, // replay.sql has no parameter for scopes
+        unscoped,
+        db_array_end(&arrays[ROWS]),
+        db_array_end(&arrays[RULE_KINDS]),
+        db_array_end(&arrays[RULE_SCOPES]),
+        db_array_end(&arrays[RULE_SUBJECTS]),
+    };
+    if (by_rows) {
+        db_query(conn, &sql_replay_rows, 12, values, READ_DEADLINE_MS, on_read, pending);
+    } else if (scopes) {
+        db_query(conn, &sql_replay_scoped, 8, values, READ_DEADLINE_MS, on_read, pending);
+    } else {
+        db_query(conn, &sql_replay, 7, values, READ_DEADLINE_MS, on_read, pending);
+    }
+    for (size_t i = 0; i < ARRAY_COUNT; i++) {
+        buffer_free(&arrays[i]);
+    }
 }
 
 static void port_read(void *arg, const struct stream_read *read, stream_read_done *done, void *done_arg) {

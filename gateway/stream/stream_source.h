@@ -5,8 +5,8 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/redis/stream_message.h"
+#include "gateway/auth/event_filter.h"
 #include "gateway/auth/scope_index.h"
-#include "gateway/auth/table_filter.h"
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -33,7 +33,7 @@ struct stream_read {
     const int64_t *positions; // `limit` of them
     int64_t after, head;
     int64_t since; // READ_AFTER: if the log holds `after`, `oldest` may ignore entries before this position
-    const struct table_filter *tables; // NULL: all tables
+    const struct event_filter *filter; // NULL: no filter
     const struct scope_rights *rights; // NULL: all entries
     bool primary;                      // READ_MISSED: do not ask a standby
 };

@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "gateway/metrics.h"
+#include "gateway/subscribers/row_index.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,9 +34,11 @@ struct subscribers {
     struct subscribers_options options;
     const struct ring *ring;
     struct replay *replay;
-    struct scope_index *index;
+    struct scope_index *index;      // subscribers that are not by_row
+    struct row_index rows;          // the others, for events of one row
+    struct scope_index *row_scopes; // the same others, for events without a key
     struct subscriber *list;
-    size_t count;
+    size_t count, by_row_count;
     uint64_t flushed;         // every LIVE subscriber was offered the frames before this sequence
     int64_t flushed_position; // the head at that time
     struct buffer batch;      // the frames of the current flush in one piece, which is faster to send than many
@@ -50,8 +53,8 @@ struct subscribers {
 // ---- what a subscriber may see ----
 
 static bool subscriber_sees(const struct subscriber *subscriber, const struct frame *frame) {
-    return frame->position > subscriber->position && table_filter_holds(subscriber->tables, frame->table) &&
-           scope_rights_see(subscriber->rights, frame_audience(frame));
+    return frame->position > subscriber->position && event_filter_holds(subscriber->filter, &frame->address) &&
+           scope_rights_see(subscriber->rights, &frame->address);
 }
 
 // How many entries of [begin, end) it may see; *ret_first is the first of them.
@@ -59,7 +62,7 @@ static size_t count_visible(const struct subscriber *subscriber, uint64_t begin,
     const struct ring *ring = subscriber->subscribers->ring;
     *ret_first = begin;
     if (begin == end ||
-        (!subscriber->tables && !subscriber->rights && ring_at(ring, begin)->position > subscriber->position)) {
+        (!subscriber->filter && !subscriber->rights && ring_at(ring, begin)->position > subscriber->position)) {
         return (size_t)(end - begin);
     }
     size_t count = 0;
@@ -83,6 +86,7 @@ void subscriber_close(struct subscriber *subscriber, const char *reason) {
     subscriber->state = CLOSED;
     DL_DELETE(subscribers->list, subscriber);
     subscribers->count--;
+    subscribers->by_row_count -= subscriber->by_row;
     metric_add(METRIC_STREAM_DISCONNECTS, reason, NULL, 1);
     log_debug("stream_closed", LOG_TEXT("reason", reason), LOG_INT("position", subscriber->position));
     subscribers->options.port.close(subscriber);
@@ -90,7 +94,10 @@ void subscriber_close(struct subscriber *subscriber, const char *reason) {
 
 void subscriber_release(struct subscriber *subscriber) {
     assert(subscriber->state == CLOSED);
-    table_filter_free(subscriber->tables);
+    if (subscriber->by_row) {
+        row_index_remove(&subscriber->subscribers->rows, subscriber);
+    }
+    event_filter_free(subscriber->filter);
     scope_rights_free(subscriber->rights);
 }
 
@@ -247,7 +254,7 @@ static void subscriber_overrun(struct subscriber *subscriber) {
 // A damage marker resets every subscriber.
 static void count_damage_markers(const struct subscribers *subscribers, uint64_t begin, uint64_t end) {
     for (uint64_t sequence = begin; sequence < end; sequence++) {
-        if (!ring_at(subscribers->ring, sequence)->table) {
+        if (!ring_at(subscribers->ring, sequence)->address.table) {
             metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), NULL, (double)subscribers->count);
         }
     }
@@ -259,7 +266,7 @@ static void flush_to_everybody(struct subscribers *subscribers, uint64_t begin, 
         __builtin_prefetch(following); // loads it while the kernel writes for this one
         if (subscriber->state == LIVE && overrun) {
             subscriber_overrun(subscriber);
-        } else if (subscriber->state == LIVE) {
+        } else if (subscriber->state == LIVE && !subscriber->by_row) {
             subscriber_advance(subscriber, begin, end);
         }
     }
@@ -270,7 +277,7 @@ static void on_audience(void *arg, void *member) {
     struct subscriber *subscriber = member;
     const struct frame *frame = ring_at(subscribers->ring, subscribers->matched_sequence);
     if (subscriber->state != LIVE || frame->position <= subscriber->position ||
-        !table_filter_holds(subscriber->tables, frame->table)) {
+        !event_filter_holds(subscriber->filter, &frame->address)) {
         return;
     }
     if (subscribers->visible_count == subscribers->visible_capacity) {
@@ -287,6 +294,26 @@ static void on_audience(void *arg, void *member) {
         subscribers->visible[subscriber->last_visible - 1].next = subscribers->visible_count;
     }
     subscriber->last_visible = subscribers->visible_count;
+}
+
+// Any client may ask for any row, so the grant is checked here (G7).
+static void on_row_audience(void *arg, void *member) {
+    const struct subscribers *subscribers = arg;
+    const struct subscriber *subscriber = member;
+    if (scope_rights_see(subscriber->rights, &ring_at(subscribers->ring, subscribers->matched_sequence)->address)) {
+        on_audience(arg, member);
+    }
+}
+
+static void collect_audience(struct subscribers *subscribers, uint64_t sequence) {
+    const struct event_address *event = &ring_at(subscribers->ring, sequence)->address;
+    subscribers->matched_sequence = sequence;
+    scope_index_each(subscribers->index, event, on_audience, subscribers);
+    if (event->key) {
+        row_index_each(&subscribers->rows, event, on_row_audience, subscribers);
+    } else {
+        scope_index_each(subscribers->row_scopes, event, on_audience, subscribers);
+    }
 }
 
 // Its visible frames are known, so the ring is not searched while its socket keeps up.
@@ -312,12 +339,10 @@ static void subscriber_write_visible(struct subscriber *subscriber) {
 }
 
 // Collects the visible frames of each subscriber, then writes once to each. Other subscribers cost nothing.
-static void flush_by_scope(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
+static void flush_by_index(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
     subscribers->visible_count = 0;
     for (uint64_t sequence = begin; sequence < end; sequence++) {
-        subscribers->matched_sequence = sequence;
-        scope_index_each(subscribers->index, frame_audience(ring_at(subscribers->ring, sequence)), on_audience,
-                         subscribers);
+        collect_audience(subscribers, sequence);
     }
     for (size_t i = 0; i < subscribers->visible_count; i++) {
         if (subscribers->visible[i].subscriber) {
@@ -338,10 +363,11 @@ void subscribers_flush(struct subscribers *subscribers) {
     subscribers->flushed = end;
     count_damage_markers(subscribers, overrun ? ring_begin(ring) : begin, end);
     batch_make(subscribers, overrun ? end : begin, end);
-    if (overrun || !subscribers->options.scoped) {
+    if (overrun || (!subscribers->options.scoped && subscribers->count > subscribers->by_row_count)) {
         flush_to_everybody(subscribers, begin, end, overrun);
-    } else {
-        flush_by_scope(subscribers, begin, end);
+    }
+    if (!overrun) {
+        flush_by_index(subscribers, begin, end);
     }
     subscribers->batch_begin = subscribers->batch_end;
     subscribers->flushed_position = ring_head(ring);
@@ -405,7 +431,7 @@ static void subscriber_join(struct subscriber *subscriber) {
     subscriber->state = JOINING;
     subscriber->pending = 0;
     subscriber->position = after > head ? after : head;
-    subscriber->joining = replay_start(subscriber->subscribers->replay, after, head, subscriber->tables,
+    subscriber->joining = replay_start(subscriber->subscribers->replay, after, head, subscriber->filter,
                                        subscriber->rights, on_replay, subscriber);
 }
 
@@ -429,15 +455,24 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     }
 }
 
+// A subscriber of rows is found only through the indexes, so it needs a seat there even with an open grant.
+static struct scope_rights *row_rights_new(struct subscribers *subscribers, const struct grant *grant, void *member) {
+    static const struct grant everything = {.every_scope = true};
+    return scope_rights_new(subscribers->row_scopes, grant->open ? &everything : grant, member);
+}
+
 void subscriber_open(struct subscriber *subscriber, struct subscribers *subscribers,
                      const struct subscriber_request *request, uint64_t now_ms) {
     const struct ring *ring = subscribers->ring;
     const struct grant *grant = request->grant;
     assert(subscribers->options.scoped != grant->open); // otherwise a client would see every scope by mistake
+    bool by_row = request->filter && request->filter->row_count == request->filter->count;
     *subscriber = (struct subscriber){
         .subscribers = subscribers,
-        .tables = request->tables,
-        .rights = scope_rights_new(subscribers->index, grant, subscriber),
+        .filter = request->filter,
+        .rights = by_row ? row_rights_new(subscribers, grant, subscriber)
+                         : scope_rights_new(subscribers->index, grant, subscriber),
+        .by_row = by_row,
         .state = JOINING,
         .ping = request->ping,
         .heartbeat_due_ms = now_ms + subscribers->options.heartbeat_ms,
@@ -448,6 +483,10 @@ void subscriber_open(struct subscriber *subscriber, struct subscribers *subscrib
     subscribers_flush(subscribers); // the next flush must not offer it the frames that are in the ring now
     DL_APPEND(subscribers->list, subscriber);
     subscribers->count++;
+    if (by_row) {
+        subscribers->by_row_count++;
+        row_index_add(&subscribers->rows, subscriber->filter, subscriber);
+    }
 
     frame_append_opening(request->head, subscribers->options.retry_ms);
     if (request->ask.kind == RESUME_ASK_FRESH) {
@@ -574,6 +613,7 @@ struct subscribers *subscribers_new(const struct ring *ring, struct replay *repl
     struct subscribers *subscribers = memory_alloc(sizeof *subscribers);
     *subscribers = (struct subscribers){.options = *options, .ring = ring, .replay = replay};
     subscribers->index = scope_index_new(options->unscoped);
+    subscribers->row_scopes = scope_index_new(options->unscoped || !options->scoped);
     subscribers->grant_scan_due_ms = subscribers->drain_end_ms = UINT64_MAX;
     return subscribers;
 }
@@ -585,6 +625,7 @@ size_t subscribers_count(const struct subscribers *subscribers) {
 void subscribers_free(struct subscribers *subscribers) {
     if (subscribers) {
         scope_index_free(subscribers->index);
+        scope_index_free(subscribers->row_scopes);
         free(subscribers->visible);
         buffer_free(&subscribers->batch);
         free(subscribers);

@@ -15,7 +15,7 @@ enum { DRAIN_STEP_MS = 50 };
 struct subscriber {
     struct subscribers *subscribers;
     struct subscriber *prev, *next; // ordered by heartbeat_due_ms
-    struct table_filter *tables;    // owned; NULL: all tables
+    struct event_filter *filter;    // owned; NULL: no filter
     struct scope_rights *rights;    // owned; NULL: all events
     struct replay_request *joining;
     int64_t position;
@@ -24,7 +24,8 @@ struct subscriber {
     uint32_t pending;
     uint16_t held_writes;
     uint8_t state;
-    bool ping;
+    bool ping : 1;
+    bool by_row : 1;                      // its filter has only rows, so it is in the row index
     uint32_t first_visible, last_visible; // its list of visible frames during a flush, counted from 1
 };
 
@@ -51,7 +52,7 @@ struct subscriber_request {
     struct buffer *head; // the HTTP response head; the opening frames are appended to it
     struct resume_ask ask;
     const struct grant *grant;   // borrows; gives the scopes and the end of the stream
-    struct table_filter *tables; // takes; already narrowed to the grant's tables
+    struct event_filter *filter; // takes; already narrowed to the grant's tables
     bool ping;                   // heartbeats and the opening position are events that a script sees
 };
 

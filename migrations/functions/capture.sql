@@ -50,6 +50,20 @@ return (select string_agg(rowbell.capture_text_sql(a, format('%s.%I', alias, a.a
           from unnest(key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
 
+-- The SQL expression for a row's scope. In a scope of several columns, a missing value is an empty part, which no grant can name. So a NULL
+-- or a dropped column never gives a row a wider scope.
+create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
+language sql stable
+begin atomic
+  with parts as (
+    select c.i, case when c.attname is null then 'null::text'
+                     when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
+                     else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
+      from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
+      left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
+  select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s;
+end;
+
 -- True if no relay is awake, so that this writer should wake one. Relays hold this lock in shared mode while they are awake. The writer
 -- releases it at once: if a long transaction kept it, other writers would wake no relay.
 create or replace function rowbell.relays_sleep() returns boolean
@@ -133,7 +147,7 @@ declare
       from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key) and not rowbell.capture_plain_type(a.atttypid)
     having count(*) > 0);
   event_op constant text := case op when 'insert' then 'create' else op end;
-  scope_sql text := 'null::text';
+  scope_sql constant text := rowbell.capture_scope_sql(p, row_ref);
   gone_sql  text := 'false';
   image_sql text;
   address   text;   -- the columns that address a row, as one record
@@ -168,11 +182,6 @@ end $body$, p.id) else ' begin return null; end ' end;
          min(t.id) filter (where t.type = p.name || '.delete')
     into strict create_id, update_id, delete_id
     from rowbell.event_types t where t.published_id = p.id;
-  if p.scope is not null then
-    scope_sql := rowbell.capture_text_sql(a, format('%s.%I', row_ref, p.scope), 'rowbell.scope_of')
-      from pg_attribute a where a.attrelid = p.relation and a.attname = p.scope and not a.attisdropped;
-    scope_sql := coalesce(scope_sql, format('%s.%I', row_ref, p.scope));   -- the column is missing; the error will name it
-  end if;
   if p.soft_delete is not null then
     gone_sql := format('%s.%I is distinct from null', row_ref, p.soft_delete);   -- IS NOT NULL would test each field of a composite
   end if;
@@ -227,7 +236,7 @@ end $body$, p.id) else ' begin return null; end ' end;
     close old_rows;
     close new_rows;$sql$ end, pairs, old_side, new_side, update_id, p.name);
     select format('row(%s)::record', string_agg(format('%s.%I', row_ref, a.attname), ', ' order by a.attnum)) into address
-      from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key || p.scope);
+      from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope);
     stays_sql := concat_ws(' and ',
       format('%s *= %s', replace(address, row_ref, old_ref), replace(address, row_ref, new_ref)),
       'not ' || replace(gone_sql, row_ref, old_ref), 'not ' || replace(gone_sql, row_ref, new_ref),
@@ -378,7 +387,7 @@ declare
   name   text;
 begin
   if exists (select from pg_attribute a
-              where a.attrelid = p.relation and (a.attname = any (p.key) or a.attname = p.scope)
+              where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope)
                 and not rowbell.capture_settled_type(a.atttypid)) then
     pinned := $set$ set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
       set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off$set$;

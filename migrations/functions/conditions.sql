@@ -188,7 +188,7 @@ begin
   for one in
     select s.id, s.condition, rowbell.condition_key(s.id, s.condition) as key, e as event
       from rowbell.events e
-      join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or r.scope = coalesce(e.scope, '') or e.scope = '*')
+      join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1) or e.scope = '*')
       join rowbell.subscriptions s on s.id = r.subscription_id
      where e.seq = condition_examine.event_seq and e.fanned_out_at is null and s.id > after_id
        and s.condition is not null and not s.condition_aside

@@ -148,6 +148,9 @@ begin
   if jsonb_typeof(arguments -> 'key') = 'array' then
     p.key := array(select c from jsonb_array_elements_text(arguments -> 'key') as c);
   end if;
+  if jsonb_typeof(arguments -> 'subscope') = 'array' then
+    p.subscope := nullif(array(select c from jsonb_array_elements_text(arguments -> 'subscope') as c), '{}');
+  end if;
   if class.oid is null or not rowbell.owns(caller, class.oid) then
     raise exception 'rowbell.publish: must be owner of table %', coalesce(class.oid::regclass::text, arguments ->> 'relation')
       using errcode = 'insufficient_privilege';
@@ -170,13 +173,19 @@ begin
   if p.capture not in ('rows', 'collection') then
     raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture) using errcode = 'invalid_parameter_value';
   end if;
+  if cardinality(p.subscope) > 3 then
+    raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
+  elsif p.subscope is not null and p.scope is null then
+    raise warning 'rowbell.publish: table % has a subscope but no scope, so no tenant receives its rows', p.relation
+      using hint = 'Pass scope => ''...''.';
+  end if;
   if p.key is null then
     select coalesce(array_agg(a.attname order by k.i), '{}') into p.key
       from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
       join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
      where i.indrelid = p.relation and i.indisprimary;
   end if;
-  foreach column_name in array p.key || p.scope || p.soft_delete || coalesce(p.watch, '{}') loop
+  foreach column_name in array p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') loop
     continue when column_name is null;
     if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
@@ -187,7 +196,7 @@ begin
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column
   -- changes.
   select a.attname into column_name from pg_attribute a
-   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.soft_delete || p.watch) and a.attgenerated not in ('', 's') limit 1;
+   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch) and a.attgenerated not in ('', 's') limit 1;
   if found then
     raise exception 'rowbell.publish: column % of table % is a virtual generated column', quote_ident(column_name), p.relation
       using errcode = 'feature_not_supported', hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
@@ -211,7 +220,7 @@ begin
       using errcode = 'not_null_violation', hint = 'Set the key columns NOT NULL.';
   end if;
   p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
-                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.soft_delete || p.watch)), '{}');
+                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch)), '{}');
 
   p.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
   p.relation_name := class.relname;
@@ -239,13 +248,15 @@ begin
   end if;
   delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id;
   if was.id is null then
-    insert into rowbell.published (name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval)
-      values (p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval)
+    insert into rowbell.published (name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
+                                   subscope)
+      values (p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
+              p.subscope)
       returning id into p.id;
   else
     update rowbell.published o
        set name = p.name, key = p.key, scope = p.scope, soft_delete = p.soft_delete, watch = p.watch, webhook = p.webhook, attnums = p.attnums,
-           capture = p.capture, lastval = p.lastval
+           capture = p.capture, lastval = p.lastval, subscope = p.subscope
      where o.id = p.id;
   end if;
   insert into rowbell.event_types (type, published_id, description, webhook, owner)
@@ -266,6 +277,7 @@ end $$;
 
 -- Captures every change of `relation` from now on. Calling it again changes the options. Options:
 --   scope        column whose value says who may see the row's address
+--   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)
 --   soft_delete  column that turns non-null when the row is deleted
 --   watch        only updates that change one of these columns count; NULL: every column
 --   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
@@ -276,13 +288,13 @@ end $$;
 -- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
 create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
   watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default 'rows',
-  lastval boolean default null)
+  lastval boolean default null, subscope name[] default null)
 returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
   arguments constant jsonb := jsonb_build_object('relation', relation::oid::bigint::text, 'scope', scope::text, 'soft_delete', soft_delete::text,
                                                  'watch', watch::text[], 'key', key::text[], 'name', name, 'webhook', webhook,
-                                                 'capture', coalesce(capture, 'rows'), 'lastval', lastval);
+                                                 'capture', coalesce(capture, 'rows'), 'lastval', lastval, 'subscope', subscope::text[]);
   lock_timeout constant text := current_setting('lock_timeout');
   published jsonb;
   missing   text[];
@@ -399,6 +411,8 @@ begin
                'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any (p.key))
                                  then array_agg(c.now::text order by array_position(p.key, c.was)) filter (where c.was = any (p.key)) end, '{}'),
                'scope', min(c.now::text) filter (where c.was = p.scope),
+               'subscope', array(select n.now::text from unnest(p.subscope) with ordinality as s(was, i)
+                                   left join rowbell.published_columns(p) n on n.was = s.was order by s.i),
                'soft_delete', min(c.now::text) filter (where c.was = p.soft_delete),
                'watch', case when p.watch is not null then coalesce(array_agg(c.now::text) filter (where c.was = any (p.watch) and c.now is not null), '{}') end,
                'webhook', p.webhook, 'capture', p.capture, 'lastval', p.lastval,
@@ -410,7 +424,8 @@ end $$;
 
 drop function if exists rowbell.published_now(oid[]);   -- had fewer columns
 create function rowbell.published_now(relations oid[])
-returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[])
+returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
+               subscope name[])
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
@@ -419,7 +434,8 @@ begin
   insert into rowbell.calls as c (name, arguments) values ('published_now', jsonb_build_object('relations', relations::bigint[]::text[]))
     returning c.result into found_now;
   return query select * from jsonb_to_recordset(found_now) as r(relation oid, name text, key name[], scope name, soft_delete name,
-                                                                watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[]);
+                                                                watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
+                                                                subscope name[]);
 end $$;
 
 -- The command that publishes a table again with its options and current column names. Dropped columns are omitted, except the scope:
@@ -429,6 +445,9 @@ language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select format('select rowbell.publish(%L', coalesce((p).relation::text, format('%I.%I', (p).relation_schema, (p).relation_name)))
          || coalesce(', scope => ' || quote_literal(coalesce(min(c.now::text) filter (where c.was = (p).scope), (p).scope::text)), '')
+         || coalesce(', subscope => ' || quote_literal((
+              select array_agg(coalesce(n.now, s.was) order by s.i)
+                from unnest((p).subscope) with ordinality as s(was, i) left join rowbell.published_columns(p) n on n.was = s.was)::text), '')
          || coalesce(', soft_delete => ' || quote_literal(min(c.now::text) filter (where c.was = (p).soft_delete)), '')
          || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now) filter (where c.was = any ((p).watch) and c.now is not null))::text), '')
          || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null) filter (where c.was = any ((p).key))
@@ -453,7 +472,7 @@ begin
   end if;
   for p in select n.* from rowbell.published_now(relations) n loop
     begin
-      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval);
+      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
       if p.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ');
       end if;
@@ -521,8 +540,9 @@ begin
   perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
   perform rowbell.published_follow();
 end $$;
-select rowbell.replace_function('rowbell.publish(regclass, name, name, name[], name[], text, boolean)',
-                                'rowbell.publish(regclass, name, name, name[], name[], text, boolean, text, boolean)');
+select rowbell.replace_function(old, 'rowbell.publish(regclass, name, name, name[], name[], text, boolean, text, boolean, name[])')
+  from unnest(array['rowbell.publish(regclass, name, name, name[], name[], text, boolean)',
+                    'rowbell.publish(regclass, name, name, name[], name[], text, boolean, text, boolean)']) as old;
 drop function if exists rowbell.publish_begin(oid, text, name[], name, name, name[], boolean, name);
 drop function if exists rowbell.publish_end(oid, name, boolean);
 drop function if exists rowbell.publish_proof();

@@ -320,7 +320,7 @@ begin
      set fanned_out_at = now(),
          fanout = array(select r.subscription_id from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
                          where s.kind = 'sse' and r.type_id = e.type_id
-                           and (r.scope is null or r.scope = coalesce(e.scope, '') or e.scope = '*'))
+                           and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1) or e.scope = '*'))
    where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null
   returning e.subject, e.fanout into of_subject, streams;
   if not found then
@@ -430,7 +430,7 @@ begin
              -- The relay's rule (relay/sql/fan_out.sql).
              and exists (select from rowbell.routes r
                           where r.type_id = l.type_id and r.subscription_id = target.id
-                            and (r.scope is null or r.scope = coalesce(l.scope, '') or l.scope = '*'))
+                            and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1) or l.scope = '*'))
              and case when target.condition is null then true
                       else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
                              'table', case when l.key is null then l.subject else left(l.subject, -1 - length(l.key)) end,

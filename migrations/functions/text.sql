@@ -22,6 +22,9 @@ return case when position('%' in value) = 0 then value
 
 -- The stored form of a scope. '' and the reserved '*' become NULL, and long scopes become their digest. The digest is a separate
 -- function because it calls functions that are not immutable, which would keep PostgreSQL from inlining scope_of.
+--
+-- A scope of several columns is their stored forms joined by chr(31). A value that contains this character also becomes its digest, so no
+-- tenant's name can imitate such a scope. Subscriptions match the first part: split_part(scope, chr(31), 1).
 create or replace function rowbell.scope_digest(value text) returns text
 language sql immutable strict parallel safe
 return 'sha256:' || encode(sha256(convert_to(value, 'UTF8')), 'hex');
@@ -29,5 +32,5 @@ return 'sha256:' || encode(sha256(convert_to(value, 'UTF8')), 'hex');
 create or replace function rowbell.scope_of(value text) returns text
 language sql immutable parallel safe
 return case when value in ('', '*') then null
-            when octet_length(value) > 256 then rowbell.scope_digest(value)
+            when octet_length(value) > 256 or strpos(value collate "C", chr(31)) > 0 then rowbell.scope_digest(value)
             else value end;

@@ -1,4 +1,5 @@
 -- A part of a pass, after `claimed` (row_id, seq, type_id, scope): finds the subscriptions for each distinct (type, scope) of the batch.
+-- A subscription matches the first part of a scope of several columns.
 -- Index: routes_match, subscriptions_pkey.
 --
 -- A simple subscription is active, has no condition and does not coalesce, so it gets a job for every matching event. All others are
@@ -20,7 +21,7 @@ matched as materialized (
             array_agg(b.id) filter (where not b.simple) as special,
             coalesce(bool_and(b.simple), true) as all_simple
        from (select r.subscription_id from rowbell.routes r
-              where r.type_id = d.type_id and (r.scope is null or r.scope = d.scope)
+              where r.type_id = d.type_id and (r.scope is null or r.scope = split_part(d.scope, chr(31), 1))
              union all
              select r.subscription_id from rowbell.routes r
               where r.type_id = d.type_id and r.scope is not null and d.scope = '*') w

@@ -95,6 +95,7 @@ test_programs += {'auth-e2e': {
     'gateway/auth/test_configuration.c',
     'gateway/auth/test_isolation.c',
     'gateway/auth/test_jwt.c',
+    'gateway/auth/test_rows.c',
   ),
   'shares': 2,
 }}
@@ -139,6 +140,12 @@ test_programs += {'restore-e2e': {
   ),
   'suites': ['capture', 'guest', 'migrate', 'long'],
   'shares': 2,
+}}
+
+test_programs += {'scopes-e2e': {
+  'sources': files('migrations/test_scopes.c'),
+  'suites': ['capture'],
+  'logins': 'long',
 }}
 
 test_programs += {'sequences-e2e': {

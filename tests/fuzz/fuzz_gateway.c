@@ -1,5 +1,6 @@
 // What a client's request says, one line each: X-Forwarded-For or Forwarded, Host, Last-Event-ID, the query. A client
 // cannot choose its address, nor pass with another host's name.
+#include "gateway/auth/event_filter.h"
 #include "gateway/http/allowed_host.h"
 #include "gateway/http/client_address.h"
 #include "gateway/http/parameter_name.h"
@@ -71,8 +72,24 @@ static void check_position(const char *text) {
     }
 }
 
+// A valid subject selects its own row and no other.
+static void check_subject(const char *text) {
+    struct subject row;
+    struct event_filter *filter = NULL;
+    if (!subject_parse(text, false, &row)) {
+        return;
+    }
+    require(parts_start_with(text, row.table, '/') && strcmp(text + strlen(row.table) + 1, row.key) == 0);
+    event_filter_add(&filter, &row);
+    require(event_filter_holds(filter, &(struct event_address){NULL, row.table, row.key}));
+    require(!event_filter_holds(filter, &(struct event_address){NULL, row.table, row.key + 1}));
+    event_filter_free(filter);
+    subject_free(&row);
+}
+
 static bool count_pair(void *arg, const char *name, const char *value) {
     require(name && value);
+    check_subject(value);
     require(parameter_name_same(name, name));
     require(!parameter_name_same(name, "table") || parameter_name_near(name, "table"));
     return ++*(int *)arg < 1000;

@@ -2,6 +2,7 @@
 // nothing behind, and no token is ever valid but one that the key's owner made.
 #include "common/base/json_read.h"
 #include "gateway/auth/jwt.h"
+#include "gateway/auth/scope_index.h"
 #include "tests/fuzz/fuzz.h"
 
 static void look_at(const struct json_value *value, unsigned depth) {
@@ -17,11 +18,36 @@ static void look_at(const struct json_value *value, unsigned depth) {
     require(count == value->count);
 }
 
+static void count_visit(void *arg, void *member) {
+    ++*(int *)member;
+}
+
+// No grant sees a tenant that it does not name (JSON cannot spell \377), and the index agrees with the rights.
+static void read_grant(const struct json_value *value) {
+    static const char *const scopes[] = {"\377", "\377\037red", "\037red", "acme", "acme\037red", "*", NULL};
+    enum { FOREIGN = 3 };
+    struct grant grant = {0};
+    grant_add_scopes(&grant, value, false);
+    int visits = 0;
+    struct scope_index *index = scope_index_new(false);
+    struct scope_rights *rights = scope_rights_new(index, &grant, &visits);
+    for (size_t i = 0; i < sizeof scopes / sizeof scopes[0]; i++) {
+        struct event_address event = {scopes[i], "posts", "p1"};
+        visits = 0;
+        scope_index_each(index, &event, count_visit, NULL);
+        require(visits == (int)scope_rights_see(rights, &event) && (i >= FOREIGN || visits == 0));
+    }
+    scope_rights_free(rights);
+    scope_index_free(index);
+    grant_free(&grant);
+}
+
 static void read_json(const char *text, size_t length) {
     struct error error;
     struct json_document *document = json_read(text, length, &error);
     if (document) {
         look_at(json_root(document), 0);
+        read_grant(json_root(document));
         json_free(document);
     }
 }

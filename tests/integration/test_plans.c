@@ -113,9 +113,41 @@ START_TEST(test_claims_pass_history_by) {
 }
 END_TEST
 
+// Runs replay_rows.sql over the whole log with these values for $5 to $12. Returns how many log entries it read.
+static int64_t entries_read(PGconn *conn, const char *values) {
+    const char *counter = "select sum(pg_stat_get_xact_tuples_returned(indexrelid)) from pg_index"
+                          " where indrelid = 'rowbell.stream_log'::regclass";
+    char sql[300];
+    snprintf(sql, sizeof sql, "execute rows(1, 2e15 + 1, 2e15 + 60000, 1001, %s)", values);
+    sql_run(conn, sql); // planning may read the ends of indexes
+    sql_run(conn, "begin");
+    int64_t before = sql_int(conn, counter);
+    sql_run(conn, sql);
+    int64_t count = sql_int(conn, counter) - before;
+    sql_run(conn, "commit");
+    return count;
+}
+
+START_TEST(test_replay_of_a_row_or_prefix_reads_only_its_entries) {
+    enum { BOUNDS = 4 }; // the most probes of replay_bounds.sql
+    PGconn *conn = tables_that_seem_empty();
+    sql_run(conn, "update rowbell.stream_log set scope = scope || chr(31) || key where scope in ('7', '8', '9')");
+    PQclear(PQprepare(conn, "rows", sql_replay_rows.sql, 0, NULL));
+    for (int analyzed = 0; analyzed < 2; analyzed++) {
+        ck_assert_int_le(entries_read(conn, "'{}', 50000, '{42,*}', false, '{posts/5042}', '{}', '{}', '{}'"),
+                         BOUNDS + 1);
+        // The tenant has 600 entries, and their 600 old versions may still be in the index.
+        ck_assert_int_le(entries_read(conn, "null, 50000, '{*}', true, '{}', '{scope_prefix}', '{7}', '{NULL}'"),
+                         BOUNDS + 1200);
+        sql_run(conn, "analyze rowbell.stream_log");
+    }
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *plans = suite_case(suite, "plans", 120);
     tcase_add_test(plans, test_relay_reads_by_index);
+    tcase_add_test(plans, test_replay_of_a_row_or_prefix_reads_only_its_entries);
     tcase_add_test(plans, test_dispatcher_reads_by_index);
     tcase_add_test(plans, test_gateway_reads_by_index);
     tcase_add_test(plans, test_claims_pass_history_by);

@@ -59,8 +59,9 @@ void model_log_fail_over(unsigned lost) {
 }
 
 static bool is_wanted(const struct stream_read *read, const struct stream_entry *entry) {
-    return read->kind == READ_AFTER || (entry->position <= read->head && scope_rights_see(read->rights, entry->scope) &&
-                                        (entry->name[0] == '\0' || table_filter_holds(read->tables, entry->name)));
+    struct event_address event = {entry->scope, entry->name[0] != '\0' ? entry->name : NULL, entry->key};
+    return read->kind == READ_AFTER || (entry->position <= read->head && scope_rights_see(read->rights, &event) &&
+                                        event_filter_holds(read->filter, &event));
 }
 
 struct stream_page model_log_read(const struct stream_read *read, uint64_t lag_ms) {

@@ -7,7 +7,8 @@
 // Written independently of the gateway's filters.
 static bool may_see(const struct story *story, int index) {
     const struct stream_entry *entry = &model_log.entries[index].entry;
-    if (story->table && entry->name[0] != '\0' && strcmp(story->table, entry->name) != 0) {
+    bool other_row = story->by_row && (index % 2 == 1 || index >= STORY_KEYS);
+    if (story->table && entry->name[0] != '\0' && (other_row || strcmp(story->table, entry->name) != 0)) {
         return false;
     }
     return !story->scope ||

@@ -2,9 +2,12 @@
 #pragma once
 #include "common/base/buffer.h"
 
+enum { STORY_KEYS = 64 };
+
 struct story {
     int client;
     const char *scope, *table; // what it may see; NULL: all
+    bool by_row;               // with a table: it asks only for the rows with even keys below STORY_KEYS
     bool sees_unscoped;
     size_t max_replay;
     int last;              // the entry of its Last-Event-ID, or -1

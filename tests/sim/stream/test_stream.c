@@ -6,6 +6,7 @@
 #include "tests/sim/stream/model_log.h"
 #include "tests/sim/stream/story.h"
 #include "tests/support/fixture.h"
+#include <stdio.h>
 #include <string.h>
 #include <sys/param.h>
 #include <utlist.h>
@@ -112,8 +113,13 @@ static void client_connect(void *arg) {
         grant_add_scope(&grant, story->scope, false);
         grant.end_ms = sim_now() < LOAD_MS ? sim_now() + sim_between(1, LOAD_MS) : 0;
     }
-    if (story->table) {
-        table_filter_add(&request.tables, story->table);
+    for (int row = 0; story->table && story->by_row && row < STORY_KEYS; row += 2) {
+        char key[16];
+        snprintf(key, sizeof key, "%d", row);
+        event_filter_add(&request.filter, &(struct subject){(char *)story->table, key});
+    }
+    if (story->table && !story->by_row) {
+        event_filter_add_table(&request.filter, story->table);
     }
     story->sent_garbage = sim_chance(0.01);
     if (story->sent_garbage) {
@@ -351,6 +357,7 @@ static void start(void) {
             .client = i,
             .scope = world.options.scoped ? scopes[i % 3] : NULL,
             .table = sim_chance(0.3) ? "posts" : NULL,
+            .by_row = i % 2 == 1,
             .sees_unscoped = world.options.unscoped,
             .max_replay = world.options.max_replay,
             .last = -1,

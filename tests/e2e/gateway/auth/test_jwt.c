@@ -309,9 +309,23 @@ START_TEST(a_set_that_is_not_there_at_the_start_admits_nobody) {
 }
 END_TEST
 
+START_TEST(a_token_grants_single_rows) {
+    fresh_database();
+    struct gateway gateway = gateway_told_all(WITH("--auth", "jwt", "--jwt-secret", SECRET));
+    const char *token = token_hs256("[{\"scope\":\"acme\",\"subject\":\"posts/p1\"}]", 600);
+    struct sse_client *client = open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token);
+    ck_assert_int_eq(status_of(client), 200);
+    wait_position(client, append("'acme'", "posts", "p", 2));
+    ck_assert_int_eq(count_of(sse_bytes(client), "event: change"), 1);
+    token = token_hs256("[\"acme\",{\"subject\":\"posts/p1\"}]", 600);
+    ck_assert_int_eq(status_of(open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token)), 401);
+}
+END_TEST
+
 void jwt_tests(Suite *suite) {
     TCase *jwt = suite_case(suite, "jwt", 60);
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
+    tcase_add_test(jwt, a_token_grants_single_rows);
     tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);

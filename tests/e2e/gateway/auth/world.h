@@ -40,3 +40,4 @@ void jwt_tests(Suite *suite);
 void asked_tests(Suite *suite);
 void isolation_tests(Suite *suite);
 void configuration_tests(Suite *suite);
+void row_tests(Suite *suite);

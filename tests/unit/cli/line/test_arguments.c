@@ -73,7 +73,7 @@ START_TEST(test_refusals) {
     refuse("rowbell status -x", "unknown flag -x");
     refuse("rowbell status --scope x", "unknown flag --scope");
     refuse("rowbell status --json=yes", "--json takes no value");
-    refuse("rowbell publish posts --scope", "--scope needs a value (COLUMN)");
+    refuse("rowbell publish posts --scope", "--scope needs a value (COLUMN,COLUMN)");
     refuse("rowbell publish", "publish needs TABLE");
     refuse("rowbell publish a b", "unexpected argument b");
 }

@@ -31,9 +31,9 @@ static void check_seen(bool unscoped, const char *scopes, bool every, const char
     struct scope_index *index = scope_index_new(unscoped);
     struct scope_rights *rights = rights_of(index, scopes, every, member);
     memset(hits, 0, sizeof hits);
-    scope_index_each(index, scope, hit, member);
+    scope_index_each(index, &(struct event_address){scope, "posts", "p1"}, hit, member);
     ck_assert_msg(hits[0] == (expected ? 1 : 0), "%s sees %s", scopes, scope ? scope : "none");
-    ck_assert_msg(scope_rights_see(rights, scope) == expected, "%s sees %s", scopes, scope ? scope : "none");
+    ck_assert_msg(scope_rights_see_whole(rights, scope) == expected, "%s sees %s", scopes, scope ? scope : "none");
     scope_rights_free(rights);
     ck_assert_uint_eq(scope_index_count(index), 0);
     scope_index_free(index);
@@ -68,8 +68,8 @@ START_TEST(a_grant_with_too_much_is_a_grant_of_nothing) {
     ck_assert(grant.overflow);
     struct scope_index *index = scope_index_new(true);
     struct scope_rights *rights = scope_rights_new(index, &grant, NULL);
-    ck_assert(!scope_rights_see(rights, "s1"));
-    ck_assert(!scope_rights_see(rights, NULL));
+    ck_assert(!scope_rights_see_whole(rights, "s1"));
+    ck_assert(!scope_rights_see_whole(rights, NULL));
     scope_rights_free(rights);
     scope_index_free(index);
     grant_free(&grant);
@@ -105,7 +105,7 @@ START_TEST(everybody_who_may_see_is_found_once) {
         char name[16];
         snprintf(name, sizeof name, s == -1 ? "*" : "scope-%d", s);
         memset(hits, 0, sizeof hits);
-        scope_index_each(index, s == -2 ? NULL : name, hit, members);
+        scope_index_each(index, &(struct event_address){s == -2 ? NULL : name, "posts", "p1"}, hit, members);
         for (m = 0; m < MEMBERS; m++) {
             bool anything = false;
             for (int t = 0; rights[m] && t < SCOPES; t++) {
@@ -127,28 +127,29 @@ START_TEST(everybody_who_may_see_is_found_once) {
 }
 END_TEST
 
+static bool holds_table(const struct event_filter *filter, const char *table) {
+    return event_filter_holds(filter, &(struct event_address){.table = table, .key = "p1"});
+}
+
 START_TEST(tables_are_narrowed) {
-    struct table_filter *asked = NULL;
-    struct table_filter *allowed = NULL;
-    struct buffer text = {0};
-    table_filter_add(&allowed, "posts");
-    table_filter_add(&allowed, "tags");
-    table_filter_narrow(&asked, NULL);
+    struct event_filter *asked = NULL;
+    struct event_filter *allowed = NULL;
+    event_filter_add_table(&allowed, "posts");
+    event_filter_add_table(&allowed, "tags");
+    event_filter_narrow(&asked, NULL);
     ck_assert_ptr_null(asked);
-    table_filter_narrow(&asked, allowed);
-    ck_assert(table_filter_holds(asked, "posts") && table_filter_holds(asked, "tags"));
-    ck_assert(!table_filter_holds(asked, "users"));
-    table_filter_free(asked);
+    event_filter_narrow(&asked, allowed);
+    ck_assert(holds_table(asked, "posts") && holds_table(asked, "tags"));
+    ck_assert(!holds_table(asked, "users"));
+    event_filter_free(asked);
     asked = NULL;
-    table_filter_add(&asked, "users");
-    table_filter_narrow(&asked, allowed);
+    event_filter_add_table(&asked, "users");
+    event_filter_narrow(&asked, allowed);
     ck_assert_ptr_nonnull(asked); // NULL would be every table
-    ck_assert(!table_filter_holds(asked, "users") && !table_filter_holds(asked, "posts"));
-    table_filter_array(asked, &text);
-    ck_assert_str_eq(text.bytes, "{}");
-    buffer_free(&text);
-    table_filter_free(asked);
-    table_filter_free(allowed);
+    ck_assert(!holds_table(asked, "users") && !holds_table(asked, "posts"));
+    ck_assert_uint_eq(asked->count, 0);
+    event_filter_free(asked);
+    event_filter_free(allowed);
 }
 END_TEST
 

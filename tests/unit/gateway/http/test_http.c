@@ -1,5 +1,5 @@
 // The small pure parts of the HTTP side.
-#include "gateway/auth/table_filter.h"
+#include "gateway/auth/event_filter.h"
 #include "gateway/http/client_address.h"
 #include "gateway/http/cors.h"
 #include "gateway/http/events_route.h"
@@ -74,21 +74,18 @@ START_TEST(cors_answers_listed_origins_only) {
 }
 END_TEST
 
-START_TEST(table_filter_names) {
-    struct table_filter *filter = NULL;
-    struct buffer array = {0};
-    ck_assert(table_filter_holds(NULL, "anything"));
-    table_filter_add(&filter, "posts");
-    table_filter_add(&filter, "a\"b\\c, {d}");
-    table_filter_add(&filter, "posts");
-    ck_assert(table_filter_holds(filter, "posts"));
-    ck_assert(table_filter_holds(filter, "a\"b\\c, {d}"));
-    ck_assert(!table_filter_holds(filter, "post"));
-    ck_assert(!table_filter_holds(filter, ""));
-    table_filter_array(filter, &array);
-    ck_assert_str_eq(array.bytes, "{\"posts\",\"a\\\"b\\\\c, {d}\"}");
-    buffer_free(&array);
-    table_filter_free(filter);
+START_TEST(event_filter_names) {
+    struct event_filter *filter = NULL;
+    ck_assert(event_filter_holds(NULL, &(struct event_address){.table = "anything"}));
+    event_filter_add_table(&filter, "posts");
+    event_filter_add_table(&filter, "a\"b\\c, {d}");
+    event_filter_add_table(&filter, "posts");
+    ck_assert(event_filter_holds(filter, &(struct event_address){.table = "posts"}));
+    ck_assert(event_filter_holds(filter, &(struct event_address){.table = "a\"b\\c, {d}"}));
+    ck_assert(!event_filter_holds(filter, &(struct event_address){.table = "post"}));
+    ck_assert(!event_filter_holds(filter, &(struct event_address){.table = ""}));
+    ck_assert_uint_eq(filter->count, 2);
+    event_filter_free(filter);
 }
 END_TEST
 
@@ -165,7 +162,7 @@ void http_tests(Suite *suite) {
     tcase_add_loop_test(tcase, accept_header, 0, sizeof accepts / sizeof accepts[0]);
     tcase_add_loop_test(tcase, cors_takes_origins_only, 0, sizeof origins / sizeof origins[0]);
     tcase_add_test(tcase, cors_answers_listed_origins_only);
-    tcase_add_test(tcase, table_filter_names);
+    tcase_add_test(tcase, event_filter_names);
     tcase_add_test(tcase, drain_spreads_over_the_window);
     tcase_add_loop_test(tcase, the_client_behind_the_proxies, 0, (int)(sizeof forwards / sizeof forwards[0]));
 }

@@ -14,8 +14,8 @@ START_TEST(change_is_id_and_address) {
         .position = 1764446400000123, .prev = 7, .scope = "tenant-a", .name = "posts", .key = "p1", .op = "update"});
     check_bytes(frame, "event: change\n"
                        "data: {\"table\":\"posts\",\"key\":\"p1\",\"op\":\"update\"}\nid: 1764446400000123\n\n");
-    ck_assert_str_eq(frame->table, "posts");
-    ck_assert_str_eq(frame->scope, "tenant-a");
+    ck_assert_str_eq(frame->address.table, "posts");
+    ck_assert_str_eq(frame->address.scope, "tenant-a");
     ck_assert_int_eq(frame->prev, 7);
     frame_free(frame);
 }
@@ -24,7 +24,7 @@ END_TEST
 START_TEST(keyless_change_has_an_empty_key_and_no_scope) {
     struct frame *frame = frame_new(&(struct stream_entry){.position = 1, .name = "posts", .op = "delete"});
     check_bytes(frame, "event: change\ndata: {\"table\":\"posts\",\"key\":\"\",\"op\":\"delete\"}\nid: 1\n\n");
-    ck_assert_ptr_null(frame->scope);
+    ck_assert_ptr_null(frame->address.scope);
     frame_free(frame);
 }
 END_TEST
