@@ -1,4 +1,5 @@
 import type { Options, RowbellError, State, StreamUrl } from "./rowbell.js";
+import type { RefetchReason, Rows } from "./rows.js";
 
 /**
  * Follows the stream while the component is mounted and `url` is not null. It reconnects when a string URL or an option
@@ -9,3 +10,6 @@ export function useRowbell(
   url: StreamUrl | null | undefined,
   options?: Options,
 ): { readonly state: State; readonly error?: RowbellError };
+
+/** Watches a row while the component is mounted and `subject` is not null. `refetch` can change on every render. */
+export function useRow(rows: Rows, subject: string | null | undefined, refetch: (reason: RefetchReason) => void): void;

@@ -1,4 +1,4 @@
-// The hook for React: a stream that is open while a component is mounted. See react.d.ts.
+// Hooks for React: they follow a stream or a row while a component is mounted. See react.d.ts.
 "use client";
 import { useEffect, useRef, useState } from "react";
 import { connect } from "./rowbell.js";
@@ -13,9 +13,10 @@ export function useRowbell(url, options = {}) {
   });
 
   // Only these values cause a reconnect. Functions and keysByTable are read from the latest render.
-  const { tables, share, withCredentials, coalesceMs, spreadMs, silenceMs } = options;
+  const { tables, subjects, share, withCredentials, coalesceMs, spreadMs, silenceMs } = options;
   const dynamic = typeof url === "function";
-  const identity = JSON.stringify([dynamic || url, tables, share, withCredentials, coalesceMs, spreadMs, silenceMs]);
+  const values = [tables, subjects, share, withCredentials, coalesceMs, spreadMs, silenceMs];
+  const identity = JSON.stringify([dynamic || url, values]);
 
   useEffect(() => {
     if (!url) return;
@@ -38,4 +39,14 @@ export function useRowbell(url, options = {}) {
   }, [identity]);
 
   return status;
+}
+
+export function useRow(rows, subject, refetch) {
+  const latest = useRef();
+  useEffect(() => {
+    latest.current = refetch;
+  });
+  useEffect(() => {
+    if (subject) return rows.watch(subject, (reason) => latest.current(reason));
+  }, [rows, subject]);
 }

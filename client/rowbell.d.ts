@@ -32,6 +32,13 @@ export type ResetReason =
 export interface Options {
   /** Only changes of these tables, at most 64. Default: all that the subscriber may see. */
   tables?: readonly string[];
+  /**
+   * Changes of these rows ("posts/p1"), in addition to `tables`; at most 64 together. If both lists are empty, there is
+   * no filter. For rows that come and go, use "rowbell/rows".
+   */
+  subjects?: readonly string[];
+  /** Resumes after this position. Default: starts with new events. */
+  lastEventId?: string;
   /** Which queries read which table. */
   keysByTable?: KeysByTable;
   /** Called with the queries to fetch again, each once, at most every `coalesceMs`. */
@@ -52,7 +59,7 @@ export interface Options {
   /** Sends cookies to another origin. */
   withCredentials?: boolean;
   /**
-   * Tabs of one origin with the same name (and tables) share a connection. Put the identity of the user or tenant in
+   * Tabs of one origin with the same name (and tables and subjects) share a connection. Put the identity of the user or tenant in
    * it when a cookie decides what the stream shows. false: a connection of its own. Default: the URL; false when the
    * URL is a function.
    */

@@ -44,6 +44,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
 
   const {
     tables = [],
+    subjects = [],
     withCredentials = false,
     share = typeof url === "string" && url,
     coalesceMs = 250,
@@ -52,10 +53,10 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   } = options;
   const { setTimeout, clearTimeout, Date, Math } = host;
   const locks = host.navigator?.locks;
-  const name = "rowbell 1 " + JSON.stringify([share, tables, withCredentials]);
+  const name = "rowbell 1 " + JSON.stringify([share, tables, withCredentials, ...subjects]);
   const channel = share && locks && host.BroadcastChannel ? new host.BroadcastChannel(name) : undefined;
 
-  let id = ""; // the last position, "" before the first
+  let id = options.lastEventId ?? ""; // the last position, "" before the first
   let told = ""; // the position that the other tabs know
   let uncovered = false; // a connection ended before its position was known, so events may be missing
   let state = "connecting";
@@ -178,6 +179,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
   const listen = (address) => {
     const target = new URL(address, base);
     for (const table of tables) target.searchParams.append("table", table);
+    for (const subject of subjects) target.searchParams.append("subject", subject);
     target.searchParams.set("ping", "1");
     if (id) target.searchParams.set("last_event_id", id);
     const mine = (source = new host.EventSource(target.href, { withCredentials }));
@@ -310,6 +312,7 @@ export function connect(url, options = {}, host = globalThis.location && globalT
     for (const event of ["visibilitychange", "resume"]) host.document?.[change](event, wake);
   };
 
+  if (id) setTimeout(handle); // a given position makes the stream ready
   onWake("addEventListener");
   watch();
   if (channel) {

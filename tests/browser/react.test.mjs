@@ -1,6 +1,6 @@
 // The example in dev/vite, served by Vite to Chromium: the hook with real React, and refusals by real gateways.
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { after, before, test } from 'node:test';
 import { createServer } from 'vite';
@@ -95,5 +95,33 @@ test('useRowbell reports 401, 403 and CORS, and follows a changed URL', { timeou
     await connectTo('');
     await shows('status', 'connecting');
     assert.equal(await openSources(), 0);
+    assert.deepEqual(problems, []);
+});
+
+test('useRow follows the rows of ten components over one connection', { timeout: 300_000 }, async () => {
+    writeFileSync(`${directory}/rows.html`, '<main></main><script type="module" src="/rows.js"></script>');
+    writeFileSync(
+        `${directory}/rows.js`,
+        `import { createElement, StrictMode } from 'react';
+         import { createRoot } from 'react-dom/client';
+         import { useRow } from 'rowbell/react';
+         import { connectRows } from 'rowbell/rows';
+         const rows = connectRows('/events');
+         const root = createRoot(document.querySelector('main'));
+         const Row = ({ id }) => useRow(rows, 'posts/' + id, (reason) => calls.push(id + ' ' + reason));
+         window.calls = [];
+         window.show = (ids) => root.render(createElement(StrictMode, {}, [...ids].map((id) => createElement(Row, { id, key: id }))));
+         show('012345678');`,
+    );
+    await page.goto(`${origin}/rows.html`);
+    await page.waitForFunction(() => window.calls?.length === 9);
+    await page.evaluate(() => show('0123456789'));
+    await page.waitForFunction(() => calls.length === 10);
+    await psql(`insert into posts values ('90', ''), ('9', '')`);
+    await page.waitForFunction(() => calls.length > 10);
+    assert.deepEqual(await page.evaluate(() => calls.slice(9)), ['9 subject_added', '9 changed']);
+    assert.equal(await openSources(), 1);
+    await page.evaluate(() => show(''));
+    await page.waitForFunction(() => sources.every((source) => source.readyState === 2));
     assert.deepEqual(problems, []);
 });

@@ -54,7 +54,8 @@ test('the types are what the code is', async () => {
     };
     const begin = `
         import { connect, rowKey, type Change, type KeysByTable } from '${client}rowbell.js';
-        import { useRowbell } from '${client}react.js';
+        import { useRow, useRowbell } from '${client}react.js';
+        import { connectRows } from '${client}rows.js';
         import { connectQueryClient, queryClientOptions } from '${client}tanstack.js';
         import { QueryClient } from '${new URL('../node_modules/@tanstack/query-core/build/modern/index.js', import.meta.url).pathname}';
         const keysByTable = { posts: (key: string) => [['posts', key]], authors: [['authors']] } satisfies KeysByTable;
@@ -63,6 +64,7 @@ test('the types are what the code is', async () => {
         compile(`${begin}
             const bell = connect('/events', { keysByTable, invalidate: (keys) => console.log(keys.length), share: false });
             await bell.ready;
+            useRow(connectRows((subjects) => '/events?' + subjects.length), 'posts/p1', (reason) => reason === 'changed');
             const op: Change['op'] = 'update';
             connect(async () => '/events', { onReset: (reason) => console.log(reason, op, bell.state, rowKey('a', 1)) });
             connectQueryClient(new QueryClient(), '/events', { keysByTable, tables: ['posts'] }).close();
@@ -102,11 +104,13 @@ test('the packed package passes publint and attw, and is inert on a server', asy
         import { connect } from 'rowbell';
         import { useRowbell } from 'rowbell/react';
         import { connectQueryClient } from 'rowbell/tanstack';
+        import { connectRows } from 'rowbell/rows';
         const forbidden = function () { process.exit(1); };
         globalThis.setTimeout = forbidden;
         await connectQueryClient({}, '/events').ready;
         globalThis.EventSource = forbidden; // some server runtimes have one
         for (const url of ['/events', 'https://gateway.example/events', forbidden]) await connect(url).ready;
+        connectRows('/events').watch('posts/p1', forbidden)();
         console.log(renderToString(createElement(() => useRowbell('/events').state)));`;
     assert.equal(run(process.execPath, '--input-type=module', '-e', render), 'connecting');
 });
