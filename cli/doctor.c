@@ -1,4 +1,4 @@
-// doctor: lists the problems of this installation with their remedies. Exits with 5 if there are any.
+// doctor: lists the problems of this installation, the worst first, with remedies. Exits with 5 if there are any.
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
@@ -6,19 +6,27 @@
 #include "common/base/clock.h"
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
+
+// Prints nothing if the column is NULL or empty.
+static void print_column(const PGresult *problems, int row, const char *before, const char *column, const char *after) {
+    const char *text = PQgetvalue(problems, row, PQfnumber(problems, column));
+    if (*text) {
+        fputs(before, stdout);
+        output_text(text);
+        fputs(after, stdout);
+    }
+}
 
 static void print_problems(const PGresult *problems) {
     for (int row = 0; row < PQntuples(problems); row++) {
-        output_text(PQgetvalue(problems, row, 0));
-        fputs(": ", stdout);
-        output_text(PQgetvalue(problems, row, 1));
-        if (!PQgetisnull(problems, row, 2) && *PQgetvalue(problems, row, 2)) {
-            fputs(" (", stdout);
-            output_text(PQgetvalue(problems, row, 2));
-            putchar(')');
-        }
-        fputs("\n    ", stdout);
-        output_text(PQgetvalue(problems, row, 3));
+        bool sql = strcmp(PQgetvalue(problems, row, PQfnumber(problems, "run_in")), "sql") == 0;
+        print_column(problems, row, "[", "severity", "] ");
+        print_column(problems, row, "", "problem", ": ");
+        print_column(problems, row, "", "subject", "");
+        print_column(problems, row, " (", "detail", ")");
+        print_column(problems, row, "\n  ", "advice", "");
+        print_column(problems, row, "\n    ", "remedy", sql ? ";" : "");
         putchar('\n');
     }
 }

@@ -10,30 +10,51 @@
 
 enum { WATCH_MS = 2000 };
 
+// The lists that follow the totals.
+static const struct {
+    const char *name;
+    const struct db_statement *statement;
+} sections[] = {
+    {"failing", &sql_status_failing},          {"backlog", &sql_status_backlog}, {"processes", &sql_status_processes},
+    {"subscriptions", &sql_subscription_list}, {"tables", &sql_status_tables},
+};
+enum { SECTIONS = sizeof sections / sizeof *sections };
+
+static void print_json(const PGresult *totals, PGresult *const *lists) {
+    json_object *json = output_json_row(totals, 0);
+    for (int i = 0; i < SECTIONS; i++) {
+        json_object_object_add(json, sections[i].name, output_json_rows(lists[i]));
+    }
+    output_json(json);
+}
+
+static void print_text(const PGresult *totals, PGresult *const *lists, bool clear_screen) {
+    if (clear_screen) {
+        fputs("\033[H\033[2J", stdout);
+    }
+    output_record(totals, 0);
+    for (int i = 0; i < SECTIONS; i++) {
+        printf("\n%s:\n", sections[i].name);
+        output_table(lists[i]);
+    }
+}
+
 static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_error) {
-    PGresult *status = NULL, *subscriptions = NULL, *tables = NULL;
-    bool ok = cli_query(cli, &sql_status, 0, NULL, &status, ret_error) &&
-              cli_query(cli, &sql_subscription_list, 0, NULL, &subscriptions, ret_error) &&
-              cli_query(cli, &sql_status_tables, 0, NULL, &tables, ret_error);
+    PGresult *totals = NULL, *lists[SECTIONS] = {0};
+    bool ok = cli_query(cli, &sql_status, 0, NULL, &totals, ret_error);
+    for (int i = 0; ok && i < SECTIONS; i++) {
+        ok = cli_query(cli, sections[i].statement, 0, NULL, &lists[i], ret_error);
+    }
     if (ok && cli->json) {
-        json_object *json = output_json_row(status, 0);
-        json_object_object_add(json, "subscriptions", output_json_rows(subscriptions));
-        json_object_object_add(json, "tables", output_json_rows(tables));
-        output_json(json);
+        print_json(totals, lists);
     } else if (ok) {
-        if (clear_screen) {
-            fputs("\033[H\033[2J", stdout);
-        }
-        output_record(status, 0);
-        puts("");
-        output_table(subscriptions);
-        puts("");
-        output_table(tables);
+        print_text(totals, lists, clear_screen);
     }
     fflush(stdout);
-    PQclear(status);
-    PQclear(subscriptions);
-    PQclear(tables);
+    PQclear(totals);
+    for (int i = 0; i < SECTIONS; i++) {
+        PQclear(lists[i]);
+    }
     return ok;
 }
 

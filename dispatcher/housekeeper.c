@@ -7,11 +7,14 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/daemon/heartbeat.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
+#include "dispatcher/survey.h"
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     TICK_MS = 1000,
@@ -19,6 +22,8 @@ enum {
     LOCK_MS = 10000,
     STEP_MS = 25000, // statement_timeout; unlike the deadline, it keeps the session
     STEP_DEADLINE_MS = 30000,
+    SURVEY_REST = 20, // a slow survey is followed by a pause this many times as long
+    SURVEY_REST_MOST_MS = 60000,
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a stalled process loses the lock
     FAILING_MAX_MS = 5 * 24 * 3600 * 1000,
@@ -27,6 +32,7 @@ enum {
 // In order of priority.
 enum chore_id {
     FOLLOW_FAILOVER,
+    SURVEY,
     RELEASE_STREAM,
     PENDING_ALERTS,
     PRUNE_EVENTS,
@@ -56,6 +62,7 @@ static const struct chore {
     int step_rows;
 } chores[CHORES] = {
     [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0},
+    [SURVEY] = {"surveyed", &sql_survey, 5000, ONE_STEP, 0},
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000},
     [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000},
     [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0},
@@ -71,6 +78,7 @@ static const struct chore {
 struct housekeeper {
     struct db_conn *conn;
     uv_timer_t timer;
+    struct heartbeat heartbeat;
     struct chore_state {
         long age_ms; // the statement's first parameter; 0 if it takes no age
         uint64_t due_ms;
@@ -79,7 +87,7 @@ struct housekeeper {
         bool success_recorded; // in rowbell.housekeeping
     } states[CHORES];
     bool locked, busy;
-    uint64_t lock_at_ms;
+    uint64_t lock_at_ms, step_began_ms;
     enum chore_id running;
     struct closing *closing; // NULL until it closes
 };
@@ -150,17 +158,31 @@ static bool note_progress(const struct chore *chore, struct chore_state *state, 
     return more;
 }
 
+// A survey is slow with many subscriptions, or while an old snapshot keeps delivered jobs in the indexes.
+static void end_survey(struct housekeeper *housekeeper, const struct db_reply *reply) {
+    if (reply) {
+        survey_export(reply->results[0]);
+    } else {
+        survey_withdraw();
+    }
+    uint64_t took_ms = clock_ms() - housekeeper->step_began_ms;
+    uint64_t rest_ms = MIN(took_ms * SURVEY_REST, SURVEY_REST_MOST_MS);
+    housekeeper->states[SURVEY].due_ms = clock_ms() + MAX(rest_ms, chores[SURVEY].every_ms);
+}
+
 static void step_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct housekeeper *housekeeper = arg;
     enum chore_id id = housekeeper->running;
     housekeeper->busy = false;
     bool more = false, failed = !reply && error->code != ERROR_CANCELLED && housekeeper->locked;
-    if (reply) {
+    if (reply && id != SURVEY) {
         more = note_progress(&chores[id], &housekeeper->states[id], reply->results[0]);
     } else if (failed) {
         log_warn("housekeeping_failed", LOG_TEXT("chore", chores[id].name), LOG_TEXT("error", error->text));
     }
-    if (!more) {
+    if (id == SURVEY) {
+        end_survey(housekeeper, reply);
+    } else if (!more) {
         end_run(housekeeper, id);
     }
     if (housekeeper->closing) {
@@ -183,6 +205,7 @@ static void take_step(struct housekeeper *housekeeper, enum chore_id id) {
         values[count++] = after ? after : "0";
     }
     housekeeper->running = id;
+    housekeeper->step_began_ms = clock_ms();
     housekeeper->busy = true;
     db_query(housekeeper->conn, chores[id].statement, count, values, STEP_DEADLINE_MS, step_done, housekeeper);
 }
@@ -218,6 +241,7 @@ static void came_up(void *arg, struct db_conn *conn) {
 static void went_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
     struct housekeeper *housekeeper = arg;
     housekeeper->locked = false;
+    survey_withdraw();
     for (int id = 0; id < CHORES; id++) { // the next holder of the lock reports these
         housekeeper->states[id].success_recorded = false;
         metric_set(METRIC_HOUSEKEEPING_FAILING_SINCE, chores[id].name, NULL, 0);
@@ -245,6 +269,8 @@ struct housekeeper *housekeeper_new(uv_loop_t *loop, const struct housekeeper_op
                                                     .arg = housekeeper,
                                                     .on_up = came_up,
                                                     .on_down = went_down});
+    heartbeat_start(&housekeeper->heartbeat, loop, housekeeper->conn, "rowbell-dispatcher");
+    survey_withdraw();
     return housekeeper;
 }
 
@@ -265,5 +291,6 @@ void housekeeper_close(struct housekeeper *housekeeper, void (*on_closed)(void *
     }
     housekeeper->closing = closing_begin(housekeeper_free, housekeeper, on_closed, arg);
     closing_handle(housekeeper->closing, &housekeeper->timer);
+    heartbeat_close(&housekeeper->heartbeat, housekeeper->closing);
     db_conn_close(housekeeper->conn, closing_done, housekeeper->closing);
 }

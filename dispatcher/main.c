@@ -333,6 +333,9 @@ static void start(struct dispatcher *dispatcher) {
                                                .on_drained = config->once ? on_drained : NULL};
         dispatcher->stream = stream_append_new(loop, &stream);
     }
+    if (!wanted[LANE_SSE] || !config->redis_url) {
+        metric_remove(METRIC_REDIS_CONNECTED);
+    }
     admin_endpoint_on_scrape(dispatcher->process.admin, on_scrape, dispatcher);
     uv_timer_init(loop, &dispatcher->ready_timer);
     dispatcher->ready_timer.data = dispatcher;

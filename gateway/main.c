@@ -251,6 +251,9 @@ int main(int argc, char **argv) {
     if (!process_init(&gateway.process, &gateway_program, argc, argv, &gateway.config)) {
         return gateway.process.exit_status;
     }
+    if (!gateway.config.redis_url) {
+        metric_remove(METRIC_REDIS_CONNECTED);
+    }
     if (!gateway_config_check(&gateway.config, &error) || !start(&gateway, &error)) {
         process_fail(&gateway.process, &error);
     }

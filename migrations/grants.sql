@@ -78,6 +78,12 @@ grant select on sequence rowbell.events_seq_seq to rowbell_operator;
 grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_digest, rowbell.type_matches,
   rowbell.warn_unknown_types, rowbell.text_similarity, rowbell.attempt_code, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
+-- Status and gauges.
+grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;
+grant select on rowbell.processes to rowbell_operator;
+grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
+grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;
+
 -- Index subscriptions. The tables that are indexed are the application's: grant select on them to rowbell_dispatcher.
 grant select on rowbell.published to rowbell_dispatcher;
 grant select, insert, update, delete on rowbell.search, rowbell.index_walks to rowbell_dispatcher;

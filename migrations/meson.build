@@ -21,6 +21,7 @@ migration_files = files(
   '0017_workers.sql',
   '0018_attempt_errors.sql',
   '0019_rows.sql',
+  '0020_processes.sql',
 )
 function_files = files(
   'functions/replace.sql',
@@ -56,7 +57,13 @@ function_files = files(
   'functions/stream_keys.sql',
   'functions/sequences.sql',
   'functions/views.sql',
+  'functions/backlog.sql',
+  'functions/processes.sql',
+  'functions/snapshots.sql',
   'functions/attempts.sql',
+  'functions/doctor_capture.sql',
+  'functions/doctor_delivery.sql',
+  'functions/doctor_system.sql',
   'functions/doctor.sql',
   'functions/closed.sql',
 )

@@ -262,6 +262,7 @@ static void account(struct relay *relay, const struct relay_pass *done) {
         condition_watch_recorded(&relay->conditions);
     }
     if (done->poisoned > 0) {
+        metric_add(METRIC_CONDITIONS_POISONED, NULL, NULL, (double)done->poisoned);
         log_error("job_poisoned", LOG_TEXT("class", "condition"), LOG_INT("jobs", done->poisoned));
     }
 }

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
+#include "common/daemon/heartbeat.h"
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
@@ -31,6 +32,7 @@ struct relay_store_pg {
     struct relay_store_pg_options options;
     struct db_conn *conn;
     struct relay_wake *wake;
+    struct heartbeat heartbeat;
     int special_passes;                // left until pass_simple.sql is used again
     bool sampling;                     // the pass in flight takes a sample
     struct buffer window, skip, aside; // parameters of the operation in flight
@@ -353,6 +355,9 @@ struct relay_store_pg *relay_store_pg_new(uv_loop_t *loop, const struct relay_st
                                         .on_up = on_up,
                                         .on_down = on_down,
                                     });
+    if (!options->once) {
+        heartbeat_start(&store->heartbeat, loop, store->conn, "rowbell-relay");
+    }
     return store;
 }
 
@@ -373,6 +378,7 @@ void relay_store_pg_close(struct relay_store_pg *store) {
     struct closing *closing = closing_begin(store_free, store, NULL, NULL);
     closing_handle(closing, &store->wait_timer);
     closing_handle(closing, &store->gauges_timer);
+    heartbeat_close(&store->heartbeat, closing);
     relay_wake_close(store->wake, closing_done, closing_add(closing));
     db_conn_close(store->conn, closing_done, closing_add(closing));
     closing_done(closing);

@@ -1,5 +1,10 @@
--- The installation at a glance. One row; counts stop at 100,000. Locks: none.
-select st.events_pending, st.events_oldest_age_seconds, st.events_retrying, st.events_poisoned, st.jobs_open,
-       st.jobs_waiting, st.jobs_held, st.jobs_poisoned, st.stream_position,
+-- The installation at a glance. One row; counts are lower bounds from 100,000. Locks: none.
+select greatest(e.oldest_due_seconds::bigint, j.oldest_due_seconds, 0) as oldest_due_seconds, j.failing as subscriptions_failing,
+       e.pending as events_pending, e.oldest_due_seconds as events_oldest_age_seconds, e.retrying as events_retrying,
+       e.poisoned as events_poisoned, j.ready as jobs_open, j.waiting as jobs_waiting, j.held as jobs_held, j.poisoned as jobs_poisoned,
+       (select l.position from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 1) as stream_position,
        (select max(m.version) from rowbell.migrations m) as schema_version
-  from rowbell.status st;
+  from rowbell.event_backlog(100000) e,
+       (select sum(b.ready) as ready, sum(b.waiting) as waiting, sum(b.held) as held, sum(b.poisoned) as poisoned,
+               sum(b.failing) as failing, max(b.oldest_due_seconds) as oldest_due_seconds
+          from rowbell.lane_backlog(100000) b) j;

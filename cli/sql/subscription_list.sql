@@ -1,9 +1,8 @@
--- Every subscription with its open work. Rows: one each, by name; counts stop at 100,000; oldest_seconds: the age of the oldest
--- event that is ready or running. Locks: none.
-select h.name, h.id, h.kind, h.state, h.types, h.scope, h.owner, h.settings ->> 'url' as url, h.jobs_open as open,
-       (select round(extract(epoch from now() - o.occurred_at))::int
-          from (select (select e.occurred_at from rowbell.events e where e.seq = j.event_seq limit 1) as occurred_at
-                  from rowbell.jobs j where j.subscription_id = h.id order by j.event_seq limit 1) o) as oldest_seconds,
-       h.jobs_waiting as waiting, h.jobs_held as held, h.jobs_poisoned as poisoned
-  from rowbell.subscription_health h
- order by h.name;
+-- Every subscription with its health and open work (rowbell.subscription_backlog explains the columns).
+-- Rows: one each, by name; counts are lower bounds once a state has 100,000 jobs. Locks: none.
+select b.name, b.id, b.kind, h.state, b.health, h.types, h.scope, h.owner, h.url, b.ready as open, b.oldest_due_seconds as oldest_seconds,
+       b.waiting, b.held, b.poisoned, b.failing_since, b.next_try_at, b.last_error
+  from rowbell.subscription_backlog(100000) b
+ cross join lateral (select k.state, k.types, k.scope, k.owner, k.settings ->> 'url' as url
+                       from rowbell.subscription_health k where k.id = b.id limit 1) h
+ order by b.name;

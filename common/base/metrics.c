@@ -175,32 +175,49 @@ static void write_head(struct buffer *out, const struct metric *metric) {
     buffer_format(out, "\n# TYPE %s %s\n", metric->name, kinds[metric->kind]);
 }
 
+void metric_write(int id, struct buffer *out) {
+    const struct metric *metric = &registry.table[id];
+    for (const struct series *series = registry.series[id]; series; series = series->hh.next) {
+        if (metric->kind == METRIC_HISTOGRAM) {
+            write_histogram(out, metric->name, series);
+        } else {
+            write_line(out, metric->name, "", series->key, series->value);
+        }
+    }
+}
+
 void metrics_write(struct buffer *out) {
     for (int id = 0; id < registry.count; id++) {
-        const struct metric *metric = &registry.table[id];
-        write_head(out, metric);
-        for (const struct series *series = registry.series[id]; series; series = series->hh.next) {
-            if (metric->kind == METRIC_HISTOGRAM) {
-                write_histogram(out, metric->name, series);
-            } else {
-                write_line(out, metric->name, "", series->key, series->value);
-            }
-        }
+        write_head(out, &registry.table[id]);
+        metric_write(id, out);
     }
     write_head(out,
                &(struct metric){METRIC_GAUGE, "rowbell_build_info", "version", "1, with the version of this build"});
     buffer_text(out, "rowbell_build_info{version=\"" ROWBELL_VERSION "\"} 1\n");
 }
 
+int metric_find(const char *name) {
+    for (int id = 0; id < registry.count; id++) {
+        if (strcmp(registry.table[id].name, name) == 0) {
+            return id;
+        }
+    }
+    return -1;
+}
+
+void metric_remove(int id) {
+    struct series *series;
+    struct series *next;
+    HASH_ITER(hh, registry.series[id], series, next) {
+        HASH_DEL(registry.series[id], series);
+        free(series->buckets);
+        free(series);
+    }
+}
+
 void metrics_free(void) {
     for (int id = 0; id < registry.count; id++) {
-        struct series *series;
-        struct series *next;
-        HASH_ITER(hh, registry.series[id], series, next) {
-            HASH_DEL(registry.series[id], series);
-            free(series->buckets);
-            free(series);
-        }
+        metric_remove(id);
     }
     free(registry.series);
     registry.table = NULL;

@@ -22,5 +22,8 @@ void metric_add(int id, const char *label_1, const char *label_2, double amount)
 void metric_set(int id, const char *label_1, const char *label_2, double value);  // gauges
 void metric_observe(int id, const char *label_1, double seconds);                 // histograms, 1 ms to 60 s
 double metric_value(int id, const char *label_1, const char *label_2);            // 0 when never set; for tests
-void metrics_write(struct buffer *buffer); // the whole registry, plus rowbell_build_info
+void metric_remove(int id);                    // all its series, until one is set again
+int metric_find(const char *name);             // the id, or -1
+void metric_write(int id, struct buffer *out); // its series, without HELP and TYPE
+void metrics_write(struct buffer *buffer);     // the whole registry, plus rowbell_build_info
 void metrics_free(void);

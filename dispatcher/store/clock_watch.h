@@ -9,5 +9,5 @@ struct clock_watch {
 
 // Seconds by which the machine's clock is ahead of the database's; 0 before the first sample.
 double clock_watch_offset_s(const struct clock_watch *watch);
-// An answer has just brought the database's time. Its request was sent at sent_us (monotonic). Returns reported_s.
-double clock_watch_sample(struct clock_watch *watch, int64_t sent_us, int64_t database_us);
+// An answer has just brought the database's time. Its request was sent at sent_us (monotonic).
+void clock_watch_sample(struct clock_watch *watch, int64_t sent_us, int64_t database_us);

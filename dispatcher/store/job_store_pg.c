@@ -20,8 +20,6 @@ enum {
     MOST_PARAMETERS = 3,
 };
 
-static const char application_name[] = "rowbell-dispatcher";
-
 // A request in flight.
 struct call {
     struct job_store_pg *store;
@@ -37,7 +35,6 @@ struct job_store_pg {
     struct round_pg round;
     struct buffer rows; // the items or changes of the answer that is being read
     struct job_hints hints;
-    double named_offset_s; // the clock offset that the session's name shows
 };
 
 // ---- rows to answers
@@ -149,23 +146,12 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
     return db_array_end(text);
 }
 
-// `rowbell doctor` reads a wrong clock from the session's name.
-static void watch_clock(struct job_store_pg *store, int64_t sent_us, const PGresult *job_mode) {
-    double wrong_s = clock_watch_sample(store->options.clock, sent_us, db_int64(job_mode, 0, PQnfields(job_mode) - 1));
-    if (wrong_s != store->named_offset_s) {
-        char name[64];
-        snprintf(name, sizeof name, "%s, clock %+.0f s", application_name, wrong_s);
-        db_query(store->conn, &sql_session_name, DB_VALUES(wrong_s != 0 ? name : application_name), DEADLINE_MS, NULL,
-                 NULL);
-        store->named_offset_s = wrong_s;
-    }
-}
-
 static void read_reply(const struct call *call, const struct db_reply *reply, struct store_answer *answer) {
     struct job_store_pg *store = call->store;
     const struct operation_sql *sql = &operation_table[call->operation];
     if (sql->on_jobs && store->options.clock) {
-        watch_clock(store, call->sent_us, reply->results[0]);
+        const PGresult *job_mode = reply->results[0];
+        clock_watch_sample(store->options.clock, call->sent_us, db_int64(job_mode, 0, PQnfields(job_mode) - 1));
     }
     if (call->operation == STORE_ROUND) {
         answer->round = round_pg_read(&store->round, reply->results + 1);
@@ -237,7 +223,6 @@ static void on_up(void *arg, struct db_conn *conn) {
         store->options.on_up(store->options.arg);
         return;
     }
-    store->named_offset_s = 0;
     db_query(conn, &sql_shard_join, DB_VALUES(DB_INT(store->options.lock_offset), DB_INT(store->owner)), DEADLINE_MS,
              on_joined, store);
 }
@@ -263,7 +248,7 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
                                                               .session = true,
                                                               .writes = true,
                                                               .strict = options->once,
-                                                              .application_name = application_name,
+                                                              .application_name = "rowbell-dispatcher",
                                                               .idle_session_timeout_ms = IDLE_SESSION_MS,
                                                               .keepalive_ms = KEEPALIVE_MS,
                                                               .channels = channels,

@@ -9,6 +9,7 @@
 #include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/daemon/heartbeat.h"
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
@@ -26,6 +27,7 @@ struct source_log {
     struct db_conn *follow;
     struct db_conn *missed;
     struct db_conn *primary; // NULL until needed
+    struct heartbeat heartbeat;
 };
 
 struct pending_read {
@@ -104,6 +106,7 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
                                                    .on_notify = on_notify,
                                                });
     source->missed = connect_for_reads(source, false);
+    heartbeat_start(&source->heartbeat, source->loop, source->follow, "rowbell-gateway");
 }
 
 static bool feed_is_up(void *arg) {
@@ -114,6 +117,7 @@ static bool feed_is_up(void *arg) {
 static void feed_close(void *arg) {
     struct source_log *source = arg;
     struct closing *closing = closing_begin(free, source, NULL, NULL);
+    heartbeat_close(&source->heartbeat, closing);
     db_conn_close(source->follow, closing_done, closing_add(closing));
     db_conn_close(source->missed, closing_done, closing_add(closing));
     db_conn_close(source->primary, closing_done, closing_add(closing));

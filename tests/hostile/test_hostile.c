@@ -195,8 +195,8 @@ START_TEST(a_lock_of_ours_in_other_hands_is_named) {
     snprintf(
         sql, sizeof sql,
         "select count(*) from rowbell.doctor() where problem = 'lock in other hands' and subject = 'pid %d' and detail "
-        "like '%s stops %%%s%%' and remedy like 'select pg_terminate_backend(%d), and ask %s%%'",
-        PQbackendPID(hostile), PQuser(hostile), locks[_i].says, PQbackendPID(hostile), PQuser(hostile));
+        "like '%s stops %%%s%%' and remedy = 'select pg_terminate_backend(%d)'",
+        PQbackendPID(hostile), PQuser(hostile), locks[_i].says, PQbackendPID(hostile));
     ck_assert_int_eq(sql_int(admin, sql), 1);
     PQfinish(hostile);
     PQfinish(dispatcher);

@@ -113,6 +113,11 @@ test_programs += {'publish-integration': {
   'logins': 'short',
 }}
 
+test_programs += {'status-integration': {
+  'sources': files('migrations/test_status.c'),
+  'links': [dispatcher_dependency],
+}}
+
 test_programs += {'bounded_reads-integration': {
   'sources': files('migrations/test_bounded_reads.c'),
   'links': [dispatcher_dependency],

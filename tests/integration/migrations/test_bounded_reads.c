@@ -61,6 +61,28 @@ START_TEST(an_index_reads_by_key_despite_a_partial_index) {
 }
 END_TEST
 
+START_TEST(the_backlog_is_sampled_and_a_large_one_hides_no_small_one) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "insert into rowbell.subscriptions (name, kind, types) "
+                  "select n, 'webhook', '{a.b}' from unnest('{large,small,idle}'::text[]) n;"
+                  "insert into rowbell.events (type_id, fanned_out_at) "
+                  "select 1, case when i <= 5000 then now() end from generate_series(1, 10000) i;"
+                  "insert into rowbell.jobs select 2, generate_series(1, 5000);"
+                  "insert into rowbell.jobs_waiting "
+                  "select 2, i, ('{cancelled,waiting,held,poisoned}'::text[])[1 + i / 5000], now() "
+                  "from generate_series(0, 19999) i;"
+                  "insert into rowbell.jobs values (3, 1);"
+                  "insert into rowbell.jobs_waiting values (3, 20000, 'poisoned')");
+    prepare_planner(conn, _i);
+    assert_reads(conn,
+                 "select string_agg(concat_ws(' ', name, ready, waiting, held, poisoned), ', ' order by id) "
+                 "from rowbell.subscription_backlog(100) where kind = 'webhook'",
+                 "large 100 100 100 100, small 1 0 0 1, idle 0 0 0 0", 600);
+    assert_reads(conn, "select pending from rowbell.event_backlog(100)", "100", 200);
+}
+END_TEST
+
 START_TEST(a_receipt_reads_only_its_own_jobs) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -137,6 +159,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "bounded_reads", 120);
     tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
+    tcase_add_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);
 }

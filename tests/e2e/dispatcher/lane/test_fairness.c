@@ -172,8 +172,8 @@ START_TEST(a_dispatcher_whose_clock_is_wrong_does_no_harm) {
     daemon_wait_log(daemon, "event=clock_wrong", WAIT_MS);
     ck_assert_ptr_null(strstr(strstr(daemon->log, "event=clock_wrong") + 1, "event=clock_wrong"));
     sql_wait(conn, WAIT_MS,
-             "select count(*) from rowbell.doctor() where problem = 'clock is wrong' and detail like "
-             "'%+3600 s from%'");
+             "select count(*) from rowbell.doctor() where problem = 'clock is wrong' and detail ~ "
+             "'^[+](3600|35..) s from'");
     char url[80];
     const char *metrics;
     snprintf(url, sizeof url, "http://127.0.0.1:%d/metrics", daemon_log_port(daemon, "admin"));

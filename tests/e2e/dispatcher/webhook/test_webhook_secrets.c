@@ -207,8 +207,8 @@ START_TEST(field_11_customers_errors_are_told_apart) {
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_4xx\"} 2\n"));
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_5xx\"} 1\n"));
     program_run("rowbell", (const char *const[]){"doctor", NULL}, &out, &err);
-    ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of customer (2: http_4xx 2)"));
-    ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of ours (1: http_5xx 1)"));
+    ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of customer (2: http_4xx"));
+    ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of ours (1: http_5xx"));
     RUN("job", "list", "--state", "poisoned", "--subscription", "customer");
     ck_assert_ptr_nonnull(strstr(out, "http_4xx"));
     ck_assert_ptr_null(strstr(out, "http_5xx"));

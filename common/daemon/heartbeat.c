@@ -1,0 +1,68 @@
+#include "common/daemon/heartbeat.h"
+#include "common/base/clock.h"
+#include "common/base/metrics.h"
+#include "common/base/random.h"
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { TICK_MS = 1000, EVERY_MS = 10000 };
+
+static const struct db_statement sql_heartbeat = {"heartbeat",
+                                                  "select rowbell.heartbeat($1, $2, $3, $4, $5, $6, $7, $8)"};
+
+// The view rowbell.processes reads these.
+static const char *const reported[] = {"rowbell_shards_owned", "rowbell_redis_connected", "rowbell_listen_working"};
+
+// Returns true if something differs from the last heartbeat.
+static bool refresh(struct heartbeat *heartbeat) {
+    struct buffer gauges = {0};
+    for (size_t i = 0; i < sizeof reported / sizeof *reported; i++) {
+        int id = metric_find(reported[i]);
+        if (id >= 0) {
+            metric_write(id, &gauges);
+        }
+    }
+    int backend_pid = db_conn_backend_pid(heartbeat->conn);
+    bool changed = backend_pid != heartbeat->backend_pid || strcmp(buffer_cstr(&gauges), heartbeat->gauges) != 0;
+    heartbeat->backend_pid = backend_pid;
+    snprintf(heartbeat->gauges, sizeof heartbeat->gauges, "%s", buffer_cstr(&gauges));
+    buffer_free(&gauges);
+    return changed;
+}
+
+static void on_sent(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct heartbeat *heartbeat = arg;
+    heartbeat->in_flight = false;
+}
+
+static void on_tick(uv_timer_t *timer) {
+    struct heartbeat *heartbeat = timer->data;
+    if (heartbeat->in_flight || !db_conn_is_up(heartbeat->conn)) {
+        return;
+    }
+    if (!refresh(heartbeat) && clock_ms() < heartbeat->due_ms) {
+        return;
+    }
+    char host[256] = "";
+    gethostname(host, sizeof host - 1);
+    heartbeat->in_flight = true;
+    heartbeat->due_ms = clock_ms() + EVERY_MS;
+    db_query(heartbeat->conn, &sql_heartbeat,
+             DB_VALUES(heartbeat->program, DB_INT(heartbeat->id), host, DB_INT(getpid()), ROWBELL_VERSION,
+                       DB_INT(heartbeat->backend_pid), DB_INT(clock_wall_us()), heartbeat->gauges),
+             0, on_sent, heartbeat);
+}
+
+void heartbeat_start(struct heartbeat *heartbeat, uv_loop_t *loop, struct db_conn *conn, const char *program) {
+    *heartbeat = (struct heartbeat){.conn = conn, .program = program, .id = (int64_t)(random_unit() * 0x1p53)};
+    uv_timer_init(loop, &heartbeat->timer);
+    heartbeat->timer.data = heartbeat;
+    uv_timer_start(&heartbeat->timer, on_tick, TICK_MS, TICK_MS);
+}
+
+void heartbeat_close(struct heartbeat *heartbeat, struct closing *closing) {
+    if (heartbeat->conn) {
+        closing_handle(closing, &heartbeat->timer);
+    }
+}

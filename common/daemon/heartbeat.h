@@ -1,0 +1,24 @@
+// heartbeat: tells the database that this process runs, with its version, clock, shards and the state of Redis and
+// LISTEN. `rowbell status` and `rowbell doctor` read this from rowbell.processes.
+//
+// A heartbeat is sent every 10 s, and within a second of a change or a reconnect. Failures are ignored: the owner of
+// the connection reports them.
+#pragma once
+#include "common/base/closing.h"
+#include "common/db/db_conn.h"
+
+struct heartbeat {
+    uv_timer_t timer;
+    struct db_conn *conn; // NULL until it starts
+    const char *program;
+    int64_t id;
+    bool in_flight;
+    uint64_t due_ms;
+    int backend_pid;  // as last sent
+    char gauges[512]; // as last sent
+};
+
+// Borrows conn and program ("rowbell-relay"). The heartbeat's memory must live until conn has closed.
+void heartbeat_start(struct heartbeat *heartbeat, uv_loop_t *loop, struct db_conn *conn, const char *program);
+// Call before closing the connection. Accepts a zeroed heartbeat that never started.
+void heartbeat_close(struct heartbeat *heartbeat, struct closing *closing);

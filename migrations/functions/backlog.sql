@@ -1,0 +1,122 @@
+-- The backlog as status, doctor and the gauges report it. These functions read at most `most` rows of each state, however large the
+-- tables are. Counts are exact until a state has that many rows, and lower bounds from then on.
+
+-- One row. oldest_due_seconds: the age of the first pending event, or NULL.
+create or replace function rowbell.event_backlog(most int)
+returns table (pending bigint, retrying bigint, poisoned bigint, oldest_due_seconds float8)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+begin atomic
+  select p.events, a.retrying, a.poisoned, extract(epoch from now() - p.oldest)::float8
+    from (select count(*) as events, min(few.occurred_at) as oldest
+            from (select e.occurred_at from rowbell.events e
+                   where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                   limit most) few) p,   -- without ORDER BY, only events_claim can serve this, and it is in order
+         (select count(few.retry_at) as retrying, count(*) - count(few.retry_at) as poisoned
+            from (select s.retry_at from rowbell.events_set_aside s order by s.event_seq limit most) few) a;
+end;
+
+-- Jobs by subscription, state and class of the last attempt. `ready` includes running jobs. first_untried: the lowest event of a
+-- ready job that has had no attempt.
+-- The first rows of a state may all belong to one subscription. So if the limit is reached, the first jobs of every subscription are
+-- read too: an equal share of `most`, and at least 10.
+create or replace function rowbell.job_counts(most int)
+returns table (subscription_id int, state text, class text, jobs bigint, first_untried bigint, first_run_at timestamptz)
+language sql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+begin atomic
+  with by_state as materialized (
+    select f.subscription_id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
+      from ((select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
+                    null::timestamptz as run_at
+               from rowbell.jobs j order by j.subscription_id, j.event_seq limit most)
+            union all
+            (select w.subscription_id, w.state, w.last_class, null, w.run_at
+               from rowbell.jobs_waiting w where w.state = 'waiting' order by w.run_at limit most)
+            union all
+            (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'held' limit most)
+            union all
+            (select w.subscription_id, w.state, w.last_class, null, null from rowbell.jobs_waiting w where w.state = 'poisoned' limit most)) f
+     group by 1, 2, 3
+  ),
+  share as materialized (
+    select greatest(most / greatest(count(*), 1), 10) as jobs from rowbell.subscriptions
+  ),
+  by_subscription as (
+    select s.id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
+      from rowbell.subscriptions s
+     cross join lateral (
+       (select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
+               null::timestamptz as run_at
+          from rowbell.jobs j where j.subscription_id = s.id order by j.event_seq limit (select jobs from share))
+       union all
+       -- A range instead of =, so that jobs_waiting_event cannot supply the order.
+       (select w.subscription_id, w.state, w.last_class, null, w.run_at
+          from rowbell.jobs_waiting w where w.subscription_id between s.id and s.id
+         order by w.subscription_id, w.event_seq limit (select jobs from share))) f
+     where exists (select from by_state b group by b.state having sum(b.jobs) >= most)
+     group by 1, 2, 3
+  )
+  select c.subscription_id, c.state, c.class, max(c.jobs), min(c.first_untried), min(c.first_run_at)
+    from (select * from by_state union all select * from by_subscription) c
+   group by 1, 2, 3;
+end;
+
+-- One row for each subscription.
+--   health              ok, failing, paused or disabled. Failing: its last attempt failed, and it has undelivered jobs.
+--   oldest_due_seconds  the age of the first event that has had no attempt, or how late the first retry is; NULL if nothing is due
+--   next_try_at         of a failing subscription; NULL if all its jobs are poisoned. With ready jobs it is an estimate, because only the
+--                       dispatcher knows when it will probe: at most about 30 s after a failure (dispatcher/lane/health.h).
+--   poisoned_by_class   {"http_4xx": 3}, or NULL
+create or replace function rowbell.subscription_backlog(most int)
+returns table (id int, name text, kind text, health text, ready bigint, waiting bigint, held bigint, poisoned bigint,
+               poisoned_by_class jsonb, oldest_due_seconds bigint, failing_since timestamptz, next_try_at timestamptz, last_error text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off
+begin atomic
+  with counts as materialized (
+    select c.subscription_id,
+           coalesce(sum(c.jobs) filter (where c.state = 'ready'), 0)::bigint as ready,
+           coalesce(sum(c.jobs) filter (where c.state = 'waiting'), 0)::bigint as waiting,
+           coalesce(sum(c.jobs) filter (where c.state = 'held'), 0)::bigint as held,
+           coalesce(sum(c.jobs) filter (where c.state = 'poisoned'), 0)::bigint as poisoned,
+           jsonb_object_agg(coalesce(c.class, 'unknown'), c.jobs) filter (where c.state = 'poisoned') as poisoned_by_class,
+           min(c.first_untried) as first_untried,
+           min(c.first_run_at) filter (where c.state = 'waiting') as first_run_at
+      -- An outer join would be quadratic with wrong statistics.
+      from (select * from rowbell.job_counts(most) union all select s.id, null, null, null, null, null from rowbell.subscriptions s) c
+     group by c.subscription_id
+  )
+  select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
+         extract(epoch from now() - least((select e.occurred_at from rowbell.events e where e.seq = c.first_untried limit 1),
+                                          case when c.first_run_at < now() then c.first_run_at end))::bigint,
+         case when v.health <> 'ok' then h.failing_since end,
+         case when v.health = 'failing' and c.ready + c.waiting > 0 then
+           greatest(now(), h.not_before, case when c.ready > 0 then h.last_failure_at + interval '30 seconds' else c.first_run_at end) end,
+         case when v.health in ('failing', 'disabled') then h.last_error end
+    from counts c
+   cross join lateral (select k.id, k.name, k.kind, k.state from rowbell.subscriptions k where k.id = c.subscription_id limit 1) s
+    left join lateral (select k.failing_since, k.not_before, k.last_failure_at, k.last_error
+                         from rowbell.subscription_state k where k.subscription_id = s.id limit 1) h on true
+   cross join lateral (
+     select case when s.state <> 'active' then s.state
+                 when h.failing_since is not null and c.ready + c.waiting + c.poisoned > 0 then 'failing'
+                 else 'ok' end as health) v;
+end;
+
+-- One row for each kind of subscription in use. `due` (ready jobs) and oldest_due_seconds cover only healthy subscriptions: that is the
+-- work which more dispatchers could do. failing and disabled count subscriptions.
+create or replace function rowbell.lane_backlog(most int)
+returns table (lane text, ready bigint, waiting bigint, held bigint, poisoned bigint, due bigint, oldest_due_seconds bigint,
+               failing bigint, disabled bigint)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select b.kind, sum(b.ready)::bigint, sum(b.waiting)::bigint, sum(b.held)::bigint, sum(b.poisoned)::bigint,
+         coalesce(sum(b.ready) filter (where b.health = 'ok'), 0)::bigint,
+         coalesce(max(b.oldest_due_seconds) filter (where b.health = 'ok'), 0),
+         count(*) filter (where b.health = 'failing'),
+         count(*) filter (where b.health = 'disabled')
+    from rowbell.subscription_backlog(most) b
+   group by b.kind
+   order by b.kind;
+end;

@@ -1,0 +1,120 @@
+-- The checks of rowbell.doctor for published tables.
+
+-- Publications that no longer match their tables, after DDL or a restore.
+create or replace function rowbell.doctor_publications() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select 'table is gone', p.name, 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
+    from rowbell.published_tables() p
+   where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
+  union all
+  select 'not captured', r.relation::regclass::text, format('it has the triggers of %s, whose table is not found: it may be that table, by another name', p.name),
+         rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', r.relation::bigint)))
+    from rowbell.published_tables() p cross join rowbell.published_carriers(p.id) r
+   where p.relation is null and not exists (select from rowbell.published_candidates(p))
+  union all
+  select 'not captured', c.relation::regclass::text, 'its triggers are missing, or those of another installation, as after a dump was restored in part',
+         rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint)))
+    from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
+  union all
+  select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
+         || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.published_columns(p) c
+   where p.relation is not null and c.was is distinct from c.now
+   group by p.*, p.relation
+  union all
+  select distinct 'not captured', t.target::text,
+         case when t.target = p.relation and exists (select from jsonb_object_keys(rowbell.published_parts(p.relation)) k join pg_class c on c.oid = k::oid where c.relkind = 'f')
+                then 'it has a foreign table below, and a statement that reaches it fails'
+              when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t
+   where p.relation is not null and not t.is_there and t.name <> '~rowbell'
+  union all
+  select 'lastval() is not kept', t.target::text, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t
+   where p.relation is not null and not t.is_there and t.name = '~rowbell'
+  union all
+  select 'partitions changed', p.relation::text,
+         concat_ws('; ', 'came: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'create'),
+                         'gone: ' || string_agg(c.name, ', ' order by c.name) filter (where c.op = 'delete')) || ': subscribers were not told of their rows',
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.published_parts_changed(p) c group by p.*, p.relation
+  union all
+  select 'captured as it was', p.relation::text,
+         'a captured column was renamed or has another type, or the table has another name, or a dump was restored', rowbell.publish_command(p)
+    from rowbell.published_tables() p
+   where p.relation is not null and not rowbell.capture_is_current(p)
+     and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
+     and not exists (select from rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t where t.target = p.relation and not t.is_there)
+  union all
+  -- The function remembers how its table was published.
+  select 'not published', r.relation::regclass::text, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',
+         -- If the table that the command names exists, this table was detached from it.
+         case when n.command is null or n.name <> r.relation::regclass::text and exists (select from pg_class c where c.oid::regclass::text = n.name)
+                then format('select rowbell.unpublish(%L)', r.relation::regclass)
+              else format('select rowbell.publish(%L', r.relation::regclass) || n.options end
+    from pg_proc f
+   cross join lateral (
+     select substring(f.proname, '^capture_([0-9]{1,9})_truncate$')::int as id, c.command, replace(substring(c.command, c.pattern), '''''', '''') as name,
+            regexp_replace(c.command, c.pattern, '') as options
+       from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell\.publish\( ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
+   cross join rowbell.published_carriers(n.id) r
+   where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id);
+end;
+
+-- Triggers, keys and settings that make writes fail or go unnoticed.
+create or replace function rowbell.doctor_writes() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select 'triggers of a table that is not published', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
+         format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass)
+    from pg_trigger g join pg_proc f on f.oid = g.tgfoid
+   where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
+     and exists (select from rowbell.published p cross join rowbell.published_candidates(p) where f.proname ~ format('^capture_%s(_|$)', p.id))
+     and not exists (select from rowbell.published p cross join rowbell.published_candidates(p) c cross join rowbell.publish_relations(c.relation) r
+                      where r = g.tgrelid)
+  union all
+  select 'key is not unique', p.relation::regclass::text, array_to_string(k.columns, ', '),
+         format('create unique index concurrently on %s (%s)', p.relation::regclass,
+                (select string_agg(quote_ident(c), ', ') from unnest(k.columns) c))
+    from rowbell.published_tables() p
+   cross join lateral (select array_agg(c.now order by c.now) as columns from rowbell.published_columns(p) c
+                        where c.was = any (p.key) having bool_and(c.now is not null)) k
+   where p.relation is not null and not exists (
+     select from pg_index i where i.indrelid = p.relation and i.indisunique and i.indisvalid and i.indpred is null
+      and (select array_agg(a.attname order by a.attname) from unnest(i.indkey::int2[]) n
+             join pg_attribute a on a.attrelid = i.indrelid and a.attnum = n) = k.columns)
+  union all
+  select 'key may be NULL', p.relation::regclass::text, string_agg(a.attname, ', ' order by a.attname),
+         format('alter table %s %s', p.relation::regclass, string_agg(format('alter %I set not null', a.attname), ', ' order by a.attname))
+    from rowbell.published_tables() p cross join rowbell.published_columns(p) c
+    join pg_attribute a on a.attrelid = p.relation and a.attname = c.now and not a.attnotnull
+   where c.was = any (p.key) group by p.id, p.relation
+  union all
+  select 'follows some changes only', 'follow_ddl', 'it was switched on by an earlier version', 'select rowbell.follow_ddl()'
+   where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')
+     and not exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_drop')
+  union all
+  select 'applied without triggers', r.srrelid::regclass::text, 'logical replication fires no triggers: its changes are not captured',
+         format('select rowbell.unpublish(%L)', r.srrelid::regclass)
+    from pg_subscription_rel r join rowbell.published_tables() p on p.relation = r.srrelid
+  union all
+  select 'role writes without triggers', case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'session_replication_role = replica',
+         'alter ' || case when s.setrole = 0 then format('database %I', current_database())
+                          else format('role %s', s.setrole::regrole) || case when s.setdatabase <> 0 then format(' in database %I', current_database()) else '' end
+                     end || ' reset session_replication_role'
+    from pg_db_role_setting s
+   where s.setdatabase in (0, (select d.oid from pg_database d where d.datname = current_database()))
+     and 'session_replication_role=replica' = any (s.setconfig)
+  union all
+  select 'prepared transactions may fail', 'wake', 'max_prepared_transactions is ' || current_setting('max_prepared_transactions')
+         || ' and writers may NOTIFY', 'select rowbell.set_wake(''poll'')'
+    from rowbell.installation i where i.wake = 'notify' and current_setting('max_prepared_transactions')::int > 0
+  union all
+  select 'sequence is behind', b.sequence::text, format('its next number is %s, and numbers up to %s are in use: inserts fail', b.next, b.highest),
+         'select rowbell.raise_sequences()'
+    from rowbell.sequences_behind() b;
+end;

@@ -1,0 +1,107 @@
+-- The checks of rowbell.doctor for events, jobs and subscriptions.
+-- Applications choose the names of subscriptions, and operators paste remedies into a shell. A constraint limits those names to letters,
+-- digits and ._- so they need no quoting.
+
+-- The command that sends jobs again. A webhook is tested first, so the command changes nothing while the cause remains.
+create or replace function rowbell.requeue_command(name text, kind text, flags text) returns text
+language sql stable set search_path = pg_catalog, pg_temp
+return concat_ws(' ', case when kind = 'webhook' then 'rowbell subscription test ' || name || ' &&' end,
+                 'rowbell requeue jobs --subscription', name, flags);
+
+-- What to do about jobs that their condition poisoned. Requeueing alone would send them although they may not match.
+-- The usual mistake is `$.vip` for `$.vip == true`. It is corrected only if the member has been a boolean, as an earlier delivery shows,
+-- and only if the path has no character that is special inside a shell's single quotes.
+create or replace function rowbell.condition_remedy(subscription int) returns table (remedy text, advice text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select case when c.bare_member then format('rowbell subscription set %s --condition ''%s == true'' && %s', s.name, s.condition, c.requeue)
+              else format('rowbell job list --subscription %s --state poisoned --class condition', s.name) end,
+         format('The condition %s had no result for these events. ', left(s.condition::text, 200))
+         || case when c.bare_member then 'This command skips every event in which that member is not true.'
+                 else format('Correct it with `rowbell subscription set`, and only then run `%s`.', c.requeue) end
+    from rowbell.subscriptions s
+    left join rowbell.subscription_state h on h.subscription_id = s.id
+   cross join lateral (
+     select s.kind = 'webhook' and h.last_success_at is not null and s.condition::text ~ '^[$]([.]"[A-Za-z0-9_]+")+$' as bare_member,
+            rowbell.requeue_command(s.name, null, '--class condition') as requeue) c
+   where s.id = subscription;
+end;
+
+-- Subscriptions whose jobs are not being delivered.
+create or replace function rowbell.doctor_jobs() returns table (problem text, subject text, detail text, remedy text, advice text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  with backlog as materialized (
+    select b.*, 'since ' || date_trunc('second', b.failing_since) || coalesce(', last error: ' || b.last_error, '') as outage
+      from rowbell.subscription_backlog(100000) b
+  )
+  select 'failing', 'subscription ' || b.name,
+         format('%s; %s undelivered, next try at %s', b.outage, b.ready + b.waiting, date_trunc('second', b.next_try_at)),
+         rowbell.requeue_command(b.name, b.kind, '--state waiting'), null
+    from backlog b where b.next_try_at is not null
+  union all
+  select 'backlog', 'jobs of ' || b.name, format('%s s old, %s ready', b.oldest_due_seconds, b.ready), 'rowbell subscription show ' || b.name,
+         case when b.kind = 'worker' then 'Start its workers, or more of them.'
+              else 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.' end
+    from backlog b where b.health = 'ok' and b.oldest_due_seconds > 60
+  union all
+  select 'disabled', 'subscription ' || b.name, coalesce(b.last_error, ''),
+         case when b.kind = 'webhook' then format('rowbell subscription test %s && ', b.name) else '' end || 'rowbell subscription resume ' || b.name,
+         null
+    from backlog b where b.health = 'disabled' and not (select s.condition_aside from rowbell.subscriptions s where s.id = b.id)
+  union all
+  select 'poisoned', 'jobs of ' || b.name, (b.poisoned_by_class ->> 'condition') || ': condition', r.remedy, r.advice
+    from backlog b cross join rowbell.condition_remedy(b.id) r where b.poisoned_by_class ? 'condition'
+  union all
+  select 'poisoned', 'jobs of ' || b.name, c.jobs || ': ' || c.class || coalesce('; failing ' || b.outage, ''),
+         rowbell.requeue_command(b.name, b.kind, '--class ' || substring(nullif(c.class, 'unknown'), '^[a-z0-9_]+$')),
+         case when c.class = 'egress_denied' then
+                'The address is private or reserved. First correct the URL, or add the address to ROWBELL_ALLOW_EGRESS of the dispatchers '
+                'and of this shell.'
+              when c.class = 'http_4xx' and b.last_error ~ '^HTTP 40[13]' then
+                'The receiver refuses the signature or the credentials. First give it the right secret; '
+                '`rowbell subscription rotate-secret` makes a new one or takes the receiver''s.'
+              when c.class in ('http_4xx', 'rejected') then
+                format('These jobs were rejected. First fix the cause that `rowbell attempt list --subscription %s` shows.', b.name)
+              else 'These jobs have used up their attempts.' end
+    from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs);
+end;
+
+-- Events that are not being fanned out.
+create or replace function rowbell.doctor_events() returns table (problem text, subject text, detail text, remedy text, advice text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  with backlog as materialized (select * from rowbell.event_backlog(100000))
+  select 'backlog', 'events', round(b.oldest_due_seconds) || ' s old, ' || b.pending || ' waiting',
+         'sudo journalctl --unit ''rowbell-relay@*'' --lines 50', 'The relays are stopped, blocked or too few. Their logs say which.'
+    from backlog b where b.oldest_due_seconds > 60
+  union all
+  select 'poisoned', 'events', b.poisoned::text, 'rowbell requeue events --all',
+         'First fix the cause, or skip an event with `rowbell event cancel`.' || coalesce(' The first error: ' ||
+           (select e.last_error from rowbell.events e
+             where e.seq = (select a.event_seq from rowbell.events_set_aside a where a.retry_at is null order by a.event_seq limit 1)), '')
+    from backlog b where b.poisoned > 0;
+end;
+
+-- Subscriptions whose configuration needs a decision.
+create or replace function rowbell.doctor_subscriptions() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select 'condition put aside', 'subscription ' || s.name,
+         coalesce(rowbell.condition_problem(s.condition), 'it was too slow') || ': ' || left(s.condition::text, 200),
+         'rowbell subscription show ' || s.name
+    from rowbell.subscriptions s where s.condition_aside
+  union all
+  select 'owner is gone', 'subscription ' || s.name, 'role ' || quote_ident(s.owner) || ' does not exist: only operators may change it',
+         format('select rowbell.set_subscription_owner(%L, current_user)', s.name)
+    from rowbell.subscriptions s where not exists (select from pg_roles r where r.rolname = s.owner)
+  union all
+  select 'index is not read', 'subscription ' || s.name, f.fault, 'rowbell index status ' || s.name
+    from rowbell.subscriptions s cross join rowbell.published_tables() p
+   cross join lateral (
+     select coalesce(rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)),
+                     (select format('the owner of %s, %s, is not trusted', c.what, pg_get_userbyid(c.owner))
+                        from rowbell.index_code(p.relation) as c where not rowbell.index_trusts(c.owner) limit 1)) as fault) f
+   where s.kind = 'index' and f.fault is not null
+     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id);
+end;

@@ -1,0 +1,104 @@
+-- The checks of rowbell.doctor for our processes and the database server.
+
+-- Finds other sessions that hold our advisory locks, which PostgreSQL lets any login take. A session counts as ours if its role has the
+-- privileges of the program that uses the lock. Writers hold the relays' lock for an instant, so each holder is checked twice.
+create or replace function rowbell.foreign_locks() returns table (pid int, holder name, application text, stops text)
+language plpgsql volatile security definer set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_column
+declare
+  looks int := 0;
+  before text[] := '{}';
+  seen text[];
+begin
+  loop
+    seen := array(
+      select distinct concat_ws(' ', l.pid, k.stops)
+        from pg_locks l
+        join (values (1919907683, 0, 255, 2, 'rowbell.jobs', 'delete', 'the assignment of subscriptions to dispatchers'),
+                     (1919907684, 0, 2147483647, 2, 'rowbell.stream_log', 'insert', 'the stream: nothing is appended'),
+                     (1919907685, 0, 0, 2, 'rowbell.subscriptions', 'insert', 'publish, and changes of subscriptions'),
+                     (1919907686, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: sleeping relays only poll'),
+                     (1919907687, 0, 2147483647, 2, 'rowbell.jobs', 'delete', 'the early end of leases of a dispatcher that died'),
+                     (1919907688, 0, 0, 2, 'rowbell.jobs', 'delete', 'housekeeping: nothing is pruned'),
+                     (7499639, 1650814060, 1650814060, 1, 'rowbell.migrations', 'insert', 'rowbell migrate'))
+          as k(classid, from_objid, to_objid, objsubid, relation, privilege, stops)
+          on l.classid = k.classid::oid and l.objid::bigint between k.from_objid and k.to_objid and l.objsubid = k.objsubid
+        join pg_stat_activity a on a.pid = l.pid
+       where l.locktype = 'advisory' and l.granted and l.pid <> pg_backend_pid()
+         and l.database = (select d.oid from pg_database d where d.datname = current_database())
+         and not has_table_privilege(a.usesysid, k.relation, k.privilege));
+    exit when seen = '{}';
+    if looks > 0 then
+      seen := array(select s from unnest(seen) as s where s = any (before));
+      exit;
+    end if;
+    looks := looks + 1;
+    before := seen;
+    perform pg_sleep(0.05);
+  end loop;
+  return query
+    select a.pid, a.usename, coalesce(a.application_name, ''), substr(s, strpos(s, ' ') + 1)
+      from unnest(seen) as s join pg_stat_activity a on a.pid = split_part(s, ' ', 1)::int order by 1, 4;
+end $$;
+
+-- Missing processes, and what the running ones report.
+create or replace function rowbell.doctor_processes() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  with running as materialized (select p.*, format('%s %s on %s', p.program, p.pid, p.host) as name from rowbell.processes p)
+  select 'no process', w.program, 'none is connected', format('sudo systemctl start %s@1', w.program)
+    from (values ('rowbell-relay'), ('rowbell-dispatcher')) w(program)
+   where not exists (select from running r where r.program = w.program)
+     -- A process has no heartbeat in its first second, or if it is of an earlier version. Any login can choose such a name.
+     and not exists (select from pg_stat_activity a
+                      where a.datname = current_database() and starts_with(a.application_name, w.program)
+                        and has_table_privilege(a.usesysid, 'rowbell.jobs', 'insert'))
+  union all
+  select 'not connected', 'Redis', string_agg(r.name, ', ' order by r.name), 'sudo systemctl start redis-server'
+    from running r where not r.redis having count(*) > 0
+  union all
+  select 'clock is wrong', r.name, to_char(r.clock_offset_seconds, 'FMSG999999999990') || ' s from the database''s time',
+         'sudo timedatectl set-ntp true'
+    from running r where abs(r.clock_offset_seconds) > 60
+  union all
+  select 'pooler blocks LISTEN', r.name, 'it only polls for events', 'sudo editor /etc/rowbell/relay.env'
+    from running r where r.pooled and not r.listens
+  union all
+  select 'housekeeping fails', h.chore,
+         format('since %s, %s times, last at %s: %s', date_trunc('second', h.failing_since), h.failures, date_trunc('second', h.failed_at), h.error),
+         'sudo journalctl --unit ''rowbell-dispatcher@*'' --grep housekeeping_failed'
+    from rowbell.housekeeping h;
+end;
+
+-- What other users of the server do to Rowbell.
+create or replace function rowbell.doctor_server() returns table (problem text, subject text, detail text, remedy text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select 'lock in other hands', 'pid ' || f.pid, concat_ws(' ', f.holder, nullif(f.application, ''), 'stops', f.stops),
+         format('select pg_terminate_backend(%s)', f.pid)
+    from rowbell.foreign_locks() f
+  union all
+  select 'notification queue fills up', 'NOTIFY', round(pg_notification_queue_usage()::numeric * 100) || ' % used',
+         'select pid, usename, xact_start from pg_stat_activity order by xact_start limit 5'
+   where pg_notification_queue_usage() > 0.5
+  union all
+  select 'old snapshot', 'pid ' || o.pid,
+         concat_ws(' ', o.holder, nullif(o.application, '')) || ': open at least since ' || date_trunc('second', o.since),
+         format('select pg_terminate_backend(%s)', o.pid)
+    from rowbell.old_snapshots() o where o.since < now() - interval '1 hour'
+  union all
+  select 'old prepared transaction', p.gid, format('%s prepared it at %s', p.owner, date_trunc('second', p.prepared)),
+         format('rollback prepared %L', p.gid)
+    from pg_prepared_xacts p where p.database = current_database() and p.prepared < now() - interval '1 hour'
+  union all
+  select 'inactive replication slot', s.slot::text, 'it holds ' || pg_size_pretty(s.wal_bytes) || ' of WAL',
+         format('select pg_drop_replication_slot(%L)', s.slot)
+    from rowbell.inactive_slots() s where s.wal_bytes > least(pg_size_bytes('1 GB'), pg_size_bytes(current_setting('max_wal_size')))
+  union all
+  -- A busy queue always has dead rows between two runs of autovacuum.
+  select 'bloat', t.relid::regclass::text, format('%s dead and %s live rows, and no vacuum for an hour', t.n_dead_tup, t.n_live_tup),
+         format('vacuum (analyze) %s', t.relid::regclass)
+    from pg_stat_all_tables t
+   where t.schemaname = 'rowbell' and t.n_dead_tup > greatest(t.n_live_tup, 100000)
+     and greatest(t.last_vacuum, t.last_autovacuum, '-infinity') < now() - interval '1 hour';
+end;
