@@ -13,7 +13,7 @@ spec:
         metric: {name: rowbell_events_pending}
         target: {type: AverageValue, averageValue: "5000"}
 ---
-# Dispatchers scale with their requests in flight. More of them cannot reduce the backlog of an endpoint that is down.
+# One dispatcher for every 1,000 due webhooks. The gauge leaves out failing endpoints, because more dispatchers cannot help them.
 apiVersion: autoscaling/v2
 kind: HorizontalPodAutoscaler
 metadata:
@@ -23,10 +23,10 @@ spec:
   minReplicas: 2
   maxReplicas: 8
   metrics:
-    - type: Pods
-      pods:
+    - type: External
+      external:
         metric:
-          name: rowbell_jobs
+          name: rowbell_backlog_due_jobs
           selector:
-            matchLabels: {lane: webhook, state: running}
-        target: {type: AverageValue, averageValue: "100"}
+            matchLabels: {lane: webhook}
+        target: {type: AverageValue, averageValue: "1000"}

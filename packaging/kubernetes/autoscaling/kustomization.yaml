@@ -1,4 +1,4 @@
-# Optional. Needs an adapter that serves Prometheus metrics as pod metrics and external metrics.
+# Optional. Needs an adapter that serves Prometheus metrics as external metrics.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [autoscalers.yaml]
