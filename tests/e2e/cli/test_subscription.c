@@ -24,7 +24,7 @@ START_TEST(test_subscription_life) {
     expect_json("j ->> 'name' = 'plain' and j ->> 'secret' like 'whsec\\_%' and jsonb_typeof(j -> 'id') = 'number'");
 
     expect_status(RUN("subscription", "list"), 0);
-    expect_text(out, "name    id  kind     state   types");
+    expect_text(out, "name    id  kind     state   health  types");
     expect_text(out, "https://example.com/hook");
     expect_status(RUN("subscription", "list", "--json"), 0);
     expect_json("jsonb_array_length(j) = 3 and j -> 0 ->> 'name' = 'orders' and j -> 0 -> 'types' ? 'posts.*' and "

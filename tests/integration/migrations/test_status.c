@@ -38,7 +38,7 @@ START_TEST(only_healthy_subscriptions_have_due_jobs) {
     sql_run(conn, "update rowbell.jobs set attempts = 1"); // a retry is not late because its event is old
     ck_assert_str_eq(sql_text(conn, lane), "1 1 0 0");
     sql_run(conn, "update rowbell.jobs set attempts = 0;"
-                  "insert into rowbell.subscription_state (subscription_id, failing_since) values (2, now())");
+                  "update rowbell.subscription_state set failing_since = now() where subscription_id = 2");
     ck_assert_str_eq(sql_text(conn, lane), "1 0 0 1");
     sql_run(conn, "delete from rowbell.jobs");
     ck_assert_str_eq(sql_text(conn, lane), "0 0 0 0");
@@ -65,7 +65,7 @@ START_TEST(a_remedy_changes_only_a_harmless_condition) {
                   "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
                   "values (2, 1, 'poisoned', 'condition')");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"), list); // vip may never be a boolean
-    sql_run(conn, "insert into rowbell.subscription_state (subscription_id, last_success_at) values (2, now())");
+    sql_run(conn, "update rowbell.subscription_state set last_success_at = now() where subscription_id = 2");
     ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "remedy"), "--condition '$.\"vip\" == true' &&"));
     sql_run(conn, "update rowbell.subscriptions set condition = '$.\"''; reboot; ''\"' where id = 2");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"), list);
