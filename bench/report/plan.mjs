@@ -11,6 +11,7 @@ export const RUNS = {
     worker: { command: 'worker', smoke: '--rounds 1 --jobs 2000' },
     sse_fanout: { command: 'sse_fanout --only one,burst --rounds 3 --seconds 2', smoke: '--rounds 1 --seconds 1 --connections 100' },
     sse_idle: { command: 'sse_idle --rounds 1', smoke: '--connections 1000' },
+    sse_rows: { command: 'sse_rows', smoke: '--rounds 1 --connections 100 --events 1000' },
     long_writer: { command: 'fanout --only long_writer', smoke: '--rounds 1 --backlog 2000' },
     backlog: { command: 'backlog', smoke: '--jobs 5000' },
 
@@ -48,6 +49,7 @@ export const RATIOS = {
     sse_vs_better_sse: { meaning: 'the same ÷ better-sse', peer: 'streams: better-sse' },
     sse_vs_pushpin: { meaning: 'the same ÷ Pushpin', peer: 'streams: Pushpin' },
     sse_idle_kib: { meaning: 'KiB of gateway memory for an idle stream, without the socket' },
+    sse_rows_cpu_many_vs_one: { meaning: 'gateway CPU per event beside 10,000 streams of other rows ÷ beside one' },
     soak_cpu: { max: 1.1, meaning: 'CPU per event, last quarter of the soak ÷ first' },
     soak_p99: { max: 1.1, meaning: 'the same for the p99 of webhooks or streams, whichever grew more' },
     soak_size: { max: 1.1, meaning: 'the same for the size of tables and indexes' },
