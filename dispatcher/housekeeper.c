@@ -39,8 +39,10 @@ enum chore_id {
     PRUNE_ATTEMPTS,
     PRUNE_STREAM,
     PRUNE_ORPHANS,
+    PRUNE_SET_ASIDE,
     DISABLE_FAILING,
     UNBLOCK,
+    ORDER_MARKS,
     BACKLOG,
     LIST_SET_ASIDE,
     CHORES
@@ -69,8 +71,10 @@ static const struct chore {
     [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, WHILE_FULL, 5000},
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000},
     [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000},
+    [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0},
     [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0},
     [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0},
+    [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0},
 };

@@ -52,7 +52,7 @@ static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest
     if (runner->lane && strcmp(lane, runner->name) == 0) {
         lane_on_jobs(runner->lane, shards, lowest, clock_ms());
     } else if (runner->on_stream_jobs && strcmp(lane, lane_name(LANE_SSE)) == 0) {
-        runner->on_stream_jobs(runner->arg);
+        runner->on_stream_jobs(runner->arg, lowest);
     }
 }
 

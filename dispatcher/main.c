@@ -147,10 +147,10 @@ static void on_down(void *arg, const struct error *error, bool first) {
     }
 }
 
-static void on_stream_jobs(void *arg) {
+static void on_stream_jobs(void *arg, int64_t lowest) {
     const struct session *session = arg;
     if (session->dispatcher->stream) {
-        stream_append_wake(session->dispatcher->stream);
+        stream_append_wake(session->dispatcher->stream, lowest);
     }
 }
 

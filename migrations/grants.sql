@@ -49,9 +49,10 @@ grant update (state) on rowbell.subscriptions to rowbell_dispatcher;
 grant select, insert, update, delete on rowbell.jobs, rowbell.jobs_waiting, rowbell.subscription_state to rowbell_dispatcher;
 grant select, insert on rowbell.attempts, rowbell.stream_log to rowbell_dispatcher;
 grant update (timeline, system_identifier) on rowbell.streams to rowbell_dispatcher;
-grant execute on function rowbell.hold_jobs(int), rowbell.event_id(timestamptz, bigint), rowbell.alert(text, text, jsonb) to rowbell_dispatcher;
+grant execute on function rowbell.hold_jobs(int, int), rowbell.event_id(timestamptz, bigint), rowbell.alert(text, text, jsonb) to rowbell_dispatcher;
 grant execute on function rowbell.prune_events(bigint, bigint, int), rowbell.prune_attempts(bigint, int),
   rowbell.prune_stream_log(bigint, int) to rowbell_dispatcher;
+grant execute on function rowbell.prune_set_aside(bigint, int), rowbell.raise_order_marks(int, int) to rowbell_dispatcher;
 grant execute on function rowbell.prune_orphans(int), rowbell.disable_failing(bigint), rowbell.unblock_subjects(text, int),
   rowbell.alert_backlog(bigint, bigint), rowbell.list_set_aside(bigint, int), rowbell.follow_failover(),
   rowbell.alert_pending(int), rowbell.housekeeping_result(text, text) to rowbell_dispatcher;

@@ -22,6 +22,7 @@ migration_files = files(
   '0018_attempt_errors.sql',
   '0019_rows.sql',
   '0020_processes.sql',
+  '0021_bounded_work.sql',
 )
 function_files = files(
   'functions/replace.sql',
@@ -43,6 +44,7 @@ function_files = files(
   'functions/conditions.sql',
   'functions/seal.sql',
   'functions/subscriptions.sql',
+  'functions/ordering.sql',
   'functions/requeue.sql',
   'functions/index_read.sql',
   'functions/index_write.sql',

@@ -26,11 +26,11 @@ enum store_operation {
     STORE_RELEASE_SHARDS, // shards -> shards that were released
     STORE_COUNT_LEASES,   // ids -> ids with count, owner, present: running leases of other processes
     STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
-    STORE_PROMOTE,        // -> ids whose due retries are ready now, more, next_due_ms
+    STORE_PROMOTE,        // due_from -> ids whose due retries are ready now, more, next_due_ms, due_from
     STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after
     STORE_HOLD_RETRIES,   // the same
     STORE_FIND_HELD,      // -> ids of active subscriptions that have held jobs
-    STORE_RELEASE_HELD,   // ids with count -> ids with count, where it is above 0
+    STORE_RELEASE_HELD,   // ids with count and seq -> ids that had some, with count and the seq to continue after
     STORE_ROUND,          // round -> round
     STORE_OPERATIONS,
 };
@@ -130,6 +130,7 @@ struct store_request {
     uint64_t shards;
     const struct store_item *items;
     size_t item_count;
+    int64_t due_from; // from the previous answer
     struct job_round round;
 };
 
@@ -144,6 +145,7 @@ struct store_answer {
     size_t item_count, change_count;
     bool more;           // the statement reached its limit of rows
     int64_t next_due_ms; // until the next retry is due; -1 if none waits
+    int64_t due_from;    // where the next promotion continues; 0 is the start
     struct job_round_result round;
 };
 

@@ -67,6 +67,7 @@ struct lane {
     struct round round;
     struct quarantine quarantine;
     struct absence absences[MOST_ABSENCES];
+    int64_t due_from; // see store_answer
     bool may_have_due_retries;
     struct buffer items; // of the request that is being built
 

@@ -63,6 +63,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     queue->quiet_until_ms = now_ms + change->pause_ms;
     queue->release_ms = now_ms;
     queue->release_credit = 0;
+    queue->release_after = 0;
     queue->hold_ready = queue->hold_retries = (struct hold_scan){0};
     // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
     bool failing = !table->sink->paces_itself && change->failing_ms > FAILING_MS;
@@ -239,9 +240,9 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
         for (size_t i = 0; i < wanting && count < most; i++) {
             struct queue *queue = table->wanting[i];
             if (table->wants[i].granted > 0 && (table->wants[i].holds > 0) == holding) {
-                // An ordered claim must see every earlier job, also those in flight.
-                bool full = queue->version->subscription.ordered || now_ms >= queue->full_claim_ms;
-                int64_t lowest = full ? 0 : queue->claim_from;
+                // An ordered claim must see every earlier job, also those in flight. The store knows where they begin.
+                int64_t from = queue->version->subscription.ordered ? 1 : queue->claim_from;
+                int64_t lowest = now_ms >= queue->full_claim_ms ? 0 : from;
                 ret_claims[count++] = queue_claim(queue, table->wants[i].granted, lowest, INT64_MAX);
             }
         }

@@ -52,6 +52,7 @@ struct queue {
     struct hold_scan hold_ready, hold_retries;
     bool may_have_held;
     int releasing;         // held jobs that the latest request asked for
+    int64_t release_after; // the seq at which the last full step ended
     double release_credit; // held jobs that settings.resume_rate allowed at release_ms
     uint64_t release_ms;
 };

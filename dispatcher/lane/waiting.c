@@ -2,15 +2,17 @@
 // subscription are held, and released when it is active again.
 #include "dispatcher/lane/lane_state.h"
 
+// Rounds use the same session and wait for a step that is running. So steps are small, with pauses between them.
 enum {
-    MOST_RELEASES = 500,  // held jobs of one subscription in one request
+    MOST_RELEASES = 100,  // held jobs of one subscription in one request
     HOLD_FIRST_ROWS = 20, // in the first step of a scan, because thousands of subscriptions may be inactive
-    HOLD_ROWS = 500,      // shared by the scans that continue
-    HOLD_PAUSE_MS = 20,   // between steps; rounds use the same session
+    HOLD_ROWS = 80,       // shared by the scans that continue
+    STEP_PAUSE_MS = 5,
+    RELEASE_PAUSE_MS = 40, // released jobs are sent at once
 };
 
 void waiting_promote(struct lane *lane) {
-    lane_request(lane, (struct store_request){.operation = STORE_PROMOTE});
+    lane_request(lane, (struct store_request){.operation = STORE_PROMOTE, .due_from = lane->due_from});
 }
 
 void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
@@ -20,9 +22,10 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
             queue->may_have_jobs = true; // a NOTIFY brings the lowest seq
         }
     }
+    lane->due_from = answer->due_from;
     lane->may_have_due_retries = answer->item_count > 0 || answer->more;
     if (lane->may_have_due_retries) {
-        lane_schedule(lane, STORE_PROMOTE, answer->more ? 0 : POLL_MS);
+        lane_schedule(lane, STORE_PROMOTE, answer->more ? STEP_PAUSE_MS : POLL_MS);
     }
     if (answer->next_due_ms >= 0) {
         lane_schedule(lane, STORE_PROMOTE, (uint64_t)answer->next_due_ms);
@@ -72,7 +75,7 @@ void waiting_held(struct lane *lane, const struct store_answer *answer) {
         struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
         if (queue) {
             *scan_of(queue, answer->operation) = (struct hold_scan){.after_seq = answer->items[i].seq};
-            lane_schedule(lane, answer->operation, HOLD_PAUSE_MS);
+            lane_schedule(lane, answer->operation, STEP_PAUSE_MS);
         }
     }
 }
@@ -99,7 +102,9 @@ void waiting_release(struct lane *lane) {
             lane_schedule(lane, STORE_RELEASE_HELD, POLL_MS);
         }
         if (queue->releasing > 0) {
-            lane_add_item(lane, (struct store_item){.subscription_id = queue->id, .count = queue->releasing});
+            lane_add_item(lane, (struct store_item){.subscription_id = queue->id,
+                                                    .count = queue->releasing,
+                                                    .seq = queue->release_after});
         }
     }
     lane_request_items(lane, STORE_RELEASE_HELD);
@@ -109,12 +114,17 @@ void waiting_released(struct lane *lane, const struct store_answer *answer) {
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue->releasing > 0) {
             queue->may_have_held = false; // the answer leaves out subscriptions that had none
+            queue->release_after = 0;
         }
     }
     for (size_t i = 0; i < answer->item_count; i++) {
         struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
         if (queue) {
             queue_released(queue, queue->releasing, answer->items[i].count);
+            queue->release_after = queue->may_have_held ? answer->items[i].seq : 0;
+        }
+        if (answer->items[i].count == MOST_RELEASES) {
+            lane_schedule(lane, STORE_RELEASE_HELD, RELEASE_PAUSE_MS);
         }
     }
 }

@@ -5,10 +5,11 @@ with moved as (
    where w.ctid = any(array(
            select l.at
              from rowbell.streams t
-             join rowbell.subscriptions s on s.id = t.subscription_id and s.state = 'active'
             cross join lateral (
               select k.ctid as at from rowbell.jobs_waiting k
-               where k.subscription_id = s.id and k.state || '' = 'held' limit 1000 for update skip locked) l))
+               where k.subscription_id = t.subscription_id and k.state || '' = 'held'
+                 and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)
+               order by k.event_seq limit 1000 for update skip locked) l))
   returning w.subscription_id, w.event_seq, w.attempts
 ),
 ready as (

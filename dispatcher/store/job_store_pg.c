@@ -16,7 +16,7 @@ enum {
     DEADLINE_MS = 10000,
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a process that is frozen for this long loses its shards
-    STEP_ROWS = 500,         // of job_promote.sql
+    STEP_ROWS = 100,         // of job_promote.sql
     MOST_PARAMETERS = 3,
 };
 
@@ -84,6 +84,7 @@ static void add_id(void *rows, int id) {
 
 static void read_promoted(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
     answer->more = db_int(result, row, 0) >= STEP_ROWS;
+    answer->due_from = answer->more ? db_int64(result, row, 4) : 0;
     db_array_each_int(db_text(result, row, 1), add_id, rows);
     answer->item_count = rows->length / sizeof(struct store_item);
     if (db_text(result, row, 3)) {
@@ -93,8 +94,8 @@ static void read_promoted(const PGresult *result, int row, struct store_answer *
 
 // ---- operations
 
-// Three scalars, then arrays. The last five have one element for each item of the request.
-enum parameter { NONE, LOCK_OFFSET, OUR_OWNER, STEP, KINDS, SHARDS, IDS, VERSIONS, COUNTS, OWNERS, SEQS };
+// Four scalars, then arrays. The last five have one element for each item of the request.
+enum parameter { NONE, LOCK_OFFSET, OUR_OWNER, STEP, DUE_FROM, KINDS, SHARDS, IDS, VERSIONS, COUNTS, OWNERS, SEQS };
 
 static const struct operation_sql {
     bool on_jobs; // job_mode.sql runs first
@@ -108,18 +109,20 @@ static const struct operation_sql {
     [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard},
     [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item},
     [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL},
-    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP}, read_promoted},
+    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM}, read_promoted},
     [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item},
     [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item},
     [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item},
-    [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS}, read_item},
+    [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item},
     [STORE_ROUND] = {.on_jobs = true}, // round_pg.c
 };
 
 static const char *write_parameter(struct buffer *text, enum parameter parameter, const struct job_store_pg *store,
                                    const struct store_request *request) {
-    const int64_t scalars[] = {
-        [LOCK_OFFSET] = store->options.lock_offset, [OUR_OWNER] = store->owner, [STEP] = STEP_ROWS};
+    const int64_t scalars[] = {[LOCK_OFFSET] = store->options.lock_offset,
+                               [OUR_OWNER] = store->owner,
+                               [STEP] = STEP_ROWS,
+                               [DUE_FROM] = request->due_from};
     if (parameter < KINDS) {
         buffer_int(text, scalars[parameter]);
         return buffer_cstr(text);

@@ -7,6 +7,9 @@
 //
 // A job that fails alone is set aside and retried alone (after 2 s, doubling to 1 min), while the others continue.
 // Its fifth failure poisons it and appends a `damaged` entry to the log.
+//
+// An append from seq 0 walks over jobs that vacuum cannot remove yet, so such appends get a limited share of the time.
+// The others start at the lowest seq that NOTIFY has named, or where the burst has got to.
 #include "dispatcher/stream/stream_append.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
@@ -24,6 +27,7 @@
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
 #include <stdlib.h>
+#include <sys/param.h>
 
 enum {
     POLL_MS = 200,
@@ -31,7 +35,9 @@ enum {
     DEADLINE_MS = 10000,
     STOP_MS = 5000,
     UNREADY_MS = 15000,
-    BURST_ENTRIES = 100, // after a smaller append, wait for the next NOTIFY
+    BURST_ENTRIES = 100,        // after a smaller append, wait for the next NOTIFY
+    FULL_APPEND_SHARE = 10,     // appends from seq 0 take 1/10 of the time,
+    FULL_APPEND_MOST_MS = 2000, // but are at most this far apart
 };
 static const char lane[] = "sse";
 
@@ -57,6 +63,9 @@ struct stream {
     struct backoff system_backoff, data_backoff;
     uint64_t retry_at_ms;  // after a system fault
     uint64_t faulty_at_ms; // when the faulty are tried again
+    int64_t lowest;        // where the next append starts; INT64_MAX if no job is known
+    uint64_t full_at_ms;   // from then on, it starts at 0
+    uint64_t sent_ms;      // of the latest batch
 };
 
 struct stream_append {
@@ -148,6 +157,7 @@ static bool is_data_fault(const struct error *error) {
 static void system_fault(struct stream *stream, const struct error *error) {
     stream->state = STATE_IDLE;
     stream->woken = true;
+    stream->full_at_ms = 0;
     uint64_t wait_ms =
         db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
     stream->retry_at_ms = clock_ms() + wait_ms;
@@ -201,15 +211,27 @@ static void list_suspects(struct stream *stream) {
     buffer_free(&seqs);
 }
 
+static void plan_next_batch(struct stream *stream, const PGresult *result) {
+    // With --once there may be no NOTIFY, so continue until an append from seq 0 is empty.
+    bool once = stream->appender->options.on_drained != NULL;
+    if (PQntuples(result) >= (once ? 1 : BURST_ENTRIES)) {
+        int64_t last_seq = db_int64(result, PQntuples(result) - 1, 6);
+        stream->woken = true;
+        stream->lowest = MIN(stream->lowest, last_seq);
+    }
+    if (!once && stream->sent_ms >= stream->full_at_ms) {
+        uint64_t took_ms = clock_ms() - stream->sent_ms;
+        stream->full_at_ms = clock_ms() + MIN(took_ms * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
+    }
+}
+
 static void batch_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct stream *stream = arg;
     stream->state = STATE_IDLE;
     if (!error) {
         backoff_reset(&stream->system_backoff);
         appended(stream, reply->results[1]);
-        // With --once there may be no NOTIFY, so continue until an append is empty.
-        int again = stream->appender->options.on_drained ? 1 : BURST_ENTRIES;
-        stream->woken = stream->woken || PQntuples(reply->results[1]) >= again;
+        plan_next_batch(stream, reply->results[1]);
     } else if (is_data_fault(error) && !stream->appender->stopping) {
         log_warn("append_isolating", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text));
         list_suspects(stream);
@@ -276,6 +298,7 @@ static void try_next(struct stream *stream) {
     }
     stream->state = STATE_IDLE;
     stream->woken = true;
+    stream->full_at_ms = 0;
     stream_advance(stream);
 }
 
@@ -329,7 +352,10 @@ static void stream_advance(struct stream *stream) {
     } else if (stream->woken && stream->listed) {
         stream->woken = false;
         stream->state = STATE_APPENDING;
-        send_append(stream, 0, INT64_MAX, &stream->faulty, batch_done);
+        stream->sent_ms = now;
+        int64_t lowest = now >= stream->full_at_ms ? 0 : stream->lowest;
+        stream->lowest = INT64_MAX;
+        send_append(stream, lowest, INT64_MAX, &stream->faulty, batch_done);
     } else if (appender->options.on_drained && is_drained(appender)) {
         appender->options.on_drained(appender->options.arg);
     }
@@ -396,14 +422,15 @@ static void on_timer(uv_timer_t *timer) {
             appender->listing = true;
             db_query(appender->conn, &sql_stream_list, 0, NULL, DEADLINE_MS, streams_listed, appender);
         }
-        stream_append_wake(appender);
+        stream_append_wake(appender, INT64_MAX);
     }
     stop_check(appender);
 }
 
-void stream_append_wake(struct stream_append *appender) {
+void stream_append_wake(struct stream_append *appender, int64_t lowest) {
     for (struct stream *stream = appender->streams; stream; stream = stream->next) {
         stream->woken = stream->woken || stream->listed;
+        stream->lowest = MIN(stream->lowest, lowest);
         stream_advance(stream);
     }
 }

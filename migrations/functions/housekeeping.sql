@@ -18,7 +18,7 @@ end;
 -- and are deleted first. Returns the number deleted and the last seq examined (NULL if the remaining events are too young).
 create or replace function rowbell.prune_events(older_ms bigint, after_seq bigint default 0, most int default 1000)
 returns table (pruned bigint, last_seq bigint)
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_sort = off set jit = off as $$
 #variable_conflict use_variable
 declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
@@ -43,8 +43,7 @@ begin
              select k.at from looked l cross join lateral (
                select v.ctid as at from rowbell.events v where v.ctid = l.at for update skip locked) k
               where l.fanned_out_at < before
-                and (select w.event_seq from rowbell.jobs_waiting w where w.event_seq >= l.seq order by w.event_seq limit 1)
-                    is distinct from l.seq
+                and (select w.event_seq from rowbell.jobs_waiting w where w.event_seq between l.seq and l.seq order by w.event_seq limit 1) is null
                 and not exists (select from unnest(l.fanout) as f(id)
                                  cross join lateral (select from rowbell.jobs j
                                                       where j.subscription_id = f.id and j.event_seq = l.seq limit 1) j)))
@@ -88,9 +87,8 @@ begin atomic
   select count(*) from gone;
 end;
 
--- Deletes orphans and returns their number. These are jobs of a removed subscription, which a relay with an older snapshot can create,
--- and entries of events_set_aside whose event was deleted by hand or fanned out by a relay older than version 6. Such entries would
--- block their subject forever.
+-- Deletes at most `most` ready and `most` waiting jobs of removed subscriptions, and returns their number. A removal leaves running
+-- jobs and most of a large backlog, and a relay with an older snapshot can create more.
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -104,27 +102,42 @@ begin atomic
     union all
     select (select j.subscription_id from rowbell.jobs_waiting j where j.subscription_id > i.id order by j.subscription_id limit 1)
       from waiting_ids i where i.id is not null),
+  removed as materialized (
+    select i.id from (select id from ids union select id from waiting_ids) i
+     where i.id is not null and (select true from rowbell.subscriptions s where s.id = i.id) is null),
   ready as (
     delete from rowbell.jobs j
      where j.ctid = any (array(
-             select o.at from ids i cross join lateral (
-               select k.ctid as at from rowbell.jobs k where k.subscription_id = i.id limit most) o
-              where not exists (select from rowbell.subscriptions s where s.id = i.id)))
+             select o.at from removed i cross join lateral (
+               select k.ctid as at from rowbell.jobs k where k.subscription_id = i.id limit most for update skip locked) o
+              limit most))
     returning 1),
   waiting as (
     delete from rowbell.jobs_waiting j
      where j.ctid = any (array(
-             select o.at from waiting_ids i cross join lateral (
-               select k.ctid as at from rowbell.jobs_waiting k where k.subscription_id = i.id limit most) o
-              where not exists (select from rowbell.subscriptions s where s.id = i.id)))
-    returning 1),
-  set_aside as (
+             select o.at from removed i cross join lateral (
+               select k.ctid as at from rowbell.jobs_waiting k where k.subscription_id = i.id limit most for update skip locked) o
+              limit most))
+    returning 1)
+  select (select count(*) from ready) + (select count(*) from waiting);
+end;
+
+-- Deletes entries of events_set_aside whose event was deleted by hand or fanned out by a relay older than version 6. They would block
+-- their subject forever. Examines at most `most` entries after after_seq. Returns the number deleted and the last seq examined (NULL
+-- at the end).
+create or replace function rowbell.prune_set_aside(after_seq bigint default 0, most int default 1000)
+returns table (pruned bigint, last_seq bigint)
+language sql security definer set search_path = pg_catalog, pg_temp set enable_sort = off
+begin atomic
+  with looked as materialized (
+    select a.ctid as at, a.event_seq from rowbell.events_set_aside a where a.event_seq > after_seq order by a.event_seq limit most),
+  gone as (
     delete from rowbell.events_set_aside a
      where a.ctid = any (array(
-             select b.ctid from rowbell.events_set_aside b
-              where (select e.fanned_out_at is null from rowbell.events e where e.seq = b.event_seq limit 1) is not true limit most))
+             select l.at from looked l
+              where (select e.fanned_out_at is null from rowbell.events e where e.seq = l.event_seq limit 1) is not true))
     returning 1)
-  select (select count(*) from ready) + (select count(*) from waiting) + (select count(*) from set_aside);
+  select (select count(*) from gone), case when count(*) = most then max(l.event_seq) end from looked l;
 end;
 
 -- Repairs events_set_aside. Relays older than schema version 6 set events aside and poison them without updating that table, so newer
@@ -140,7 +153,8 @@ declare
   corrected bigint;
 begin
   update rowbell.events_set_aside a set retry_at = null
-   where a.retry_at < now() - interval '1 minute'
+   where a.ctid = any (array(select o.ctid from rowbell.events_set_aside o
+                              where o.retry_at < now() - interval '1 minute' order by o.retry_at limit 1000))
      and (select e.poisoned_at is not null from rowbell.events e where e.seq = a.event_seq limit 1);
   get diagnostics corrected = row_count;
   with looked as materialized (
@@ -148,7 +162,7 @@ begin
       from rowbell.events e
      where e.seq > after_seq
        and e.seq < coalesce((select c.seq from rowbell.events c
-                              where c.fanned_out_at is null and c.poisoned_at is null and c.retry_at is null
+                              where c.seq > after_seq and c.fanned_out_at is null and c.poisoned_at is null and c.retry_at is null
                               order by c.seq limit 1), 9223372036854775807)
        and exists (select from rowbell.migrations m where m.version = 6 and m.applied_at > now() - interval '30 days')
      order by e.seq limit most),
@@ -186,63 +200,12 @@ begin atomic
   select count(a.done) from alerted a;
 end;
 
--- Releases blocked jobs of ordered subscriptions whose predecessor disappeared without a dispatcher noticing: an event that was set
--- aside and then matched nothing, or a job that was removed by hand. Examines the first open job of at most `most` subjects after
--- after_subject ('SUBSCRIPTION_ID SUBJECT'). Returns the number released, and the last subject examined (NULL at the end).
-create or replace function rowbell.unblock_subjects(after_subject text default '0', most int default 500)
-returns table (released bigint, last_subject text)
-language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off
-begin atomic
-  with recursive subjects (nth, subscription_id, subject) as (
-    select 0, split_part(after_subject, ' ', 1)::int, substr(after_subject, strpos(after_subject, ' ') + 1)
-    union all
-    select s.nth + 1, n.subscription_id, n.subject
-      from subjects s
-     cross join lateral (
-       select k.subscription_id, k.subject from rowbell.jobs_waiting k
-        where (k.subscription_id, k.subject) > (s.subscription_id, s.subject) and k.subject is not null
-        order by k.subscription_id, k.subject limit 1) n
-     where s.nth < most),
-  heads as materialized (
-    select h.at, s.subscription_id, s.subject, h.event_seq
-      from subjects s
-     cross join lateral (
-       select k.ctid as at, k.event_seq, k.blocked from rowbell.jobs_waiting k
-        where (k.subscription_id, k.subject) >= (s.subscription_id, s.subject) and k.subject is not null
-          and k.subscription_id = s.subscription_id and k.subject <= s.subject and k.state <> 'cancelled'
-        order by k.subject, k.event_seq limit 1) h
-     where s.nth > 0 and h.blocked),
-  -- The lowest 1,000 ready or running jobs of each subscription. A head above them waits: it would not be claimed yet anyway.
-  fronts as materialized (
-    select i.id, f.*
-      from (select distinct h.subscription_id as id from heads h) i
-     cross join lateral (
-       select array_agg(j.subject order by j.event_seq) as subjects, array_agg(j.event_seq order by j.event_seq) as seqs
-         from (select k.event_seq, (select e.subject from rowbell.events e where e.seq = k.event_seq limit 1) as subject
-                 from rowbell.jobs k where k.subscription_id = i.id order by k.event_seq limit 1000) j) f),
-  free as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
-             select l.at from heads h join fronts f on f.id = h.subscription_id
-              cross join lateral (
-                select k.ctid as at from rowbell.jobs_waiting k
-                 where k.ctid = h.at and k.blocked
-                   and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
-                                           (select min(a.event_seq + 0) from rowbell.events_set_aside a where a.subject = h.subject))
-                   for update skip locked) l))
-    returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
-  ready as (
-    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select f.subscription_id, f.event_seq, f.attempts, f.uncounted from free f on conflict do nothing)
-  select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
-end;
-select rowbell.replace_function('rowbell.unblock_subjects(int)', 'rowbell.unblock_subjects(text, int)');
-
--- Raises an alert if events wait too long for a relay, or ready jobs for a dispatcher. Earlier alerts in rowbell.events limit it to one
+-- Raises an alert if events wait too long for a relay, or ready jobs for a dispatcher. There is at most one alert
 -- per hour and cause. Returns the number of alerts.
 create or replace function rowbell.alert_backlog(events_ms bigint default 60000, jobs_ms bigint default 600000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
+  delete from rowbell.backlog_alerts a where a.alerted_at < now() - interval '1 hour';
   with recursive ids as (
     (select j.subscription_id as id from rowbell.jobs j order by j.subscription_id limit 1)
     union all
@@ -262,12 +225,11 @@ begin atomic
        select (select e.occurred_at from rowbell.events e where e.seq = j.event_seq limit 1) as occurred_at
          from rowbell.jobs j where j.subscription_id = s.id order by j.event_seq limit 1) o
      where o.occurred_at < now() - jobs_ms * interval '1 millisecond' and h.failing_since is null),
+  noted as (
+    insert into rowbell.backlog_alerts (subject) select l.subject from late l on conflict do nothing returning subject),
   alerted as (
     select rowbell.alert('rowbell.backlog', l.subject, jsonb_build_object('what', l.subject, 'oldest_seconds', l.seconds))::text as done
       from late l
-     where not exists (select from rowbell.events e join rowbell.event_types t on t.id = e.type_id
-                        where t.type = 'rowbell.backlog' and e.subject = l.subject
-                          and e.seq > (select max(n.seq) - 1000000 from rowbell.events n)
-                          and e.occurred_at > now() - interval '1 hour'))
+     where l.subject = any (array(select n.subject from noted n)))
   select count(a.done) from alerted a;
 end;

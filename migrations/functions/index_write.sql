@@ -42,8 +42,9 @@ begin
     from (select distinct hashtextextended(p.name || '/' || k, s.id) as id from unnest(keys) as k order by 1) as l;
   return query execute format(
     'with found as materialized (%s), '
-    'gone as (delete from rowbell.search d using found f '
-    '          where f.document is null and d.subscription_id = $3 and d.name = $4 and d.key = f.key), '
+    'gone as (delete from rowbell.search d where d.ctid = any (array('
+    '           select (select o.ctid from rowbell.search o where o.subscription_id = $3 and o.name = $4 and o.key = f.key) '
+    '             from found f where f.document is null))), '
     'written as (insert into rowbell.search as d (subscription_id, name, key, scope, document, content, event_seq) '
     'select $3, $4, f.key, f.scope, f.document, rowbell.search_vector($5, f.document, $6), q.seq '
     '  from found f join (select u.key, max(u.seq) as seq from unnest($8, $7) as u(key, seq) group by u.key) q on q.key = f.key '
@@ -183,6 +184,7 @@ declare
   usable  text[];
   refused text[];
   more    boolean;
+  examined text[];   -- a sweep also passes over documents that are current
 begin
   w := rowbell.index_walk_open(subscription, event, name);
   if w.phase in ('done', 'waiting') then
@@ -192,20 +194,24 @@ begin
   select * into p from rowbell.published_tables() o where o.name = index_walk_step.name;
   if w.phase = 'rows' then
     keys := rowbell.index_next_keys(s, p, w.after_key, "limit");
+    examined := keys;
   else
-    keys := array(select d.key from rowbell.search d
-                   where d.subscription_id = subscription and d.name = index_walk_step.name and d.event_seq < w.mark
-                     and (w.after_key is null or d.key > w.after_key) order by d.key limit "limit");
+    select coalesce(array_agg(o.key order by o.key), '{}'), array_agg(o.key order by o.key) filter (where o.event_seq < w.mark)
+      into examined, keys
+      from (select d.key, d.event_seq from rowbell.search d
+             where d.subscription_id = subscription and d.name = index_walk_step.name
+               and d.key >= coalesce(w.after_key, '') and d.key is distinct from w.after_key
+             order by d.key limit "limit") o;
   end if;
   usable := array(select k from unnest(keys) as k where octet_length(k) <= 1024);
   if cardinality(usable) > 0 then
     refused := array(select left(r.key || ': ' || r.problem, 500)
                        from rowbell.index_write_rows(s, p, usable, array_fill(w.mark, array[cardinality(usable)])) as r);
   end if;
-  more := cardinality(keys) = "limit";
+  more := cardinality(examined) = "limit";
   return rowbell.index_walk_save(subscription, name, w.mark,
                                  case when more then w.phase when w.phase = 'rows' then 'sweep' else 'done' end,
-                                 case when more then keys[cardinality(keys)] end,
+                                 case when more then examined[cardinality(examined)] end,
                                  case w.phase when 'rows' then cardinality(keys) else 0 end,
                                  case w.phase when 'rows' then coalesce(refused, '{}') else '{}' end);
 exception when insufficient_privilege or undefined_column then

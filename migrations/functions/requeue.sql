@@ -10,29 +10,31 @@ drop function if exists rowbell.job_is_requeuable(rowbell.jobs_waiting, rowbell.
 create or replace function rowbell.requeue_events(ids bigint[] default null, since timestamptz default null,
                                                  until timestamptz default null, dry_run boolean default false,
                                                  most int default null)
-returns bigint language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+returns bigint language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
+  selected    tid[];
   found_count bigint;
 begin
+  selected := array(
+    select e.at
+      from (select distinct u as seq
+              from unnest(coalesce(ids, array(select a.event_seq from rowbell.events_set_aside a where a.retry_at is null))) u
+             order by u) s
+     cross join lateral (select v.ctid as at, v.poisoned_at, v.fanned_out_at from rowbell.events v where v.seq = s.seq limit 1) e
+     where e.fanned_out_at is null and e.poisoned_at >= coalesce(since, '-infinity') and e.poisoned_at < coalesce(until, 'infinity')
+     order by s.seq limit case when dry_run then null else most end);
   if dry_run then
-    select count(*) into found_count
-      from rowbell.events_set_aside a join rowbell.events e on e.seq = a.event_seq
-     where a.retry_at is null and e.poisoned_at is not null and e.fanned_out_at is null and (ids is null or e.seq = any (ids))
-       and (since is null or e.poisoned_at >= since) and (until is null or e.poisoned_at < until);
-  else
-    with requeued as (
-      update rowbell.events e set poisoned_at = null, fanout_attempts = 0, retry_at = now()
-       where e.ctid = any (array(
-               select c.ctid from rowbell.events_set_aside a join rowbell.events c on c.seq = a.event_seq
-                where a.retry_at is null and c.poisoned_at is not null and c.fanned_out_at is null
-                  and (ids is null or c.seq = any (ids))
-                  and (since is null or c.poisoned_at >= since) and (until is null or c.poisoned_at < until)
-                order by c.seq limit most for update of c skip locked))
-         and e.poisoned_at is not null
-      returning e.seq)
-    update rowbell.events_set_aside a set retry_at = now() from requeued r where a.event_seq = r.seq;
-    get diagnostics found_count = row_count;
+    return cardinality(selected);
   end if;
+  with requeued as (
+    update rowbell.events e set poisoned_at = null, fanout_attempts = 0, retry_at = now()
+     where e.ctid = any (array(select c.ctid from rowbell.events c where c.ctid = any (selected) for update skip locked))
+       and e.poisoned_at is not null and e.fanned_out_at is null
+    returning e.seq, e.subject)
+  insert into rowbell.events_set_aside (event_seq, subject, retry_at) select r.seq, r.subject, now() from requeued r
+  on conflict (event_seq) do update set retry_at = excluded.retry_at;
+  get diagnostics found_count = row_count;
   return found_count;
 end $$;
 
@@ -84,7 +86,8 @@ begin
   for target in
       select * from rowbell.subscriptions s
        where s.id between greatest(only_id, after_id, 0) and coalesce(only_id, 2147483647) and rowbell.may_manage(caller, s.owner)
-         and (ids is null or s.id = any (array(select distinct w.subscription_id from rowbell.jobs_waiting w where w.event_seq = any (ids))))
+         and (ids is null or only_id is not null
+              or s.id = any (array(select distinct w.subscription_id from rowbell.jobs_waiting w where w.event_seq = any (ids))))
        order by s.id loop
     after_seq := case when target.id = after_id then (arguments #>> '{after,1}')::bigint else 0 end;
     loop
@@ -193,6 +196,7 @@ begin
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
     return to_jsonb('open'::text);
   end if;
+  perform rowbell.lower_order_mark(target, seq);
   -- The lock on the event's row makes concurrent retries create one job.
   perform from rowbell.events e where e.seq = seq and target.id = any (e.fanout) for no key update;
   if not found then
@@ -450,6 +454,7 @@ returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   queued bigint;
 begin
+  perform rowbell.lower_order_mark(target, seqs[1]);
   -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second one (G3).
   perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
   with chosen as materialized (

@@ -8,14 +8,16 @@ language sql volatile
 begin atomic
   select v.sequence, v.next, v.highest
     from (select 'rowbell.events_seq_seq'::regclass, q.last_value + q.is_called::int,
-                 greatest((select max(e.seq) from rowbell.events e), (select max(a.event_seq) from rowbell.attempts a),
+                 greatest((select e.seq from rowbell.events e order by e.seq desc limit 1),
+                          (select a.event_seq from rowbell.attempts a order by a.event_seq desc limit 1),
                           (select max(few.event_seq) from (select l.event_seq from rowbell.stream_log l where l.stream_id = 1
                                                             order by l.position desc limit 1000) few))
             from rowbell.events_seq_seq q
           union all
           select 'rowbell.event_types_id_seq', q.last_value + q.is_called::int, (select max(t.id) from rowbell.event_types t) from rowbell.event_types_id_seq q
           union all
-          select 'rowbell.subscriptions_id_seq', q.last_value + q.is_called::int, (select max(s.id) from rowbell.subscriptions s) from rowbell.subscriptions_id_seq q
+          select 'rowbell.subscriptions_id_seq', q.last_value + q.is_called::int, (select s.id from rowbell.subscriptions s order by s.id desc limit 1)
+            from rowbell.subscriptions_id_seq q
           union all
           select 'rowbell.published_id_seq', q.last_value + q.is_called::int, (select max(p.id) from rowbell.published p) from rowbell.published_id_seq q
           union all

@@ -423,7 +423,7 @@ begin
 end $$;
 
 create or replace function rowbell.remove_subscription_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   found_row constant rowbell.subscriptions := rowbell.subscription_find(caller, arguments ->> 'name', true);
 begin
@@ -442,12 +442,14 @@ begin
   -- A walk locks its own row first and the subscription later. The same order here avoids a deadlock.
   delete from rowbell.index_walks w where w.subscription_id = found_row.id;
   delete from rowbell.subscriptions s where s.id = found_row.id;
-  -- Running jobs are deleted when their attempt ends, or later as orphans. Deleting them here would block the dispatcher, which
-  -- finishes them in one batch with other subscriptions' jobs.
+  -- Jobs come last, and nothing waits for one: a round locks jobs first and subscription_state later. Claimed jobs are left to the
+  -- round that ends them. rowbell.prune_orphans deletes what remains.
   delete from rowbell.jobs j
-   where j.ctid = any (array(select k.ctid from rowbell.jobs k
-                              where k.subscription_id = found_row.id and (k.lease_until is null or k.lease_until < now()) for update skip locked));
-  delete from rowbell.jobs_waiting j where j.subscription_id = found_row.id;
+   where j.ctid = any (array(select k.ctid from rowbell.jobs k where k.subscription_id = found_row.id and k.lease_until is null
+                              order by k.event_seq limit 1000 for update skip locked));
+  delete from rowbell.jobs_waiting w
+   where w.ctid = any (array(select k.ctid from rowbell.jobs_waiting k where k.subscription_id = found_row.id
+                              limit 1000 for update skip locked));
   return to_jsonb(true);
 end $$;
 
@@ -483,6 +485,9 @@ begin
     -- Restarts the period after which a failing subscription is disabled.
     update rowbell.subscription_state h set failing_since = null, not_before = null
      where h.subscription_id = changed.id and changed.kind <> 'worker';   -- a worker may have locked the row
+    if changed.state <> 'active' and changed.settings ->> 'resume_rate' is not null then
+      perform rowbell.hold_jobs(changed.id, null);   -- jobs that the pause has not held yet would ignore the rate
+    end if;
     if changed.kind = 'sse' then
       with released as (
         delete from rowbell.jobs_waiting w where w.subscription_id = changed.id and w.state = 'held' returning w.*)
@@ -496,16 +501,16 @@ begin
   return to_jsonb(true);
 end $$;
 
--- Holds the first 1,000 jobs that are not running. Dispatchers hold the rest in steps; claims skip an inactive subscription anyway.
-create or replace function rowbell.hold_jobs(subscription int) returns bigint
+-- Holds the first `most` (NULL: all) unclaimed jobs. Dispatchers hold the rest in steps; claims skip an inactive subscription anyway.
+create or replace function rowbell.hold_jobs(subscription int, most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off
 begin atomic
   with taken as (
     delete from rowbell.jobs j
      where j.ctid = any (array(
              select k.ctid from rowbell.jobs k
-              where k.subscription_id = subscription and (k.lease_until is null or k.lease_until < now())
-              order by k.event_seq limit 1000 for update skip locked))
+              where k.subscription_id = subscription and k.lease_until is null
+              order by k.event_seq limit most for update skip locked))
     returning j.*),
   held as (
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
@@ -515,3 +520,4 @@ begin atomic
       on conflict do nothing returning 1)
   select count(*) from held;
 end;
+select rowbell.replace_function('rowbell.hold_jobs(int)', 'rowbell.hold_jobs(int, int)');

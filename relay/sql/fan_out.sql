@@ -12,7 +12,8 @@ wanting as materialized (
          s.condition_aside or ($3::text[] <> '{}' and s.condition is not null
                                and rowbell.condition_key(s.id, s.condition) = any ($3::text[])) as aside
     from matched m cross join unnest(m.special) as u(subscription_id)
-    join rowbell.subscriptions s on s.id = u.subscription_id
+   cross join lateral (select x.id, x.kind, x.state, x."coalesce", x.condition, x.condition_aside, x.ordered
+                         from rowbell.subscriptions x where x.id = u.subscription_id offset 0) s
 ),
 examined as materialized (
   -- The input of conditions and coalescing.
@@ -89,7 +90,8 @@ alerted as (
   select rowbell.alert('rowbell.job.poisoned', 'subscription/' || s.name,
                        jsonb_build_object('subscription', s.name, 'jobs', count(*), 'class', 'condition',
                                           'seqs', to_jsonb((array_agg(a.seq order by a.seq))[1:20])))::text as done
-    from fanned_special a join rowbell.subscriptions s on s.id = a.subscription_id
+    from fanned_special a
+   cross join lateral (select x.name, x.condition_aside from rowbell.subscriptions x where x.id = a.subscription_id offset 0) s
    where a.outcome = 'poisoned' and not s.condition_aside
      and not exists (select from claimed c join rowbell.event_types t on t.id = c.type_id
                       where c.seq = a.seq and starts_with(t.type, 'rowbell.'))

@@ -20,8 +20,9 @@ matched as materialized (
             array_agg(b.lane) filter (where b.simple) as lanes,
             array_agg(b.id) filter (where not b.simple) as special,
             coalesce(bool_and(b.simple), true) as all_simple
-       from (select r.subscription_id from rowbell.routes r
-              where r.type_id = d.type_id and (r.scope is null or r.scope = split_part(d.scope, chr(31), 1))
+       from (select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope is null
+             union all   -- with OR, the scan would read the routes of all tenants
+             select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope = split_part(d.scope, chr(31), 1)
              union all
              select r.subscription_id from rowbell.routes r
               where r.type_id = d.type_id and r.scope is not null and d.scope = '*') w

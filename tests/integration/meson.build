@@ -118,11 +118,6 @@ test_programs += {'status-integration': {
   'links': [dispatcher_dependency],
 }}
 
-test_programs += {'bounded_reads-integration': {
-  'sources': files('migrations/test_bounded_reads.c'),
-  'links': [dispatcher_dependency],
-}}
-
 test_programs += {'schema_moves-integration': {
   'sources': files('migrations/test_schema_moves.c'),
   'suites': ['capture', 'guest'],
@@ -145,10 +140,18 @@ test_programs += {'fixture-integration': {
   'sources': files('test_fixture.c'),
 }}
 
-test_programs += {'plans-integration': {
-  'sources': files('test_plans.c'),
-  'links': [relay_dependency, dispatcher_dependency, gateway],
-  'suites': ['relay', 'dispatcher'],
+test_programs += {'work-integration': {
+  'sources': files(
+    'work/main.c',
+    'work/world.c',
+    'work/test_functions.c',
+    'work/test_locks.c',
+    'work/test_order_mark.c',
+    'work/test_statements.c',
+  ),
+  'links': [relay_dependency, dispatcher_dependency, gateway,
+            declare_dependency(compile_args: '-DSANITIZED=' + (get_option('b_sanitize') == 'none' ? '0' : '1'))],
+  'shares': 2,
 }}
 
 test_programs += {'rules-integration': {

@@ -9,4 +9,4 @@ with recursive held as (
     from held h
    where h.id is not null
 )
-select h.id from held h join rowbell.subscriptions s on s.id = h.id and s.state = 'active';
+select h.id from held h where (select s.state = 'active' from rowbell.subscriptions s where s.id = h.id);

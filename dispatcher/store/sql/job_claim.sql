@@ -11,7 +11,7 @@
 with wanted as materialized (
   select w.id, w.slots, w.lowest, w.highest, w.place
     from unnest($1::int[], $2::int[], $4::bigint[], $5::bigint[]) with ordinality w(id, slots, lowest, highest, place)
-   where exists (select from rowbell.subscriptions s where s.id = w.id and s.state = 'active')
+   where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)
 ),
 found as materialized (
   select w.id as subscription_id, w.place, l.event_seq, l.at, l.lease_token, l.expired

@@ -23,6 +23,7 @@ fitting as materialized (
   select b.* from judged_bytes b where b.fits
 ),
 -- A row that changed between the snapshot and its lock is in found and not here: what follows reads this one only.
+-- An application's open transaction may have removed, held or cancelled a job. Such a row has an xmax, and is skipped if it is locked.
 claimed as (
   update rowbell.jobs j
      set lease_until = now() + ($3::bigint[])[array_position($1::int[], j.subscription_id)] * interval '1 millisecond',
@@ -33,6 +34,7 @@ claimed as (
          lost_alone = j.lost_alone + (j.lease_until is not null and j.lease_token % 2 = 1)::int
    where j.ctid = any(array(select f.at from fitting f))
      and (j.lease_until is null or j.lease_until < now())
+     and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone
 ),
 noted as (

@@ -2,16 +2,19 @@
 -- of its subject is open. Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
 -- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned block
 -- their own subject only.
+-- A claim starts at the order mark (migrations/functions/ordering.sql) unless its lowest seq is 0.
 -- Parameters and rows as job_claim.sql; locks: the rows it moves or claims; of each subscription the lowest 500 are looked at. Index: jobs_pkey, events_claim,
 -- events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
 with wanted as materialized (
-  select w.id, w.slots, w.lowest, w.highest, w.place
+  select w.id, w.slots, w.lowest, w.highest, w.place,
+         coalesce((select h.order_mark from rowbell.subscription_state h where h.subscription_id = w.id), 0) as mark
     from unnest($1::int[], $2::int[], $4::bigint[], $5::bigint[]) with ordinality w(id, slots, lowest, highest, place)
-   where exists (select from rowbell.subscriptions s where s.id = w.id and s.state = 'active')
+   where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)
 ),
 bound as materialized (
   select coalesce((select v.seq from rowbell.events v
                     where v.fanned_out_at is null and v.poisoned_at is null and v.retry_at is null
+                      and v.seq >= (select min(w.mark) from wanted w)
                     order by v.seq limit 1), 9223372036854775807) as seq
 ),
 seen as materialized (
@@ -23,7 +26,7 @@ seen as materialized (
             (select e.subject from rowbell.events e where e.seq = j.event_seq) as subject
        from rowbell.jobs j
       where j.subscription_id = w.id
-        and j.event_seq between w.lowest and least(w.highest, b.seq - 1)
+        and j.event_seq between case when w.lowest > 0 then greatest(w.lowest, w.mark) else 0 end and least(w.highest, b.seq - 1)
       order by j.event_seq
       limit 500) l
 ),
@@ -48,6 +51,7 @@ found as materialized (
 parked as (
   delete from rowbell.jobs j
    where j.ctid = any(array(select g.at from judged g where g.free and g.behind))
+     and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning j.subscription_id, j.event_seq, j.attempts, j.uncounted
 ),
 blocked as (

@@ -51,17 +51,18 @@ news as materialized (
          max(coalesce(d.error, 'HTTP ' || d.status)) filter (where d.fate <> 'delivered' or d.error is not null) as last_error
     from done d
    group by d.subscription_id
-  having exists (select from rowbell.subscriptions s where s.id = d.subscription_id)
+  having (select true from rowbell.subscriptions s where s.id = d.subscription_id)
      and (not bool_and(d.fate = 'delivered')
-          or not exists (select from rowbell.subscription_state k
+          or (select true from rowbell.subscription_state k
                           where k.subscription_id = d.subscription_id and k.failing_since is null
-                            and k.last_success_at >= now() - interval '1 second'))
+                            and k.last_success_at >= now() - interval '1 second') is null)
 ),
 first_news as (
   insert into rowbell.subscription_state (subscription_id, not_before, failing_since, last_success_at, last_failure_at, last_error)
   select n.subscription_id, n.not_before, n.failing_since, n.last_success_at, n.last_failure_at, n.last_error
     from news n
-   where not exists (select from rowbell.subscription_state k where k.subscription_id = n.subscription_id)
+   where (select true from rowbell.subscription_state k where k.subscription_id = n.subscription_id) is null
+     and (select true from rowbell.subscriptions s where s.id = n.subscription_id for key share skip locked)   -- the foreign key's lock
   on conflict (subscription_id) do nothing
 ),
 health as (
@@ -73,7 +74,7 @@ health as (
          last_failure_at = coalesce(n.last_failure_at, h.last_failure_at),
          last_error = coalesce(n.last_error, h.last_error)
     from news n
-   where h.subscription_id = n.subscription_id
+   where h.subscription_id + 0 = n.subscription_id   -- so that only the TID scan can find the rows
      and h.ctid = any(array(
            select l.at
              from news w

@@ -1,12 +1,13 @@
 -- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may. Those of a subscription that is not
 -- active are held, so the next call does not read them again.
--- Parameters: $1 int the most to move (a parameter, since a statement without any is never planned again).
+-- Parameters: $1 int the most to move, $2 bigint the due time to continue at, in microseconds since 1970 (0: the start).
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
--- next one is due (NULL: none waits). Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
+-- next one is due (NULL: none waits), the last due time.
+-- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with due as materialized (
-  select k.ctid as at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
+  select k.ctid as at, k.run_at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
     from rowbell.jobs_waiting k
-   where k.state = 'waiting' and k.run_at <= now()
+   where k.state = 'waiting' and k.run_at between timestamptz 'epoch' + $2::bigint * interval '1 microsecond' and now()
    order by k.run_at
    limit $1::int
      for update of k skip locked
@@ -23,6 +24,8 @@ moved as (
 ready as (
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
   select m.subscription_id, m.event_seq, m.attempts, m.uncounted from moved m
+   -- ON CONFLICT would wait for a transaction that has changed the existing job.
+   where (select true from rowbell.jobs j where j.subscription_id = m.subscription_id and j.event_seq = m.event_seq) is null
   on conflict (subscription_id, event_seq) do nothing
 )
 select (select count(*) from due),
@@ -35,4 +38,5 @@ select (select count(*) from due),
           from rowbell.jobs_waiting k
          where k.state = 'waiting' and k.run_at > now()
          order by k.run_at
-         limit 1);
+         limit 1),
+       (select (extract(epoch from max(d.run_at)) * 1000000)::bigint from due d);

@@ -1,6 +1,7 @@
 -- After ends of jobs of ordered subscriptions: the next blocked job of each subject becomes ready, if nothing earlier of the subject
--- is open. Runs after job_finish in the same transaction.
--- Parameters: $1 int[] subscription, $2 text[] subject. Rows: none. Locks: jobs_waiting rows. Index: jobs_waiting_subject, TID scan.
+-- is open. Runs after job_finish in the same transaction. A locked job is left to rowbell.unblock_subjects.
+-- Parameters: $1 int[] subscription, $2 text[] subject. Rows: none. Locks: jobs_waiting rows, SKIP LOCKED.
+-- Index: jobs_waiting_subject, TID scan.
 with next as (
   delete from rowbell.jobs_waiting w
    where w.ctid = any(array(
@@ -12,9 +13,8 @@ with next as (
                 from rowbell.jobs_waiting k
                where k.subscription_id = e.subscription_id and k.subject = e.subject and k.state <> 'cancelled'
                order by k.event_seq
-               limit 1
-                 for update) h
-            where h.blocked))
+               limit 1) h
+            where h.blocked and (select true from rowbell.jobs_waiting l where l.ctid = h.at for update skip locked)))
   returning w.subscription_id, w.event_seq, w.attempts, w.uncounted
 )
 insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)

@@ -10,11 +10,10 @@ select s.id, s.name, s.kind, s.state, s.ordered, s.settings::text, to_json(s.sec
        coalesce((extract(epoch from now() - greatest(h.last_success_at, h.last_failure_at)) * 1000)::bigint, -1),
        s.seal_id::text
   from rowbell.subscriptions s
-  left join unnest($1::int[], $2::text[]) k(id, version) on k.id = s.id
-  left join rowbell.subscription_state h on h.subscription_id = s.id
+  left join lateral (select * from rowbell.subscription_state t where t.subscription_id = s.id limit 1) h on true
  where s.kind = any($3::text[])
-   and k.version is distinct from s.xmin::text
+   -- The subqueries hide the size of the arrays, so the planner always hashes them.
+   and (s.id, s.xmin::text) not in (select k.id, coalesce(k.version, '') from unnest((select $1::int[]), (select $2::text[])) k(id, version))
 union all
-select k.id, null, null, null, null, null, null, null, null, null, null, null
-  from unnest($1::int[]) k(id)
- where not exists (select from rowbell.subscriptions s where s.id = k.id);
+select gone.id, null, null, null, null, null, null, null, null, null, null, null
+  from (select unnest($1::int[]) except select s.id from rowbell.subscriptions s) gone(id);

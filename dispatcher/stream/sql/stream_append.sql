@@ -2,7 +2,7 @@
 -- synchronous_commit on.
 -- Parameters: $1 int stream, $2 bigint and $3 bigint the lowest and highest seq to take (the whole range, or one job),
 -- $4 bigint[] seqs to skip (their append had a data fault), $5 text the channel to NOTIFY, or NULL.
--- Rows, in order: position, prev, scope, name, key, op. Locks: jobs rows, SKIP LOCKED;
+-- Rows, in order: position, prev, scope, name, key, op, seq. Locks: jobs rows, SKIP LOCKED;
 -- the streams row after a failover. Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
 with here as materialized (
   select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline, c.system_identifier
@@ -32,9 +32,8 @@ entries as materialized (
   select row_number() over (order by k.event_seq) as n, k.event_seq, e.scope, e.name, e.key, e.op
     from taken k
    cross join lateral (
-     select v.scope, left(t.type, -length(v.op) - 1) as name, v.key, v.op
+     select v.scope, left((select t.type from rowbell.event_types t where t.id = v.type_id), -length(v.op) - 1) as name, v.key, v.op
        from rowbell.events v
-       join rowbell.event_types t on t.id = v.type_id
       where v.seq = k.event_seq and v.op is not null
       limit 1) e
 ),
@@ -60,9 +59,9 @@ added as (
          e.event_seq, e.scope, e.name, e.key, e.op
     from entries e
    cross join ends p
-  returning g.position, g.prev, g.scope, g.name, g.key, g.op
+  returning g.position, g.prev, g.scope, g.name, g.key, g.op, g.event_seq
 )
-select a.position, a.prev, a.scope, a.name, a.key, a.op,
+select a.position, a.prev, a.scope, a.name, a.key, a.op, a.event_seq,
        case when $5::text is not null and a.position = (select max(b.position) from added b)
             then rowbell.notify($5::text, a.position::text)::text end
   from added a

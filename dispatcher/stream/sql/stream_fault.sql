@@ -13,12 +13,12 @@ counted as (
   update rowbell.jobs j
      set attempts = f.attempts
     from failed f
-   where j.subscription_id = f.subscription_id and j.event_seq = f.event_seq and f.attempts < 5
+   where j.subscription_id = (select subscription_id from failed) and j.event_seq = $2::bigint and f.attempts < 5
 ),
 gone as (
   delete from rowbell.jobs j
    using failed f
-   where j.subscription_id = f.subscription_id and j.event_seq = f.event_seq and f.attempts >= 5
+   where j.subscription_id = (select subscription_id from failed) and j.event_seq = $2::bigint and f.attempts >= 5
   returning j.subscription_id, j.event_seq, f.attempts
 ),
 poisoned as (

@@ -243,9 +243,13 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     struct bench *bench = open_bench();
     queue(bench, "a", 3);
     PGconn *owner = fixture_connect();
+    // The claim stops at its first job, after it has found all three.
+    sql_run(owner, "create function stall() returns trigger language plpgsql as "
+                   "'begin perform pg_advisory_xact_lock(1); return new; end';"
+                   "create trigger stall before update on rowbell.jobs for each row execute function stall()");
     sql_run(owner,
             "begin; update rowbell.jobs set lease_until = now() + interval '30 s', lease_token = 61, attempts = 1 "
-            "where event_seq = (select min(event_seq) from rowbell.jobs)");
+            "where event_seq = (select max(event_seq) from rowbell.jobs)");
     struct job_claim one = claim_of(bench, "a", 3);
     bench->answered = false;
     bench->store.request(
@@ -254,7 +258,7 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     uint64_t deadline = clock_ms() + 60000;
     while (sql_int(bench->conn, "select count(*) from pg_stat_activity where datname = current_database() and "
                                 "wait_event_type = 'Lock'") == 0) {
-        ck_assert_msg(clock_ms() < deadline && !bench->answered, "it does not wait for the row");
+        ck_assert_msg(clock_ms() < deadline && !bench->answered, "the claim did not stall");
         uv_run(&bench->loop, UV_RUN_NOWAIT);
     }
     sql_run(owner, "commit");
@@ -262,7 +266,7 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     ck_assert_uint_eq(bench->claimed_count, 2);
     ck_assert_str_eq(sql_text(bench->conn, "select string_agg(lease_token || ' ' || attempts, ', ' order by event_seq) "
                                            "from rowbell.jobs"),
-                     "61 1, 62 1, 62 1");
+                     "62 1, 62 1, 61 1");
     close_bench(bench);
 }
 END_TEST

@@ -389,7 +389,7 @@ START_TEST(an_ordered_claim_sees_the_jobs_in_flight) {
         queue_claim_found(queue, 10);
         queue_claim_answered(queue, 1000, 1000);
         ck_assert_int_gt(slots(&table, 1001), 0);
-        ck_assert_int_eq(queue->claim.lowest, ordered ? 0 : 11);
+        ck_assert_int_eq(queue->claim.lowest, ordered ? 1 : 11);
         queue_table_close(&table);
     }
 }

@@ -1,23 +1,16 @@
-// Functions that must read only the rows they are asked about, however large the tables are. Each test runs with
-// real statistics and with statistics of empty tables (docs/decisions/0006), and counts the rows that were read.
-#include "common/db/db_session.h"
-#include "dispatcher/sql.h"
-#include "tests/support/fixture.h"
-#include <stdio.h>
-#include <stdlib.h>
+// Functions that work in steps, and shapes of data that fill.sql does not have. The tests that count rows run with
+// real statistics and with statistics of empty tables.
+#include "tests/integration/work/world.h"
 
 enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
 
 static void prepare_planner(PGconn *conn, int flags) {
     sql_run(conn, "analyze");
     if (flags & STATISTICS_EMPTY) {
-        sql_run(conn, "update pg_class set reltuples = 0, relpages = pg_relation_size(oid) / 8192 "
-                      "where relnamespace::regnamespace::text in ('rowbell', 'public') and relkind in ('r', 'i')");
+        make_tables_seem_empty(conn);
     }
     if (flags & OUR_SESSION) {
-        char *settings = db_session_settings_sql(&(struct db_conn_options){.statement_timeout_ms = 60000}, false);
-        sql_run(conn, settings);
-        free(settings);
+        use_our_settings(conn);
     }
 }
 
@@ -111,13 +104,6 @@ START_TEST(a_receipt_reads_only_its_own_jobs) {
 }
 END_TEST
 
-static void prepare_statement(PGconn *conn, const char *name, const struct db_statement *statement) {
-    char *sql = NULL;
-    ck_assert_int_gt(asprintf(&sql, "prepare %s as %s", name, statement->sql), 0);
-    sql_run(conn, sql);
-    free(sql);
-}
-
 // Subscription 2 is paused, with 10,000 due retries and as many ready jobs. 3 has 10,000 poisoned jobs. 4 is ordered:
 // 5,000 subjects have a poisoned job and a blocked one, but the last subject has lost its poisoned job.
 START_TEST(a_step_through_a_backlog_reads_only_its_own_rows) {
@@ -144,26 +130,50 @@ START_TEST(a_step_through_a_backlog_reads_only_its_own_rows) {
     assert_reads(conn, "select rowbell.requeue_jobs(ids => '{9000, 9000}')", "1", 50);
     assert_reads(conn, "select rowbell.requeue_jobs('w3', most => 1500)", "1500", 5000);
     ck_assert_int_eq(sql_int(conn, "select rowbell.requeue_jobs(dry_run => true)"), 14999);
-
-    prepare_planner(conn, _i | OUR_SESSION);
-    sql_run(conn, "set plan_cache_mode = force_generic_plan");
-    prepare_statement(conn, "hold_ready", &sql_job_hold);
-    prepare_statement(conn, "hold_retries", &sql_job_hold_waiting);
-    prepare_statement(conn, "promote", &sql_job_promote);
-    assert_reads(conn, "execute hold_ready('{2}', '{100}', '{15000}')", "2", 500);
-    assert_reads(conn, "execute hold_retries('{2}', '{100}', '{5000}')", "2", 500);
-    assert_reads(conn, "execute promote(100)", "100", 500);
 }
 END_TEST
 
-static void add_tests(Suite *suite) {
-    TCase *tcase = suite_case(suite, "bounded_reads", 120);
+START_TEST(a_resume_with_a_rate_finishes_the_pause) {
+    PGconn *conn = fixture_connect();
+    sql_run(
+        conn,
+        "select rowbell.add_webhook('w', 'https://w.example/', '{*}');"
+        "select rowbell.set_webhook('w', '{\"resume_rate\": 1}');"
+        "insert into rowbell.jobs select 2, generate_series(1, 2500);"
+        "select rowbell.set_subscription_state('w', 'active'); select rowbell.set_subscription_state('w', 'paused')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 1500);
+    sql_run(conn, "select rowbell.set_subscription_state('w', 'active')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state = 'held'"), 2500);
+}
+END_TEST
+
+START_TEST(stale_entries_of_the_set_aside_list_are_pruned_in_steps) {
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "insert into rowbell.events (type_id, fanned_out_at) values (1, null), (1, now());"
+                  "insert into rowbell.events_set_aside select generate_series(1, 3)");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.prune_set_aside(0, 2)"), "(1,2)");
+    ck_assert_str_eq(sql_text(conn, "select rowbell.prune_set_aside(2, 2)"), "(1,)");
+    ck_assert_int_eq(sql_int(conn, "select sum(event_seq) from rowbell.events_set_aside"), 1);
+}
+END_TEST
+
+START_TEST(a_backlog_raises_one_alert_an_hour) {
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "insert into rowbell.events (type_id, occurred_at) values (1, now() - interval '1 h')");
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 1);
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 0);
+    sql_run(conn, "update rowbell.backlog_alerts set alerted_at = now() - interval '61 min'");
+    ck_assert_int_eq(sql_int(conn, "select rowbell.alert_backlog()"), 1);
+}
+END_TEST
+
+void functions_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "functions", 120);
+    tcase_add_test(tcase, a_resume_with_a_rate_finishes_the_pause);
+    tcase_add_test(tcase, stale_entries_of_the_set_aside_list_are_pruned_in_steps);
+    tcase_add_test(tcase, a_backlog_raises_one_alert_an_hour);
     tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);
-}
-
-int main(void) {
-    return suite_main("bounded_reads", add_tests);
 }

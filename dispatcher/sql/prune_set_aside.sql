@@ -1,0 +1,2 @@
+-- Parameters: $1 bigint the seq to begin after. Rows: 1: the number of deleted rows, the last seq read (NULL: at the end).
+select p.pruned, p.last_seq from rowbell.prune_set_aside($1::bigint) p;

@@ -1,0 +1,112 @@
+-- Housekeeping of ordered subscriptions.
+--
+-- An ordered claim must see every open job, so it cannot start after the last one that it claimed. It starts at the subscription's
+-- order mark, which skips delivered jobs that vacuum cannot remove yet. docs/decisions/0006 explains why no open job is below the mark.
+-- Workers fetch their jobs themselves and have no mark.
+
+-- Raises the marks of at most `most` ordered subscriptions after after_id, and takes their next samples. Returns the last id examined
+-- (NULL at the end). It needs READ COMMITTED: the second statement must see what the previous holders of the locks committed.
+create or replace function rowbell.raise_order_marks(after_id int default 0, most int default 100) returns int
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  least_gain constant int    := 1000;   -- a smaller one is not worth a write
+  ids        constant int[]  := array(select s.id from rowbell.subscriptions s where s.id > after_id and s.ordered and s.kind <> 'worker'
+                                       order by s.id limit most);
+  newest     constant bigint := (select e.seq from rowbell.events e order by e.seq desc limit 1);   -- before this transaction has an id
+  locked     int[];
+begin
+  locked := array(
+    select h.subscription_id from rowbell.subscription_state h
+     where h.subscription_id = any (ids) and abs(newest - h.order_mark) >= least_gain
+       -- After a restore, the id can be in the future. The dump's transactions have ended too.
+       and (h.order_sample_xact between pg_snapshot_xmin(pg_current_snapshot()) and pg_snapshot_xmax(pg_current_snapshot())) is not true
+       for no key update skip locked);
+  update rowbell.subscription_state h
+     set order_mark = rowbell.lowest_open_seq(h.subscription_id, h.order_mark, least(h.order_sample, newest)),
+         order_sample = newest, order_sample_xact = pg_current_xact_id()
+   where h.subscription_id = any (locked);
+  return ids[most];
+end $$;
+
+-- The lowest seq in the range that has a job of this subscription or may still get one; `highest` if there is none. It is STABLE, so
+-- it uses one snapshot and sees work that moves between the tables in one of them.
+create or replace function rowbell.lowest_open_seq(subscription int, lowest bigint, highest bigint) returns bigint
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
+begin
+  highest := least(highest,
+    (select a.event_seq from rowbell.events_set_aside a where a.event_seq >= lowest order by a.event_seq limit 1),
+    (select w.event_seq from rowbell.jobs_waiting w
+      where (w.subscription_id, w.event_seq) >= (subscription, lowest) and w.subscription_id <= subscription
+      order by w.subscription_id, w.event_seq limit 1));
+  highest := least(highest,
+    (select j.event_seq from rowbell.jobs j
+      where j.subscription_id = subscription and j.event_seq between lowest and highest order by j.event_seq limit 1));
+  return least(highest,
+    (select e.seq from rowbell.events e
+      where e.seq between lowest and highest and e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+      order by e.seq limit 1));
+end $$;
+
+-- Call this in every transaction that creates a job for an event that was fanned out before. The row lock keeps the mark down until
+-- the job is visible.
+create or replace function rowbell.lower_order_mark(target rowbell.subscriptions, seq bigint) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  update rowbell.subscription_state h set order_mark = least(h.order_mark, seq)
+   where h.subscription_id = target.id and target.kind <> 'worker' and (target.ordered or h.order_sample > 0);
+end $$;
+
+-- Releases blocked jobs of ordered subscriptions whose predecessor disappeared without a dispatcher noticing: an event that was set
+-- aside and then matched nothing, or a job that was removed by hand. Examines the first open job of at most `most` blocked subjects after
+-- after_subject ('SUBSCRIPTION_ID SUBJECT'). Returns the number released, and the last subject examined (NULL at the end).
+create or replace function rowbell.unblock_subjects(after_subject text default '0', most int default 500)
+returns table (released bigint, last_subject text)
+language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off
+begin atomic
+  with recursive subjects (nth, subscription_id, subject) as (
+    select 0, split_part(after_subject, ' ', 1)::int, substr(after_subject, strpos(after_subject, ' ') + 1)
+    union all
+    select s.nth + 1, n.subscription_id, n.subject
+      from subjects s
+     cross join lateral (
+       select k.subscription_id, k.subject from rowbell.jobs_waiting k
+        where (k.subscription_id, k.subject) > (s.subscription_id, s.subject) and k.blocked
+        order by k.subscription_id, k.subject limit 1) n
+     where s.nth < most),
+  heads as materialized (
+    select h.at, s.subscription_id, s.subject, h.event_seq
+      from subjects s
+     cross join lateral (
+       select k.ctid as at, k.event_seq, k.blocked from rowbell.jobs_waiting k
+        where (k.subscription_id, k.subject) >= (s.subscription_id, s.subject) and k.subject is not null
+          and k.subscription_id = s.subscription_id and k.subject <= s.subject and k.state <> 'cancelled'
+        order by k.subject, k.event_seq limit 1) h
+     where s.nth > 0 and h.blocked),
+  -- The lowest 1,000 ready or running jobs of each subscription. A head above them waits: it would not be claimed yet anyway.
+  fronts as materialized (
+    select i.id, f.*
+      from (select distinct h.subscription_id as id from heads h) i
+     cross join lateral (
+       select array_agg(j.subject order by j.event_seq) as subjects, array_agg(j.event_seq order by j.event_seq) as seqs
+         from (select k.event_seq, (select e.subject from rowbell.events e where e.seq = k.event_seq limit 1) as subject
+                 from rowbell.jobs k
+                where k.subscription_id = i.id
+                  and k.event_seq >= coalesce((select t.order_mark from rowbell.subscription_state t where t.subscription_id = i.id), 0)
+                order by k.event_seq limit 1000) j) f),
+  free as (
+    delete from rowbell.jobs_waiting w
+     where w.ctid = any (array(
+             select l.at from heads h join fronts f on f.id = h.subscription_id
+              cross join lateral (
+                select k.ctid as at from rowbell.jobs_waiting k
+                 where k.ctid = h.at and k.blocked
+                   and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
+                                           (select min(a.event_seq + 0) from rowbell.events_set_aside a where a.subject = h.subject))
+                   for update skip locked) l))
+    returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
+  ready as (
+    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+    select f.subscription_id, f.event_seq, f.attempts, f.uncounted from free f on conflict do nothing)
+  select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
+end;
+select rowbell.replace_function('rowbell.unblock_subjects(int)', 'rowbell.unblock_subjects(text, int)');

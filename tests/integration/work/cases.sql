@@ -1,0 +1,111 @@
+-- A case for every statement of the relay, the dispatcher and the gateway, on the database of fill.sql.
+--
+--   statement   PROCESS_FILE, the path of a file in cli/sql, or a query
+--   work        the rows that it must return or change at least, so that a case cannot pass by doing nothing
+--   reads       the rows and index entries that it may read at most. The limit on blocks follows from this
+--   arguments   for EXECUTE
+--
+-- The limits are the same at every size, except for two terms:
+--   dead()            the statement starts at the front of a queue, where vacuum cannot remove rows under a held snapshot
+--   subscriptions()   it looks at each subscription
+create function dead() returns bigint return unit(1);
+create function subscriptions() returns bigint return (select count(*) from rowbell.subscriptions);
+
+-- Arguments: 20 seqs after a unit, 20 times a value, and a relay's window above the dead events.
+create function seqs(n int) returns bigint[] return array(select generate_series(unit(n) + 1, unit(n) + 20));
+create function times(value anycompatible) returns anycompatiblearray language sql as 'select array_fill(value, array[20])';
+create function above_dead() returns json return json_build_object('1', unit(2));
+
+create view cases (statement, work, reads, arguments) as values
+  ('relay_asleep', 1, 0, ''),
+  ('relay_awake', 1, 0, ''),
+  ('relay_due', 200, 600, ''),
+  ('relay_examine', 0, 3 * subscriptions(), $$unit(9) + 1, 0, '{}'$$),
+  ('relay_fail', 2, 50, $$unit(9) + 1, 0, 'error'$$),
+  ('relay_isolate', 200, 400 + dead(), ''),
+  ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
+  ('relay_pass_simple', 900, 1000, 'above_dead()'),
+  ('relay_pending', 1, 301000, 'above_dead()'),
+  ('relay_probe', 1, 0, $$'probe'$$),
+  ('relay_raise_sequences', 0, 2000, ''),
+  ('relay_retry', 100, 500, $$seqs(8), true, '{}', '{}'$$),
+  ('relay_sample_sequence', 1, 1, ''),
+  ('relay_sample_xid', 1, 0, ''),
+  ('relay_time_limit', 1, 0, $$'60000'$$),
+  ('relay_waiting', 1, 10, 'above_dead()'),
+
+  ('dispatcher_held_survey', 2, 50 + dead(), ''),
+  ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000, 1000$$),
+  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000$$),
+  ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,
+                                       times('waiting'), times(1), times('timeout'), null, null, null, times(0), null$$),
+  ('dispatcher_job_finish_delivered', 60, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null'),
+  ('dispatcher_job_hold', 200, 500, $$'{4}', '{100}', array[unit(2)]$$),
+  ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
+  ('dispatcher_job_mode', 1, 0, ''),
+  ('dispatcher_job_poisoned', 1, 200, 'times(6), seqs(2), times(0)'),
+  ('dispatcher_job_promote', 200, 600, '100, unit(2)'),
+  ('dispatcher_job_release', 200, 500, $$'{6}', '{100}', array[unit(2)]$$),
+  ('dispatcher_job_renew', 40, 100, 'times(2), seqs(2), times(2), 1000'),
+  ('dispatcher_job_return', 20, 100, 'times(2), seqs(2), times(2)'),
+  ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
+  ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
+  ('dispatcher_lease_survey', 1, 500 + dead(), $$'{2}', 1$$),
+  ('dispatcher_shard_join', 1, 0, '0, 1'),
+  ('dispatcher_shard_take', 1, 0, $$'{1}', 0$$),
+  ('dispatcher_shard_release', 1, 0, $$'{1}', 0$$),
+  ('dispatcher_shard_survey', 1, 0, '0'),
+  ('dispatcher_subscription_changes', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}'$$),
+  ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
+
+  ('dispatcher_stream_append', 1500, 3000, $$1, unit(2), unit(11), '{}', 'channel'$$),
+  ('dispatcher_stream_fault', 2, 20, '1, unit(3)'),
+  ('dispatcher_stream_list', 1, 20, ''),
+  ('dispatcher_stream_lock', 1, 0, '1'),
+  ('dispatcher_stream_suspects', 500, 600 + dead(), $$1, '{}'$$),
+
+  ('dispatcher_index_read', 20, 300, '7, seqs(2)'),
+  ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
+  ('dispatcher_index_walk_open', 1, 50, $$7, 1, 'posts'$$),
+  ('dispatcher_index_walk_rows', 20, 300, $$7, 'posts', unit(2), 20$$),
+  ('dispatcher_index_walk_save', 2, 50, $$7, 'posts', unit(10), 'rows', '1', 1, '{}'$$),
+  ('dispatcher_index_walk_step', 20, 300, $$7, 1, 'posts', 20$$),
+  ('dispatcher_index_write', 20, 300, '7, seqs(2)'),
+
+  ('dispatcher_alert_backlog', 100, 20 * subscriptions() + 8 * dead(), ''),
+  ('dispatcher_alert_pending', 1, 50, ''),
+  ('dispatcher_disable_failing', 1, 4 * subscriptions(), '1000'),
+  ('dispatcher_follow_failover', 1, 50, ''),
+  ('dispatcher_housekeeping_lock', 1, 0, ''),
+  ('dispatcher_housekeeping_result', 2, 20, $$'chore', 'error'$$),
+  ('dispatcher_list_set_aside', 1, 8000, 'unit(2)'),
+  ('dispatcher_prune_attempts', 1000, 30000, '86400000'),
+  ('dispatcher_prune_events', 1000, 6000, '86400000, 0'),
+  ('dispatcher_prune_orphans', 1000, 2000 + 3 * subscriptions() + 6 * dead(), ''),
+  ('dispatcher_prune_set_aside', 1, 2500, 'unit(8)'),
+  ('dispatcher_prune_stream_log', 1000, 6000, '86400000'),
+  ('dispatcher_raise_order_marks', 2, 50 + subscriptions(), '0'),
+  ('dispatcher_release_stream_jobs', 2000, 2500, ''),
+  ('dispatcher_survey', 10, 100000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('dispatcher_unblock_subjects', 1, 3000, $$'0'$$),
+
+  ('gateway_installation', 1, 10, ''),
+  ('gateway_log_after', 100, 200, '1, unit(2), 100, unit(1)'),
+  ('gateway_log_begin', 1, 700, '1, 100'),
+  ('gateway_log_newest_held', 1, 50, '1, seqs(2)'),
+  ('gateway_receipt_status', 1, 500, 'receipts()'),
+  ('gateway_replay', 100, 700, '1, unit(1), unit(3), 100, null, 200, true'),
+  ('gateway_replay', 1, 1000, $$1, unit(1), unit(3), 100, '{other}', 200, true$$),
+  ('gateway_replay_rows', 1, 20, $$1, 1, unit(3), 1001, '{}', 50000, '{42,*}', false, '{posts/5042}', '{}', '{}', '{}'$$),
+  ('gateway_replay_rows', 30, 50, $$1, 1, unit(3), 1001, null, 50000, '{*}', true, '{}', '{scope_prefix}', '{team}', '{NULL}'$$),
+  ('gateway_replay_scoped', 20, 700, $$1, unit(1), unit(3), 20, null, 200, '{7,*}', true$$),
+  ('gateway_request_notify', 1, 0, ''),
+  ('gateway_stream_keys', 1, 10, ''),
+
+  ($$select rowbell.index_walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),
+  ($$select rowbell.set_subscription_state('busy', 'paused')$$, 2000, 3500 + dead(), ''),
+  ($$select rowbell.remove_subscription('ordered')$$, 2000, 2500 + dead(), ''),
+  ($$select rowbell.requeue_events(seqs(7))$$, 40, 200, ''),
+  ($$select rowbell.requeue_events(seqs(7), dry_run => true)$$, 1, 100, ''),
+  ($$select rowbell.requeue_jobs('resumed', seqs(2))$$, 20, 200, ''),
+  ($$select rowbell.requeue_jobs('resumed', seqs(2), dry_run => true)$$, 1, 100, '');

@@ -1,0 +1,55 @@
+-- The database of test_statements.c. It has ten units of events; unit(n) is the last seq of the nth unit.
+--
+--   unit 1        past its retention             unit 8    poisoned events
+--   unit 2        see history.sql                unit 9    requeued events
+--   units 3 to 7  fanned out, most with jobs     unit 10   pending events
+create function units(first int, last int) returns setof bigint language sql
+  as 'select generate_series(public.unit(first - 1) + 1, public.unit(last))';
+
+create table posts (id int primary key, tenant text, title text);
+insert into posts select i, i % 100, 'title' from units(1, 3) i;
+select rowbell.publish('posts', scope => 'tenant');
+
+-- Subscription 1 is the stream. These are 2 to 7. Subscription 0 was removed.
+select rowbell.add_webhook(name, 'https://w.example/', '{posts.*}') from unnest('{busy,ordered,paused,retrying,resumed}'::text[]) name;
+select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}');
+update rowbell.subscriptions set ordered = (name = 'ordered'), "coalesce" = false;
+update rowbell.subscriptions set state = 'paused', scope = '1' where name = 'paused';
+insert into rowbell.subscriptions (name, kind, types, scope)
+  select 'tenant' || i, 'webhook', '{posts.*}', 'tenant' || i from generate_series(1, unit(1) / 10) i;
+insert into rowbell.subscription_state (subscription_id) select id from rowbell.subscriptions on conflict do nothing;
+update rowbell.subscription_state set order_mark = unit(2), order_sample = unit(10) where subscription_id = 3;
+
+truncate rowbell.events, rowbell.jobs restart identity;   -- the first build of the index
+insert into rowbell.events (occurred_at, xact, type_id, scope, key, op, subject, fanned_out_at, fanout, retry_at, poisoned_at)
+  select at, '1', (select id from rowbell.event_types where type = 'posts.update'), i % 10, i, 'update', 'posts/' || i,
+         case when n <= 7 and n <> 2 then at end, case when n <= 7 then '{1,2}'::int[] end,
+         case when n in (8, 9) then at end, case when n = 8 then at end
+    from generate_series(1, 10) n, units(n, n) i, lateral (select now() - case n when 1 then interval '40 d' else '1 h' end as at) a;
+insert into rowbell.events_set_aside select i, 'posts/' || i, case when i > unit(8) then now() - interval '1 h' end from units(8, 9) i;
+
+insert into rowbell.jobs select s, i from generate_series(1, 4) s, units(2, 3) i;
+insert into rowbell.jobs select 0, i from units(3, 3) i;
+insert into rowbell.jobs select id, unit(6) + id from rowbell.subscriptions where id > 7;
+update rowbell.jobs set lease_until = now() + interval '1 d', lease_token = 2, attempts = 1
+ where subscription_id = 2 and event_seq between unit(2) + 1 and unit(2) + 20;
+
+-- A retry's due time is its seq, in microseconds.
+insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, subject)
+  select id, i, state, case when state = 'waiting' then timestamptz 'epoch' + i * interval '1 us' end, case id when 3 then 'posts/' || i end
+    from (values (5, 2, 3, 'waiting'), (4, 4, 4, 'waiting'), (6, 2, 2, 'held'), (6, 3, 3, 'poisoned'), (6, 4, 4, 'held'),
+                 (3, 4, 4, 'poisoned'), (1, 5, 5, 'held')) v(id, first, last, state), units(first, last) i;
+-- Blocked jobs: 100 behind a poisoned job, and 20 that have lost their predecessor.
+insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject)
+  select 3, unit(5) + i, 'held', true, 'posts/' || unit(4) - 100 + i from generate_series(1, 120) i;
+
+insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class)
+  select 2, seq, 1, occurred_at, 'delivered' from rowbell.events where seq <= unit(3);
+delete from rowbell.stream_log;
+insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op, appended_at)
+  select 1, seq, seq - 1, seq, case when seq between 2 and 31 then 'team' || chr(31) else '' end || seq % 100, 'posts', key, op, occurred_at
+    from rowbell.events where seq <= unit(3);
+insert into rowbell.search (subscription_id, name, key, document, content, event_seq)
+  select 7, 'posts', i, '{}', '', unit(10) from units(1, 1) i;
+insert into rowbell.index_walks (subscription_id, name, phase, mark, mark_xact, after_key)
+  values (7, 'posts', 'rows', unit(10), '1', unit(2));

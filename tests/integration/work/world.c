@@ -1,0 +1,36 @@
+#include "tests/integration/work/world.h"
+#include "common/db/db_session.h"
+#include "tests/support/cluster.h"
+#include <stdlib.h>
+
+static struct cluster *server;
+
+PGconn *own_server(void) {
+    server = cluster_new();
+    cluster_start_primary(server);
+    const char *url = clusters_url(&server, 1, "read-write"), *out, *err;
+    ck_assert_msg(program_run("rowbell", WITH("migrate", "--database-url", url), &out, &err) == 0, "%s", err);
+    return own_connect();
+}
+
+PGconn *own_connect(void) {
+    return cluster_connect(server);
+}
+
+void make_tables_seem_empty(PGconn *conn) {
+    sql_run(conn, "update pg_class set reltuples = 0, relpages = pg_relation_size(oid) / 8192 "
+                  "where relnamespace::regnamespace::text in ('rowbell', 'public') and relkind in ('r', 'i')");
+}
+
+void use_our_settings(PGconn *conn) {
+    char *settings = db_session_settings_sql(&(struct db_conn_options){.statement_timeout_ms = HANG_MS}, false);
+    sql_run(conn, settings);
+    free(settings);
+    sql_run(conn, "set idle_in_transaction_session_timeout = 0"); // a test may be slow
+}
+
+void prepare_statement(PGconn *conn, const char *name, const char *sql) {
+    PGresult *result = PQprepare(conn, name, sql, 0, NULL);
+    ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK, "%s", PQerrorMessage(conn));
+    PQclear(result);
+}

@@ -1,0 +1,17 @@
+// The suite work: no statement grows with the tables (docs/decisions/0006).
+#pragma once
+#include "common/db/db_conn.h"
+#include "tests/support/fixture.h"
+
+// Starts and migrates a server of the test's own, and connects. Open transactions affect all databases of a server.
+PGconn *own_server(void);
+PGconn *own_connect(void); // one more connection to it
+// What ANALYZE records while the tables are empty, or while their rows are not committed yet.
+void make_tables_seem_empty(PGconn *conn);
+void use_our_settings(PGconn *conn);
+void prepare_statement(PGconn *conn, const char *name, const char *sql);
+
+void statements_tests(Suite *suite);
+void functions_tests(Suite *suite);
+void order_mark_tests(Suite *suite);
+void locks_tests(Suite *suite);
