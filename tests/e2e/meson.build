@@ -6,6 +6,8 @@ test_programs += {'cli-e2e': {
     'cli/world.c',
     'cli/test_console.c',
     'cli/test_events.c',
+    'cli/test_deliveries.c',
+    'cli/test_lists.c',
     'cli/test_operating.c',
     'cli/test_publish.c',
     'cli/test_secrets.c',

@@ -158,3 +158,8 @@ test_programs += {'rules-integration': {
   'sources': files('migrations/test_rules.c'),
   'links': [cli_dependency],
 }}
+
+test_programs += {'cli-integration': {
+  'sources': files('cli/test_steps.c'),
+  'links': [cli_dependency],
+}}

@@ -18,12 +18,12 @@ struct acceptor {
     struct tls_server *server;
 };
 
-static X509 *make_certificate(EVP_PKEY *key, const char *name) {
+static X509 *make_certificate(EVP_PKEY *key, const char *name, long valid_s) {
     X509 *certificate = X509_new();
     X509_set_version(certificate, X509_VERSION_3);
     ASN1_INTEGER_set(X509_get_serialNumber(certificate), 1);
     X509_gmtime_adj(X509_getm_notBefore(certificate), -3600);
-    X509_gmtime_adj(X509_getm_notAfter(certificate), 3600);
+    X509_gmtime_adj(X509_getm_notAfter(certificate), valid_s);
     X509_set_pubkey(certificate, key);
     X509_NAME *subject = X509_get_subject_name(certificate);
     X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)"rowbell test", -1, -1, 0);
@@ -78,7 +78,7 @@ static char *pem_text(BIO *bio) {
 
 void tls_identity_make(char **ret_certificate, char **ret_key) {
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *certificate = make_certificate(key, "DNS:client.test");
+    X509 *certificate = make_certificate(key, "DNS:client.test", 3600);
     BIO *bio = BIO_new(BIO_s_mem());
     ck_assert_int_eq(PEM_write_bio_X509(bio, certificate), 1);
     *ret_certificate = pem_text(bio);
@@ -100,9 +100,9 @@ static void ask_for(SSL_CTX *context, const char *client_certificate) {
 }
 
 static void start(struct tls_server *server, const char *name, const char *client_certificate,
-                  tls_server_answer *answer, int version) {
+                  tls_server_answer *answer, int version, long valid_s) {
     EVP_PKEY *key = EVP_EC_gen("P-256");
-    X509 *certificate = make_certificate(key, name);
+    X509 *certificate = make_certificate(key, name, valid_s);
     strcpy(server->ca_file, "/tmp/rowbell-test-ca-XXXXXX");
     FILE *file = fdopen(mkstemp(server->ca_file), "w");
     ck_assert_ptr_nonnull(file);
@@ -135,15 +135,19 @@ static void start(struct tls_server *server, const char *name, const char *clien
 }
 
 void tls_server_start(struct tls_server *server, const char *name) {
-    start(server, name, NULL, answer_ok, 0);
+    start(server, name, NULL, answer_ok, 0, 3600);
 }
 
 void tls_server_start_asking(struct tls_server *server, const char *name, const char *client_certificate) {
-    start(server, name, client_certificate, answer_ok, 0);
+    start(server, name, client_certificate, answer_ok, 0, 3600);
 }
 
 void tls_server_start_answering(struct tls_server *server, tls_server_answer *answer, int version) {
-    start(server, "IP:127.0.0.1", NULL, answer, version);
+    start(server, "IP:127.0.0.1", NULL, answer, version, 3600);
+}
+
+void tls_server_start_expired(struct tls_server *server) {
+    start(server, "IP:127.0.0.1", NULL, answer_ok, 0, -60);
 }
 
 void tls_server_stop(struct tls_server *server) {

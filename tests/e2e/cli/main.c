@@ -6,6 +6,8 @@ static void add_tests(Suite *suite) {
     subscription_tests(suite);
     secrets_tests(suite);
     events_tests(suite);
+    deliveries_tests(suite);
+    lists_tests(suite);
     operating_tests(suite);
     usage_tests(suite);
     tail_tests(suite);

@@ -26,6 +26,8 @@ void publish_tests(Suite *suite);
 void subscription_tests(Suite *suite);
 void secrets_tests(Suite *suite);
 void events_tests(Suite *suite);
+void lists_tests(Suite *suite);
+void deliveries_tests(Suite *suite);
 void operating_tests(Suite *suite);
 void usage_tests(Suite *suite);
 void tail_tests(Suite *suite);

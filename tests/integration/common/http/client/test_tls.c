@@ -20,6 +20,7 @@ START_TEST(tls_is_verified) {
     start_allowing_loopback();
     struct result result = post_tls(&tls);
     CHECK_FAILURE(result, HTTP_TLS);
+    ck_assert_pstr_eq(result.outcome.code, "certificate_untrusted");
     ck_assert(strstr(result.outcome.error, "self-signed") || strstr(result.outcome.error, "self signed"));
     ck_assert_double_ge(result.outcome.connect_ms, 0);
     ck_assert_double_eq(result.outcome.tls_ms, -1);
@@ -225,6 +226,20 @@ START_TEST(tls_for_another_name_is_refused) {
     start(loopback, 1, tls.ca_file);
     struct result result = post_tls(&tls);
     CHECK_FAILURE(result, HTTP_TLS);
+    ck_assert_pstr_eq(result.outcome.code, "certificate_wrong_name");
+    stop();
+    tls_server_stop(&tls);
+}
+END_TEST
+
+START_TEST(tls_with_an_expired_certificate_is_refused) {
+    static const char *const loopback[] = {"127.0.0.0/8"};
+    struct tls_server tls;
+    tls_server_start_expired(&tls);
+    start(loopback, 1, tls.ca_file);
+    struct result result = post_tls(&tls);
+    CHECK_FAILURE(result, HTTP_TLS);
+    ck_assert_pstr_eq(result.outcome.code, "certificate_expired");
     stop();
     tls_server_stop(&tls);
 }
@@ -324,6 +339,7 @@ void tls_tests(Suite *suite) {
     tcase_add_test(tls, tls_takes_a_large_request);
     tcase_add_test(tls, a_renegotiation_does_not_spin);
     tcase_add_test(tls, tls_for_another_name_is_refused);
+    tcase_add_test(tls, tls_with_an_expired_certificate_is_refused);
     tcase_add_test(tls, tls_with_a_peer_that_speaks_http_is_tls);
     tcase_add_test(tls, calls_with_other_certificates_share_no_connection);
     tcase_add_loop_test(tls, the_certificate_must_name_the_host, 0, (int)(sizeof hosts / sizeof *hosts));
