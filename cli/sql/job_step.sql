@@ -26,9 +26,10 @@ examined as not materialized (
     order by j.subscription_id, j.event_seq)
   union all
   (select j.subscription_id, j.event_seq, j.state, j.run_at, j.lease_until, j.attempts, j.last_class
-     from filter f, range r, rowbell.subscriptions s,
-          lateral (select * from rowbell.job_states k where k.subscription_id = s.id and k.event_seq = any (f.seqs) offset 0) j
-    where f.seqs is not null
+     from filter f, range r, rowbell.subscriptions s, unnest(f.seqs) as seq, lateral (
+       select * from rowbell.job_states k
+        where (k.subscription_id, k.event_seq) >= (s.id, seq) order by k.subscription_id, k.event_seq limit 1) j
+    where f.seqs is not null and j.subscription_id = s.id and j.event_seq = seq
       and s.id between r.after[1] and r.last_id and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2])
     order by j.subscription_id, j.event_seq limit $2)
 ),

@@ -270,9 +270,10 @@ begin
   with ready as (
     delete from rowbell.jobs j
      where j.ctid = any (array(
-             select k.ctid from rowbell.jobs k
-              where k.subscription_id = target.id and k.event_seq = any (seqs) and (k.lease_until is null or k.lease_until < now())
-                for update skip locked))
+             select l.at from unnest(seqs) as seq, lateral (
+               select k.ctid as at from rowbell.jobs k
+                where k.subscription_id = target.id and k.event_seq = seq and (k.lease_until is null or k.lease_until < now())
+                limit 1 for update skip locked) l))
     returning j.*),
   moved as (
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
@@ -285,8 +286,10 @@ begin
   with changed as (
     update rowbell.jobs_waiting w set state = 'cancelled', run_at = null, blocked = false
      where w.ctid = any (array(
-             select k.ctid from rowbell.jobs_waiting k
-              where k.subscription_id = target.id and k.event_seq = any (seqs) and k.state <> 'cancelled' for update skip locked))
+             select l.at from unnest(seqs) as seq, lateral (
+               select k.ctid as at from rowbell.jobs_waiting k
+                where k.subscription_id = target.id and k.event_seq = seq and k.state <> 'cancelled'
+                limit 1 for update skip locked) l))
     returning w.subject)
   select subjects || array_agg(c.subject) into subjects from changed c;
   if subjects is null then
@@ -460,10 +463,11 @@ begin
   with chosen as materialized (
     select e.seq, e.subject, a.attempts, case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
            start_at + (row_number() over (order by e.seq) - 1) / rate * interval '1 second' as run_at
-      from rowbell.events e
+      from unnest(seqs) as s (seq)
+     cross join lateral (select * from rowbell.events v where v.seq = s.seq limit 1) e
      cross join lateral (
        select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts t where t.event_seq = e.seq and t.subscription_id = target.id) a
-     where e.seq = any (seqs) and (not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq))),
+     where not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq)),
   marked as (
     update rowbell.events e set fanout = e.fanout || target.id where e.seq = any (seqs) and not target.id = any (e.fanout)),
   ready as (

@@ -84,3 +84,8 @@ test_programs += {'hostile_seal-e2e': {
   'sources': files('test_seal.c'),
   'suites': ['hostile'],
 }}
+
+test_programs += {'portal-e2e': {
+  'sources': files('test_portal.c'),
+  'suites': ['hostile'],
+}}

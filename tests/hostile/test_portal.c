@@ -32,8 +32,9 @@ __attribute__((format(printf, 1, 2))) static const char *ask(const char *format,
 }
 
 START_TEST(a_customer_reaches_only_its_own_endpoints) {
-    static const char everything[] = "select concat(array(select s from rowbell.subscriptions s order by id), "
-                                     "array(select j from rowbell.job_states j), (select max(seq) from rowbell.events))";
+    static const char everything[] =
+        "select concat(array(select s from rowbell.subscriptions s order by id), "
+        "array(select j from rowbell.job_states j), (select max(seq) from rowbell.events))";
     fixture_database();
     PGconn *admin = fixture_admin();
     sql_run(admin, "grant create on schema public to public; create table posts (id int primary key);"
@@ -44,7 +45,8 @@ START_TEST(a_customer_reaches_only_its_own_endpoints) {
     const char *eves = ask("execute add_endpoint('eve', 'https://10.0.0.2/')");
     ck_assert_str_eq(sql_error(app, "execute add_endpoint('*', 'https://10.0.0.2/')"), "22023");
     ask("execute send_test('ann', '%s')", anns);
-    struct daemon *daemons[] = {daemon_start("rowbell-relay", NULL), daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook"))};
+    struct daemon *daemons[] = {daemon_start("rowbell-relay", NULL),
+                                daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook"))};
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.job_states where state = 'poisoned'");
     for (int i = 0; i < 2; i++) {
         daemon_signal(daemons[i], SIGTERM);

@@ -1,8 +1,11 @@
 // Subscriptions: their life, what is refused, their settings, the test event.
 #include "tests/e2e/cli/world.h"
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 START_TEST(test_subscription_life) {
     set_up();
@@ -225,9 +228,44 @@ START_TEST(test_subscription_set) {
 }
 END_TEST
 
+// Runs `subscription remove` on a terminal where the answer has been typed. Returns its exit status.
+static int remove_on_terminal(const char *name, const char *flag, const char *answer) {
+    int keyboard = posix_openpt(O_RDWR | O_NOCTTY);
+    ck_assert(keyboard >= 0 && grantpt(keyboard) == 0 && unlockpt(keyboard) == 0);
+    int terminal = open(ptsname(keyboard), O_RDWR | O_NOCTTY);
+    ck_assert(terminal >= 0 && write(keyboard, answer, strlen(answer)) > 0);
+    char program[4096];
+    snprintf(program, sizeof program, "%s/cli/rowbell", getenv("ROWBELL_TEST_BIN"));
+    pid_t pid = fork();
+    if (pid == 0) {
+        for (int fd = 0; fd < 3; fd++) {
+            dup2(terminal, fd);
+        }
+        execl(program, program, "subscription", "remove", name, "--database-url", database_url, flag, (char *)NULL);
+        _exit(127);
+    }
+    int status = 0;
+    ck_assert(waitpid(pid, &status, 0) == pid && WIFEXITED(status));
+    close(terminal);
+    close(keyboard);
+    return WEXITSTATUS(status);
+}
+
+START_TEST(remove_asks_on_a_terminal) {
+    set_up();
+    add_endpoint("a", "https://a.example/");
+    add_endpoint("b", "https://b.example/");
+    ck_assert_int_eq(remove_on_terminal("a", NULL, "\n"), 1);
+    ck_assert_int_eq(remove_on_terminal("a", NULL, "y\n"), 0);
+    ck_assert_int_eq(remove_on_terminal("b", "--yes", "n\n"), 0);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.subscriptions where kind = 'webhook'"), 0);
+}
+END_TEST
+
 void subscription_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "subscription", 60);
     tcase_add_test(tcase, test_subscription_life);
+    tcase_add_test(tcase, remove_asks_on_a_terminal);
     tcase_add_test(tcase, test_subscription_refusals);
     tcase_add_test(tcase, test_subscription_test);
     tcase_add_test(tcase, test_subscription_set);

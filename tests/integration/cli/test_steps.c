@@ -41,18 +41,30 @@ static void fill(PGconn *conn) {
                   "set jit = off; set enable_seqscan = off");
 }
 
+static int64_t rows_read(PGconn *conn) {
+    return sql_int(conn, "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class "
+                         "where relnamespace = 'rowbell'::regnamespace");
+}
+
+static void expect_bounded(PGconn *conn, const char *sql, int64_t expected) {
+    sql_run(conn, "begin");
+    int64_t before = rows_read(conn);
+    ck_assert_int_eq(sql_int(conn, sql), expected);
+    int64_t reads = rows_read(conn) - before;
+    ck_assert_msg(reads <= STEP_ROWS, "%lld rows read by %s", (long long)reads, sql);
+    sql_run(conn, "rollback");
+}
+
 static PGresult *step(PGconn *conn, const struct search *search, const char *cursor) {
-    static const char rows_read[] = "select sum(pg_stat_get_xact_tuples_returned(oid)) from pg_class "
-                                    "where relnamespace = 'rowbell'::regnamespace";
     const char *values[FILTER_VALUES] = {
         [FILTER_MOST] = "50", [FILTER_STEP_ROWS] = DB_INT(STEP_ROWS), [FILTER_AFTER] = cursor};
     values[search->filter] = search->value;
     bool uses_brin = search->statement == &sql_attempt_list;
     sql_run(conn, uses_brin ? "begin" : "begin; set local enable_bitmapscan = off");
-    int64_t before = sql_int(conn, rows_read);
+    int64_t before = rows_read(conn);
     PGresult *result = PQexecParams(conn, search->statement->sql, FILTER_VALUES, NULL, values, NULL, NULL, 0);
     ck_assert_msg(PQntuples(result) > 0, "%s", PQerrorMessage(conn));
-    int64_t reads = sql_int(conn, rows_read) - before;
+    int64_t reads = rows_read(conn) - before;
     ck_assert_msg(uses_brin || reads <= MAX_READS, "%s %s: %lld rows read", search->statement->name, search->value,
                   (long long)reads);
     sql_run(conn, "rollback");
@@ -89,6 +101,10 @@ START_TEST(steps_are_bounded_and_find_each_row_once) {
     for (size_t i = 0; i < sizeof searches / sizeof *searches; i++) {
         walk(conn, &searches[i]);
     }
+    expect_bounded(conn, "select rowbell.cancel_jobs('w1', '{3000,3001,3003,3006}')", 3);
+    sql_run(conn,
+            "insert into rowbell.routes values (1, 2); update rowbell.events set fanout = '{2}' where seq > 5990");
+    expect_bounded(conn, "select queued from rowbell.replay('w1', '-infinity', after_seq => 5991, again => true)", 6);
 }
 END_TEST
 
