@@ -87,7 +87,7 @@ end $$;
 create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text) returns void
 language plpgsql as $$
 begin
-  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, response_head)
+  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, error)
     values (job.subscription_id, job.event_seq, job.attempts, job.uncounted >= job.attempts, to_timestamp(job.lease_token / 1e6),
             case when class <> 'lost' then date_part('epoch', clock_timestamp()) * 1000 - job.lease_token / 1e3 end, class, error);
   perform rowbell.worker_note_health(job.subscription_id, error);

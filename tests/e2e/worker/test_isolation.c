@@ -72,10 +72,59 @@ START_TEST(the_session_keeps_its_lastval_settings_and_seed) {
 }
 END_TEST
 
+START_TEST(an_open_transaction_of_a_worker_delays_nobody) {
+    set_up("{\"max_in_flight\": 9}");
+    add_events(8, "n");
+    // A due retry of a job that is also ready: moving it must not wait for the ready one.
+    sql_run(
+        admin,
+        "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at) select subscription_id, event_seq, 'waiting', now() from rowbell.jobs where event_seq = 4");
+    sql_run(one, "begin");
+    fetch(one, 4);
+    sql_run(
+        one,
+        text(
+            "select rowbell.worker_fail(t[1], '', final => true), rowbell.worker_fail(t[2], ''), rowbell.worker_complete(t[3:3]) from (select %s as t) s",
+            tokens));
+
+    ck_assert_str_eq(fetch(two, 3), "5 6 7");
+    sql_run(
+        two,
+        text(
+            "select rowbell.worker_fail(t[1], '', final => true), rowbell.worker_fail(t[2], '', '0'), rowbell.worker_complete(t[3:]) from (select %s as t) s",
+            tokens));
+    daemon_start("rowbell-dispatcher", NULL);
+    sql_wait(admin, HANG_MS, "select count(*) from rowbell.jobs where event_seq = 6");
+    add_events(1, "n");
+    sql_run(
+        admin,
+        "select rowbell.prune_events(0), rowbell.prune_orphans(), rowbell.unblock_subjects(), rowbell.disable_failing(0);"
+        "select rowbell.declare_type('new'), rowbell.requeue_jobs();"
+        "select rowbell.set_subscription_state('w', 'paused'), rowbell.set_subscription_state('w', 'active')");
+    sql_run(one, "commit");
+}
+END_TEST
+
+START_TEST(housekeeping_skips_the_locked_jobs_of_a_removed_subscription) {
+    set_up("{}");
+    add_events(1, "n");
+    sql_run(one, "select rowbell.set_subscription_state('w', 'paused'), rowbell.set_subscription_state('w', 'active')");
+    add_events(1, "n");
+    sql_run(one, "begin");
+    ck_assert_str_eq(fetch(one, 9), "1 1");
+    sql_run(admin, "select rowbell.remove_subscription('w'); select rowbell.prune_orphans()");
+    sql_run(one, "commit");
+    sql_run(admin, "select rowbell.prune_orphans()");
+    EXPECT(admin, "t", NO_JOBS);
+}
+END_TEST
+
 void isolation_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "isolation", 600);
     tcase_add_test(tcase, another_role_cannot_use_the_subscription_or_its_tokens);
     tcase_add_test(tcase, the_jobs_of_a_dispatcher_cannot_be_fetched_or_ended);
     tcase_add_test(tcase, a_private_type_needs_its_owner_or_an_operator);
     tcase_add_loop_test(tcase, the_session_keeps_its_lastval_settings_and_seed, 0, 2);
+    tcase_add_test(tcase, an_open_transaction_of_a_worker_delays_nobody);
+    tcase_add_test(tcase, housekeeping_skips_the_locked_jobs_of_a_removed_subscription);
 }

@@ -70,7 +70,7 @@ START_TEST(the_exit_status_decides_what_happens_to_the_job) {
         admin, "{2,3}",
         "select array_agg(event_seq order by event_seq) from rowbell.jobs_waiting where uncounted = 1 and run_at > now() + '1h'");
     EXPECT(admin, "exit status 1|killed by signal 9|last?",
-           "select string_agg(response_head, '|' order by event_seq) from rowbell.attempts where event_seq > 4");
+           "select string_agg(error, '|' order by event_seq) from rowbell.attempts where event_seq > 4");
 }
 END_TEST
 
@@ -93,7 +93,7 @@ START_TEST(a_command_that_ignores_sigterm_is_killed_after_its_deadline) {
     set_up("{}");
     add_events(1, "n");
     struct daemon *runner = START("trap '' TERM; " WAITS, "--deadline", "500ms", "--lease", "1h");
-    sql_wait(admin, HANG_MS, "select count(*) from rowbell.attempts where response_head like '%--deadline'");
+    sql_wait(admin, HANG_MS, "select count(*) from rowbell.attempts where error like '%--deadline'");
     stop(runner);
 }
 END_TEST
