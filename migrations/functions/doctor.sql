@@ -47,6 +47,7 @@ begin atomic
     ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
     ('housekeeping fails', 'warning', 'Fix the cause of the error. A dispatcher retries within a minute.'),
     ('old snapshot', 'warning', 'Vacuum cannot remove what was delivered since. Let a dump finish; end other sessions as an administrator.'),
+    ('long worker transaction', 'warning', 'Other workers cannot take its jobs. Commit the fetch before long work: see docs/workers.md.'),
     ('old prepared transaction', 'warning', 'It blocks vacuum. First ask its transaction manager whether it must be committed instead.'),
     ('inactive replication slot', 'warning', 'It can fill the disk. Rowbell uses no slots. Drop it only if its consumer will not return.'),
     ('bloat', 'warning', 'Check that autovacuum is on. Run this as the owner of the database.'),

@@ -87,6 +87,14 @@ begin atomic
          format('select pg_terminate_backend(%s)', o.pid)
     from rowbell.old_snapshots() o where o.since < now() - interval '1 hour'
   union all
+  select 'long worker transaction', 'pid ' || o.pid,
+         concat_ws(' ', o.holder, nullif(o.application, '')) || ': open at least since ' || date_trunc('second', o.since),
+         format('select pg_terminate_backend(%s)', o.pid)
+    from rowbell.old_snapshots() o
+   where o.since < now() - interval '1 minute'
+     and exists (select from pg_locks l where l.pid = o.pid and l.relation = 'rowbell.jobs'::regclass and l.mode = 'RowExclusiveLock')
+     and exists (select from rowbell.subscriptions s where s.kind = 'worker')
+  union all
   select 'old prepared transaction', p.gid, format('%s prepared it at %s', p.owner, date_trunc('second', p.prepared)),
          format('rollback prepared %L', p.gid)
     from pg_prepared_xacts p where p.database = current_database() and p.prepared < now() - interval '1 hour'

@@ -119,6 +119,20 @@ START_TEST(housekeeping_skips_the_locked_jobs_of_a_removed_subscription) {
 }
 END_TEST
 
+// Doctor cannot see when another role's transaction began, so it reads the age from later events.
+START_TEST(doctor_names_a_long_transaction_of_a_worker) {
+    static const char finding[] =
+        "select string_agg(subject, ' ') from rowbell.doctor() where problem = 'long worker transaction'";
+    set_up("{}");
+    add_events(1, "n");
+    sql_run(one, "begin; select rowbell.worker_fetch('w')");
+    sql_run(two, "begin; select pg_current_xact_id()");
+    add_events(20, "n");
+    sql_run(admin, "update rowbell.events set occurred_at = occurred_at - interval '5 minutes'");
+    EXPECT(admin, text("pid %d", PQbackendPID(one)), "%s", finding);
+}
+END_TEST
+
 void isolation_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "isolation", 600);
     tcase_add_test(tcase, another_role_cannot_use_the_subscription_or_its_tokens);
@@ -127,4 +141,5 @@ void isolation_tests(Suite *suite) {
     tcase_add_loop_test(tcase, the_session_keeps_its_lastval_settings_and_seed, 0, 2);
     tcase_add_test(tcase, an_open_transaction_of_a_worker_delays_nobody);
     tcase_add_test(tcase, housekeeping_skips_the_locked_jobs_of_a_removed_subscription);
+    tcase_add_test(tcase, doctor_names_a_long_transaction_of_a_worker);
 }
