@@ -11,7 +11,7 @@
 // transaction (PostgreSQL docs, 34.5.1.1), so there is no BEGIN, no COMMIT and nothing left open after an error. Each
 // statement sees what those before it did; READ COMMITTED gives each a new snapshot.
 //
-// Every session sets: isolation, synchronous_commit, statement_timeout, lock_timeout, idle timeouts, jit,
+// Every session sets: isolation, synchronous_commit, statement_timeout, lock_timeout, idle and TCP timeouts, jit,
 // search_path = pg_catalog, pg_temp, time zone, client_min_messages. Behind a transaction pooler the session is shared,
 // so these are sent with every batch as transaction-local settings, nothing is prepared, and nothing stays behind.
 // db_setup detects a pooler at each connect. If direct_url is given, url is assumed to be a pooler.

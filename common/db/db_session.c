@@ -16,6 +16,13 @@ static const struct {
     {"lock_timeout", "lock_timeout", "10s"},
     {"idle_in_transaction_session_timeout", "idle_in_transaction_session_timeout", "5s"},
     {"idle_session_timeout", NULL, NULL},
+    // The server ends the session of a machine that vanished after 25 s, instead of the kernel's two hours. Until then
+    // it keeps its locks and its slot. The idle timeouts do not apply while the server writes, or awaits the rest of a
+    // batch.
+    {"tcp_keepalives_idle", NULL, "10"},
+    {"tcp_keepalives_interval", NULL, "5"},
+    {"tcp_keepalives_count", NULL, "3"},
+    {"tcp_user_timeout", NULL, "25000"},
     {"jit", "jit", "off"},
     // Our statements read few rows of large tables, in the order of an index, whatever the statistics say: see
     // docs/decisions/0006.

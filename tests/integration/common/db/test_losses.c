@@ -3,10 +3,13 @@
 #include "tests/integration/common/db/world.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/filter.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 static const struct db_statement sleep_long = {"test_sleep", "select pg_sleep(20)"};
@@ -154,6 +157,42 @@ START_TEST(large_batch_to_a_dead_peer_does_not_block) {
 }
 END_TEST
 
+// Our socket at this local port drops every packet from now on, like a machine without power.
+static void socket_deafen(long port) {
+    struct sock_filter drop = BPF_STMT(BPF_RET | BPF_K, 0);
+    struct sock_fprog program = {.len = 1, .filter = &drop};
+    for (int fd = 0; fd < FD_SETSIZE; fd++) {
+        struct sockaddr_in address = {0};
+        socklen_t length = sizeof address;
+        if (getsockname(fd, (struct sockaddr *)&address, &length) == 0 && address.sin_family == AF_INET &&
+            ntohs(address.sin_port) == port) {
+            ck_assert_int_eq(setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program), 0);
+            return;
+        }
+    }
+    ck_abort_msg("no socket has the port %ld", port);
+}
+
+// G9. One session is idle. To the other, the server sends a notification that is never acknowledged.
+START_TEST(the_server_frees_the_locks_of_a_vanished_machine) {
+    static const struct db_statement lock = {"test_lock", "select inet_client_port(), pg_advisory_lock_shared(1)"};
+    static const char *const channels[] = {"rowbell_events", NULL};
+    PGconn *pg = open_database();
+    struct probe idle = {0}, listening = {0};
+    probe_up(&idle, database_url);
+    struct db_conn_options options = options_for(&listening, database_url);
+    options.channels = channels;
+    listening.conn = db_conn_new(&loop, &options);
+    turn_until(&listening.ups, 1, HANG_MS, "on_up");
+    socket_deafen(strtol(ask_text(&idle, &lock, NULL), NULL, 10));
+    socket_deafen(strtol(ask_text(&listening, &lock, NULL), NULL, 10));
+    sql_run(pg, "notify rowbell_events");
+    sql_run(pg, "set lock_timeout = '90s'; select pg_advisory_lock(1)");
+    probe_close(&idle);
+    probe_close(&listening);
+}
+END_TEST
+
 void losses_tests(Suite *suite) {
     TCase *losses = loop_case(suite, "losses", 30);
     tcase_add_test(losses, terminated_backend_is_replaced);
@@ -161,4 +200,6 @@ void losses_tests(Suite *suite) {
     tcase_add_test(losses, black_holed_connection_is_dropped_at_the_deadline);
     tcase_add_test(losses, stopped_backend_is_left_at_the_deadline);
     tcase_add_test(losses, large_batch_to_a_dead_peer_does_not_block);
+    TCase *vanished = with_loop(suite_long_case(suite, "vanished", 120));
+    tcase_add_test(vanished, the_server_frees_the_locks_of_a_vanished_machine);
 }

@@ -133,7 +133,10 @@ static void tear_down(void) {
 }
 
 TCase *loop_case(Suite *suite, const char *name, double timeout_s) {
-    TCase *tcase = suite_case(suite, name, timeout_s);
+    return with_loop(suite_case(suite, name, timeout_s));
+}
+
+TCase *with_loop(TCase *tcase) {
     tcase_add_checked_fixture(tcase, set_up, tear_down);
     return tcase;
 }

@@ -47,6 +47,7 @@ void ask(struct probe *probe, const struct db_statement *statement, const char *
 const char *ask_text(struct probe *probe, const struct db_statement *statement, const char *value);
 void turn_until(const int *count, int number, unsigned deadline_ms, const char *what);
 
+TCase *with_loop(TCase *tcase);
 TCase *loop_case(Suite *suite, const char *name, double timeout_s); // a suite_case whose tests have the loop
 
 void batches_tests(Suite *suite);
