@@ -4,6 +4,7 @@ import { now, sleep } from '../clock.mjs';
 import { LEASE_MS } from '../load.mjs';
 import { evidence, Missed } from './evidence.mjs';
 
+const BACKLOG_MS = 500;
 const HOUR_MS = 3_600_000;
 
 export const libfaketime = readdirSync('/usr/lib').map((name) => `/usr/lib/${name}/faketime/libfaketime.so.1`).find(existsSync);
@@ -25,10 +26,24 @@ export async function kill({ fleet }, random) {
 }
 
 export async function killSender(world, random) {
-    await sleep(500 + random.below(500));
+    await sleep(200 + random.below(300));
     const { id, sender } = await requestInFlight(world);
     await world.fleet.restart(sender, 'SIGKILL');
     return `${sender.name} died while it sent ${id}`;
+}
+
+// The next kill does not wait for the dead process's leases, only until the backlog is claimed. Those leases count towards
+// max_in_flight, so faster kills would leave no slot for new jobs.
+export async function backlogClaimed(world) {
+    const { fleet, servers } = world;
+    await fleet.ready();
+    await sleep(BACKLOG_MS); // a job that nobody claims gets that old
+    await world.expect('the backlog is claimed', () => servers.value(`
+        select coalesce(bool_and(e.occurred_at > now() - interval '${BACKLOG_MS} ms'), true)
+          from rowbell.jobs j
+          join rowbell.subscriptions s on s.id = j.subscription_id and s.name = 'reconcile'
+          join rowbell.events e on e.seq = j.event_seq
+         where j.lease_until is null`));
 }
 
 export async function freeze(world, random) {

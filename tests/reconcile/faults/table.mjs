@@ -13,7 +13,7 @@ const ofRedis = { track: 'redis', settle: network.gatewaysSubscribed };
 
 export const faults = [
     { name: 'kill', track: 'fleet', strike: processes.kill, settle: ({ fleet }) => fleet.ready() },
-    { name: 'kill_sender', track: 'fleet', strike: processes.killSender, settle: ({ fleet }) => fleet.ready() },
+    { name: 'kill_sender', track: 'fleet', strike: processes.killSender, settle: processes.backlogClaimed },
     { name: 'freeze', track: 'fleet', strike: processes.freeze },
     { name: 'wrong_clocks', track: 'fleet', strike: processes.wrongClocks, lacks: () => !processes.libfaketime && 'the package faketime' },
     { name: 'rolling_deploy', track: 'fleet', strike: processes.rollingDeploy },
