@@ -19,6 +19,7 @@
 
 enum {
     TOKEN_MOST_BYTES = 200,
+    EVENT_ID_BYTES = 36,
     POLL_INDEX_MS = 20,
     POLL_FANOUT_MS = 250, // for a lost NOTIFY, and for a rollback
     NOTIFY_PAUSE_MS = 10, // between checks that NOTIFY causes, because any login can send one
@@ -31,7 +32,7 @@ enum {
 // The columns of receipt_status.sql.
 enum { STATE, EVENTS, PENDING, POISONED, OPEN_WEBHOOK, OPEN_INDEX, OPEN_SSE, FANNED_OUT, INDEXED, FIRST_SEQ };
 
-static const char not_a_receipt[] = "this is not a receipt of this installation";
+static const char not_a_receipt[] = "this is not a receipt of this installation, nor the id of a committed event";
 
 struct waiter {
     struct route_request route;
@@ -40,6 +41,7 @@ struct waiter {
     int64_t first, last; // numbers of the transaction's events; first is 0 until a check finds it
     long wait_ms;
     uint64_t until_ms, due_ms, checked_ms;
+    bool one_event; // the token is an event's id
     bool for_index;
     bool in_query;
     bool notified;   // since that query was sent
@@ -84,6 +86,9 @@ static void on_state(struct receipts_route *receipts, struct waiter *waiter, con
     uint64_t now = clock_ms();
     waiter->fanned_out = db_bool(rows, row, FANNED_OUT);
     waiter->first = db_int64(rows, row, FIRST_SEQ);
+    if (waiter->one_event) {
+        waiter->last = waiter->first;
+    }
     bool reached = strcmp(state, "aborted") == 0 || db_bool(rows, row, waiter->for_index ? INDEXED : FANNED_OUT);
     if (strcmp(state, "unknown") == 0) {
         route_fail(&waiter->route, 404, not_a_receipt);
@@ -225,10 +230,15 @@ static bool take_parameter(struct route_request *route, const char *name, const 
            error_set(ret_error, ERROR_USAGE, "unknown query parameter; expected one of wait, for and ticket");
 }
 
-// r2.<installation>.<transaction>.<began>.<last>.<hash>. The database checks whether it is genuine.
+// An event's id, or r2.<installation>.<transaction>.<began>.<last>.<hash>. The database checks whether it is genuine.
 static bool read_token(struct waiter *waiter, const char *token) {
     size_t length = strlen(token);
     waiter->token = token;
+    if (length == EVENT_ID_BYTES && strspn(token, "0123456789abcdefABCDEF-") == length) {
+        waiter->one_event = true;
+        waiter->last = INT64_MAX; // until the first check
+        return true;
+    }
     return length <= TOKEN_MOST_BYTES && strspn(token, "abcdefghijklmnopqrstuvwxyz0123456789.") == length &&
            sscanf(token, "r2.%*[0-9a-f].%*[0-9].%*[0-9].%19" SCNd64 ".", &waiter->last) == 1;
 }

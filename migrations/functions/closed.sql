@@ -20,6 +20,8 @@ end $$;
 grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, rowbell.publish_triggers, rowbell.publish_relations,
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
   rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences to public;
+-- These run with the caller's rights, so they work only for those who may call receipt_status.
+grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid, text, interval) to public;
 
 -- Some providers have an event trigger that enables row security on each new table. verify.sql has refused existing tables with row
 -- security, so this affects only tables that this migration created.

@@ -45,28 +45,32 @@ begin
   return body || '.' || rowbell.receipt_hash(body);
 end $$;
 
--- The status of a receipt's transaction. state: in_progress, committed, aborted, or unknown (not a receipt of this installation).
--- fanned_out: no event is pending. indexed: also, no index job is open. Counts up to 1,000 jobs of the first 10,000 events. Held,
--- poisoned and cancelled jobs do not count. first_seq: the seq of its first event, or NULL.
-drop function if exists rowbell.receipt_status(text);   -- its columns may have changed
-create function rowbell.receipt_status(token text)
-returns table (state text, events bigint, pending bigint, poisoned bigint, webhook bigint, index bigint, sse bigint,
-               fanned_out boolean, indexed boolean, first_seq bigint)
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on
-set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
-#variable_conflict use_column
-declare
-  part   text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{32})$');
-  writer xid8;
-  low    bigint;
-  newest bigint;
+-- An earlier receipt_status had fewer columns. Only that one is dropped, because a drop also removes the grants.
+do $$
 begin
-  state := 'unknown';
-  fanned_out := false;
-  indexed := false;
+  if (select 'first_seq' <> all (f.proargnames) from pg_proc f where f.oid = to_regprocedure('rowbell.receipt_status(text)')) then
+    drop function rowbell.receipt_status(text);
+  end if;
+end $$;
+
+-- The events that a receipt or an event's id stands for: those of the transaction `writer` with low < seq <= newest.
+-- state: as in receipt_status. The other columns are valid only if it is committed.
+create or replace function rowbell.receipt_events(token text, out state text, out writer xid8, out low bigint, out newest bigint)
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  part text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{32})$');
+begin
+  if token ~ '^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$' then
+    newest := rowbell.event_seq(token::uuid);
+    low := newest - 1;
+    -- The whole id must match: a seq is easy to guess, and after a failover it can belong to another event.
+    select e.xact into writer from rowbell.events e where e.seq = newest and rowbell.event_id(e.occurred_at, e.seq) = token::uuid;
+    state := case when not found then 'unknown' when writer = pg_current_xact_id_if_assigned() then 'in_progress' else 'committed' end;
+    return;
+  end if;
   if part is null or rowbell.receipt_hash(part[1]) <> part[6]
      or not exists (select from rowbell.installation i where i.id = part[2]) then
-    return next;
+    state := 'unknown';
     return;
   end if;
   writer := part[3]::xid8;
@@ -76,29 +80,62 @@ begin
   exception when invalid_parameter_value then
     state := 'aborted';   -- the id is in the future: a failover lost the transaction
   end;
+  -- If it committed after our snapshot was taken, we would find no events and report that none is pending.
+  if state = 'committed' and not pg_visible_in_snapshot(writer, pg_current_snapshot()) then
+    state := 'in_progress';
+  end if;
+  if state = 'committed' then
+    newest := part[5]::bigint;
+    -- 1 s: for a clock that is set back in between.
+    low := rowbell.seq_before('epoch'::timestamptz + part[4]::bigint * interval '1 microsecond' - interval '1 s');
+  end if;
+end $$;
+
+-- The status of a receipt's transaction, or of the one event whose id is given. state: in_progress, committed, aborted, or unknown
+-- (neither a receipt of this installation nor a visible event). fanned_out: no event is pending. indexed: also, no index job is open.
+-- Counts up to 1,000 jobs per lane, of the first 10,000 events. Held, poisoned and cancelled jobs do not count.
+-- first_seq: the seq of the first event, or NULL.
+create or replace function rowbell.receipt_status(token text)
+returns table (state text, events bigint, pending bigint, poisoned bigint, webhook bigint, index bigint, sse bigint,
+               fanned_out boolean, indexed boolean, first_seq bigint)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+#variable_conflict use_column
+declare
+  writer xid8;
+  low    bigint;
+  newest bigint;
+begin
+  select * into state, writer, low, newest from rowbell.receipt_events(token);
   if state <> 'committed' then
+    fanned_out := false;
+    indexed := false;
     return next;
     return;
   end if;
-  newest := part[5]::bigint;
-  -- 1 s: for a clock that is set back in between.
-  low := rowbell.seq_before('epoch'::timestamptz + part[4]::bigint * interval '1 microsecond' - interval '1 s');
   -- Each lookup is a subquery for one primary key, so no statistics can turn it into a join of whole tables (docs/decisions/0006).
   with mine as materialized (
     select e.seq, e.fanned_out_at, e.poisoned_at, e.fanout, e.fanout_via from rowbell.events e
      where e.seq > low and e.seq <= newest and e.xact = writer order by e.seq limit 10000),
-  jobs as (
+  made as (
     select m.seq, f.subscription_id from mine m cross join unnest(m.fanout) as f(subscription_id)
     union   -- a coalesced event is covered by the later event's job
     select v.seq, f.subscription_id
       from (select distinct unnest(m.fanout_via) as seq from mine m) as v
      cross join unnest((select e.fanout from rowbell.events e where e.seq = v.seq)) as f(subscription_id)
      where (select s."coalesce" from rowbell.subscriptions s where s.id = f.subscription_id)),
+  jobs as materialized (
+    select m.*, (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind from made m),
+  -- Each lane has its own limit, or open webhooks could hide the index jobs.
   open as materialized (
-    select s.kind from jobs q cross join lateral (select o.kind from rowbell.subscriptions o where o.id = q.subscription_id limit 1) as s
-     where (select true from rowbell.jobs j where j.subscription_id = q.subscription_id and j.event_seq = q.seq)
-        or (select w.state = 'waiting' from rowbell.jobs_waiting w where w.subscription_id = q.subscription_id and w.event_seq = q.seq)
-     limit 1000)
+    select lane.kind
+      from unnest('{webhook,index,sse}'::text[]) as lane(kind)
+     cross join lateral (
+       select from jobs q
+        where q.kind = lane.kind
+          and ((select true from rowbell.jobs j where j.subscription_id = q.subscription_id and j.event_seq = q.seq)
+               or (select w.state = 'waiting' from rowbell.jobs_waiting w where w.subscription_id = q.subscription_id and w.event_seq = q.seq))
+        limit 1000) as few)
   select * into events, pending, poisoned, first_seq, webhook, index, sse
     from (select count(*), count(*) filter (where m.fanned_out_at is null and m.poisoned_at is null),
                  count(*) filter (where m.fanned_out_at is null and m.poisoned_at is not null), min(m.seq) from mine m) as of_events,
@@ -108,6 +145,45 @@ begin
   indexed := pending = 0 and index = 0;
   return next;
 end $$;
+
+-- Waits until the events of a receipt, or the event with this id, are fanned out (until => 'fanout') or also indexed ('index').
+-- Returns false at the timeout, if the transaction aborted, or if an event is poisoned. Fails with no_data_found for an unknown token.
+-- It polls, because a function cannot receive notifications. The timeout is limited, because the caller's snapshot delays vacuum.
+create or replace function rowbell.wait(token text, until text default 'fanout', timeout interval default '5 seconds') returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  began  constant timestamptz := clock_timestamp();
+  pause  interval := '2 ms';
+  status record;
+begin
+  if (until in ('fanout', 'index') and timeout between '0' and '30 seconds') is not true then
+    raise exception 'rowbell.wait: until must be fanout or index, and timeout from 0 to 30 seconds' using errcode = 'invalid_parameter_value';
+  end if;
+  -- It would wait in vain for its own events or in an old snapshot, and hold its row locks meanwhile.
+  if pg_current_xact_id_if_assigned() is not null or current_setting('transaction_isolation') in ('repeatable read', 'serializable') then
+    raise exception 'rowbell.wait: it needs a READ COMMITTED transaction that has written nothing'
+      using errcode = 'invalid_transaction_state', hint = 'Commit first, then call it in a transaction of its own.';
+  end if;
+  loop
+    select * into status from rowbell.receipt_status(token);
+    if status.state = 'unknown' then
+      raise exception 'rowbell.wait: % is neither a receipt of this installation nor the id of an event', quote_nullable(left(token, 200))
+        using errcode = 'no_data_found', hint = 'An event is known from its commit until it is pruned.';
+    elsif status.state = 'aborted' or status.poisoned > 0 then
+      return false;
+    elsif status.indexed or (status.fanned_out and until = 'fanout') then
+      return true;
+    elsif clock_timestamp() >= began + timeout then
+      return false;
+    end if;
+    perform pg_sleep_for(least(pause, began + timeout - clock_timestamp()));
+    pause := least(pause * 2, '50 ms');
+  end loop;
+end $$;
+
+create or replace function rowbell.wait(event uuid, until text default 'fanout', timeout interval default '5 seconds') returns boolean
+language sql
+return rowbell.wait(event::text, until, timeout);
 
 -- True if this server, which may be a lagging replica, has all changes up to a stream position. An entry commits after its change, and
 -- a replica replays commits in order.

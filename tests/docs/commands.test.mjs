@@ -180,7 +180,7 @@ test('docs/receipts.md: from SQL, HTTP and the browser', { timeout: 300_000 }, a
     select rowbell.publish('posts');
     select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}')`,
     [['rowbell-relay'], ['rowbell-dispatcher'], ['rowbell-gateway', '--auth', 'none', '--listen', `127.0.0.1:${port}`]]);
-  const [transaction] = blocks('docs/receipts.md', 'sql');
+  const [transaction, wait] = blocks('docs/receipts.md', 'sql');
   const [request] = blocks('docs/receipts.md', '').filter(block => block.startsWith('GET '));
   const [answer] = blocks('docs/receipts.md', 'json').map(JSON.parse);
   const gateway = `http://127.0.0.1:${port}`;
@@ -199,6 +199,7 @@ test('docs/receipts.md: from SQL, HTTP and the browser', { timeout: 300_000 }, a
   assert.equal(sql(`select count(*) from rowbell.search_documents('new')`), '1');
   const [fromDatabase] = [...readFileSync(`${root}docs/receipts.md`, 'utf8').matchAll(/`(select \* from rowbell\.receipt_status.*?)`/g)];
   assert.match(sql(fromDatabase[1].replace(/r[0-9]+\.\.\.\./, receipt)), /^committed\|1\|0\|/);
+  assert.equal(sql(wait.replace('r2....', receipt)), 't');
 
   // The page's own code, with an application that answers PUT with a receipt.
   const page = new (Object.getPrototypeOf(async () => {}).constructor)('fetch', 'search', 'body', 'words',

@@ -318,6 +318,103 @@ START_TEST(the_gateway_ends_with_waiters) {
 }
 END_TEST
 
+// Returns a view that is valid until the next call.
+static const char *wait_sql(const char *token, const char *more) {
+    static char sql[400];
+    snprintf(sql, sizeof sql, "select rowbell.wait('%s'%s)", token, more);
+    return sql;
+}
+
+START_TEST(one_event_is_waited_for_by_its_id) {
+    PGconn *conn = fresh(), *waiter = fixture_connect();
+    sql_run(conn, "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}');"
+                  "insert into posts select generate_series(1, 3)");
+    const char *body,
+        *id = sql_text(conn, "select rowbell.event_id(occurred_at, seq) from rowbell.events where key = '2'");
+    int port = start_gateway();
+    ck_assert_int_eq(get(port, id, "", &body), 200);
+    HAS(body, "\"state\":\"committed\",\"events\":1,\"pending\":1,");
+    ck_assert_str_eq(sql_text(conn, wait_sql(id, "::uuid, timeout => '20ms'")), "f");
+
+    int request = open_get(port, id, "?wait=30s");
+    ck_assert(PQsendQuery(waiter, wait_sql(id, "::uuid, timeout => '30s'")));
+    sql_wait(conn, WAIT_MS,
+             "select count(*) = 1 from pg_stat_activity where datname = current_database() and wait_event = 'PgSleep'");
+    start_relay();
+    body = answer(request);
+    HAS(body, "\"fanned_out\":true,\"indexed\":false");
+    PGresult *result = PQgetResult(waiter);
+    ck_assert_pstr_eq(PQgetvalue(result, 0, 0), "t");
+    PQclear(result);
+
+    ck_assert_str_eq(sql_text(conn, wait_sql(id, ", 'index', '0'")), "f");
+    start_dispatcher();
+    ck_assert_str_eq(sql_text(conn, wait_sql(id, ", 'index', '30s'")), "t");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.search where key = '2'"), 1);
+}
+END_TEST
+
+START_TEST(a_wait_that_cannot_succeed_says_so) {
+    PGconn *conn = fresh();
+    int port = start_gateway();
+    const char *body, *id = sql_text(conn, "select rowbell.record('thing.happened', 'a')");
+    const char *unknown[] = {
+        sql_text(conn, "select rowbell.event_id(occurred_at + '1 us', seq) from rowbell.events where subject = 'a'"),
+        sql_text(conn, "select gen_random_uuid()"),
+        "------------------------------------",
+    };
+    for (size_t i = 0; i < sizeof unknown / sizeof *unknown; i++) {
+        ck_assert_int_eq(get(port, unknown[i], "", &body), 404);
+        ck_assert_str_eq(sql_error(conn, wait_sql(unknown[i], "")), "P0002");
+    }
+    ck_assert_str_eq(sql_error(conn, wait_sql(id, ", 'webhook'")), "22023");
+    ck_assert_str_eq(sql_error(conn, wait_sql(id, ", timeout => '31s'")), "22023");
+    ck_assert_str_eq(sql_error(conn, wait_sql(id, ", timeout => null")), "22023");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.wait(rowbell.record('thing.happened', 'own'))"), "25000");
+    sql_run(conn, "begin isolation level repeatable read");
+    ck_assert_str_eq(sql_error(conn, wait_sql(id, "")), "25000");
+    sql_run(conn, "rollback; update rowbell.events set poisoned_at = now()");
+    ck_assert_str_eq(sql_text(conn, wait_sql(id, "")), "f");
+}
+END_TEST
+
+START_TEST(a_commit_after_the_snapshot_is_not_reported_as_fanned_out) {
+    PGconn *conn = fresh(), *reader = fixture_connect();
+    sql_run(reader, "begin isolation level repeatable read; select 1");
+    char sql[300];
+    snprintf(sql, sizeof sql, "select (state, fanned_out) from rowbell.receipt_status('%s')",
+             write_post(conn, "insert into posts values (1)"));
+    ck_assert_str_eq(sql_text(reader, sql), "(in_progress,f)");
+}
+END_TEST
+
+START_TEST(open_jobs_of_other_lanes_do_not_hide_an_index_job) {
+    PGconn *conn = fresh();
+    sql_run(conn, "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}');"
+                  "create table notes (id int primary key); select rowbell.publish('notes')");
+    const char *out, *err;
+    char sql[300];
+    snprintf(sql, sizeof sql, "select (sse, index, indexed) from rowbell.receipt_status('%s')",
+             write_post(conn, "insert into notes select generate_series(1, 1100); insert into posts values (1)"));
+    ck_assert_int_eq(program_run("rowbell-relay", (const char *const[]){"--once", NULL}, &out, &err), 0);
+    ck_assert_str_eq(sql_text(conn, sql), "(1000,1,f)");
+}
+END_TEST
+
+// After migrate --no-roles, the gateway's login has only such a grant.
+START_TEST(an_upgrade_keeps_the_grants_on_receipt_status) {
+    PGconn *conn = fresh();
+    const char *out, *err;
+    sql_run(conn, "grant execute on function rowbell.receipt_status to pg_monitor;"
+                  "update rowbell.migrations set checksum = 'other' where name = 'functions/receipt'");
+    const char *const arguments[] = {"migrate", fixture_has_roles() ? NULL : "--no-roles", NULL};
+    ck_assert_int_eq(program_run("rowbell", arguments, &out, &err), 0);
+    HAS(out, "applied functions/receipt");
+    ck_assert_str_eq(
+        sql_text(conn, "select has_function_privilege('pg_monitor', 'rowbell.receipt_status(text)', 'execute')"), "t");
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *receipts = suite_case(suite, "receipts", 60);
     tcase_add_test(receipts, a_receipt_tells_what_became_of_a_transaction);
@@ -330,6 +427,11 @@ static void add_tests(Suite *suite) {
     tcase_add_test(receipts, who_may_not_subscribe_learns_nothing);
     tcase_add_test(receipts, a_transaction_that_a_failover_took_back_is_aborted);
     tcase_add_test(receipts, the_gateway_ends_with_waiters);
+    tcase_add_test(receipts, one_event_is_waited_for_by_its_id);
+    tcase_add_test(receipts, a_wait_that_cannot_succeed_says_so);
+    tcase_add_test(receipts, a_commit_after_the_snapshot_is_not_reported_as_fanned_out);
+    tcase_add_test(receipts, open_jobs_of_other_lanes_do_not_hide_an_index_job);
+    tcase_add_test(receipts, an_upgrade_keeps_the_grants_on_receipt_status);
 }
 
 int main(void) {
