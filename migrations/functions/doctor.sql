@@ -56,6 +56,7 @@ begin atomic
     ('table is gone', 'warning', 'Run this only if the table was dropped on purpose.'),
     ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
+    ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
     ('owner is gone', 'notice', 'This gives it to your role. `rowbell subscription set-owner` gives it to another.'),
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)

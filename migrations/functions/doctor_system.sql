@@ -103,6 +103,15 @@ begin atomic
          format('select pg_drop_replication_slot(%L)', s.slot)
     from rowbell.inactive_slots() s where s.wal_bytes > least(pg_size_bytes('1 GB'), pg_size_bytes(current_setting('max_wal_size')))
   union all
+  -- 0019_rows.sql does not build these on a large log. An interrupted build leaves an invalid index.
+  select 'stream index is missing', w.name, 'replays of single rows and of scope prefixes read more of the log',
+         format(case when i.indexrelid is null then 'create index concurrently %I on rowbell.stream_log %s'
+                     else 'reindex index concurrently rowbell.%I' end, w.name, w.definition)
+    from (values ('stream_log_subject', $$((name || '/' || coalesce(key, '')) collate "C", (position + 0))$$),
+                 ('stream_log_tenant', '(split_part(scope, chr(31), 1), (position + 0)) where strpos(scope, chr(31)) > 0')) as w (name, definition)
+    left join pg_index i on i.indexrelid = to_regclass('rowbell.' || w.name)
+   where i.indisvalid is not true
+  union all
   -- A busy queue always has dead rows between two runs of autovacuum.
   select 'bloat', t.relid::regclass::text, format('%s dead and %s live rows, and no vacuum for an hour', t.n_dead_tup, t.n_live_tup),
          format('vacuum (analyze) %s', t.relid::regclass)

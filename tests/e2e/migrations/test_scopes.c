@@ -65,11 +65,29 @@ START_TEST(subscriptions_match_the_first_column) {
 }
 END_TEST
 
+START_TEST(doctor_builds_the_same_stream_indexes_as_the_migration) {
+    const char *definitions =
+        "select string_agg(indexdef, ';' order by indexname) from pg_indexes where tablename = 'stream_log'";
+    const char *remedy = "select remedy from rowbell.doctor() where problem = 'stream index is missing'";
+    PGconn *conn = with_teams();
+    const char *migrated = sql_text(conn, definitions);
+    sql_run(conn, "drop index rowbell.stream_log_subject, rowbell.stream_log_tenant");
+    sql_run(conn, sql_text(conn, remedy));
+    sql_run(conn, sql_text(conn, remedy));
+    sql_run(fixture_admin(),
+            "update pg_index set indisvalid = false where indexrelid = 'rowbell.stream_log_tenant'::regclass");
+    sql_run(conn, sql_text(conn, remedy));
+    ck_assert_str_eq(sql_text(conn, remedy), "");
+    ck_assert_str_eq(sql_text(conn, definitions), migrated);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *scopes = suite_case(suite, "scopes", 60);
     tcase_add_test(scopes, each_column_is_one_part);
     tcase_add_test(scopes, renamed_and_dropped_columns_never_widen_a_scope);
     tcase_add_test(scopes, subscriptions_match_the_first_column);
+    tcase_add_test(scopes, doctor_builds_the_same_stream_indexes_as_the_migration);
 }
 
 int main(void) {
