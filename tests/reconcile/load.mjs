@@ -46,9 +46,9 @@ export async function prepare(pgbench, databaseUrl, receiverUrl) {
     return added.rows[0].secret;
 }
 
-// Runs until `signal`; fails when pgbench does.
+// Runs until `signal`, but at most a minute, so that a killed run leaves no load behind. Fails when pgbench does.
 export async function pgbenchRun(pgbench, databaseUrl, rate, signal) {
-    const child = spawn(pgbench, ['-n', '--rate', String(rate), '-T', '1000000', '-c', '4', '-j', '1', databaseUrl],
+    const child = spawn(pgbench, ['-n', '--rate', String(rate), '-T', '60', '-c', '4', '-j', '1', databaseUrl],
         { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     const stop = () => child.kill('SIGTERM');
     signal.addEventListener('abort', stop);

@@ -60,20 +60,15 @@ export class World {
     async recovered() {
         const newest = await this.servers.value('select max(seq) from rowbell.events');
         await this.expect('the queue catches up', () => this.servers.value(DONE_UP_TO, [newest]));
-        await this.streamReceived();
+        const end = await this.streamEnd();
+        for (const subscriber of this.subscribers) {
+            await this.expect(`${subscriber.channel.name} reaches ${end}`, () => subscriber.position >= end);
+        }
         await this.fleet.ready();
     }
 
     async streamEnd() {
         return Number(await this.servers.value('select max(position) from rowbell.stream_log where stream_id = 1'));
-    }
-
-    // Resolves when every subscriber has reached the current end of the log.
-    async streamReceived() {
-        const end = await this.streamEnd();
-        for (const subscriber of this.subscribers) {
-            await this.expect(`${subscriber.channel.name} reaches ${end}`, () => subscriber.position >= end);
-        }
     }
 
     async #startFleet(wired, retention) {

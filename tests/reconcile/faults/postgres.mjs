@@ -75,7 +75,7 @@ export async function failover(world) {
     await servers.makeStandby();
     const copied = await world.streamEnd();
     await evidence('entries that the standby lacks', async () => await world.streamEnd() > copied);
-    await world.streamReceived();
+    await world.recovered();
 
     await servers.crashPostgres();
     const lost = new Set(await servers.inspectPostgres((client) => idsSince(client, mark)));
