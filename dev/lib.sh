@@ -16,7 +16,7 @@ packages_for() {
     build)
         printf '%s\n' gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev \
             libcurl4-openssl-dev libc-ares-dev libssl-dev uthash-dev check
-        if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
+        llhttp_installed || if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
         ;;
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
     test) printf '%s\n' pgbouncer faketime php-cli php-pgsql jq python3-psycopg ;;
@@ -35,9 +35,13 @@ packages_for() {
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac
 }
+# Prints the installed package of llhttp, or fails. This saves asking apt, which takes seconds where it keeps no cache.
+llhttp_installed() {
+    if package_installed libllhttp-dev; then echo libllhttp-dev; else [ -d /usr/share/include/llhttp ] && echo node-llhttp; fi
+}
 # lists_need: without its lists (a fresh machine) apt knows neither package, and what is chosen would be a guess.
 lists_need() {
-    ! package_known libllhttp-dev && ! package_known node-llhttp || return 0
+    ! llhttp_installed >/dev/null && ! package_known libllhttp-dev && ! package_known node-llhttp || return 0
     if [ "$(id -u)" -ne 0 ]; then die "apt has no list of packages yet. Fetch it, then run this again: sudo apt-get update"; fi
     say "fetching apt's lists of packages"
     mkdir -p "$state"
