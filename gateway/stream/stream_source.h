@@ -41,7 +41,7 @@ struct stream_read {
 struct stream_page {
     int64_t position;                   // the whole answer to READ_BEGIN and READ_NEWEST_HELD
     bool holds;                         // the log holds `after`; otherwise there are no entries
-    int64_t oldest, newest;             // of the log; READ_AFTER needs `newest` only if !holds
+    int64_t oldest, newest;             // of the log; if holds, READ_AFTER omits `newest` and a replay `oldest`
     const struct stream_entry *entries; // in order
     size_t count;
     // Only for READ_MISSED:
