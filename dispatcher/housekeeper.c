@@ -68,7 +68,7 @@ static const struct chore {
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000},
     [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000},
     [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0},
-    [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, WHILE_FULL, 5000},
+    [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, SCAN_FROM_START, 0},
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000},
     [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000},
     [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0},

@@ -76,6 +76,23 @@ START_TEST(the_backlog_is_sampled_and_a_large_one_hides_no_small_one) {
 }
 END_TEST
 
+// Each event has three attempts, so steps end within an event. Events 1 to 3000 were requeued late.
+START_TEST(pruning_attempts_skips_those_that_have_not_expired) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class) "
+                  "select s, e, 1, case when e between 3001 and 5000 then '2020-01-01' else now() end, 'delivered' "
+                  "from generate_series(1, 10000) e, generate_series(1, 3) s");
+    prepare_planner(conn, _i | OUR_SESSION);
+    assert_reads(conn, "select rowbell.prune_attempts_after(86400000, 5000, 100)", "(0,)", 500);
+    assert_reads(conn,
+                 "with recursive steps (pruned, seq) as (select 0::bigint, 0::bigint union all "
+                 "select p.* from steps s, rowbell.prune_attempts_after(86400000, s.seq, 100) p where s.seq >= 0) "
+                 "select sum(pruned) from steps",
+                 "6000", 10000);
+}
+END_TEST
+
 START_TEST(a_receipt_reads_only_its_own_jobs) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -172,6 +189,7 @@ void functions_tests(Suite *suite) {
     tcase_add_test(tcase, a_resume_with_a_rate_finishes_the_pause);
     tcase_add_test(tcase, stale_entries_of_the_set_aside_list_are_pruned_in_steps);
     tcase_add_test(tcase, a_backlog_raises_one_alert_an_hour);
+    tcase_add_loop_test(tcase, pruning_attempts_skips_those_that_have_not_expired, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
