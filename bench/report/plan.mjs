@@ -14,7 +14,7 @@ export const RUNS = {
     sse_idle: { command: 'sse_idle --rounds 1', smoke: '--connections 1000' },
     sse_rows: { command: 'sse_rows', smoke: '--rounds 1 --connections 100 --events 1000' },
     long_writer: { command: 'fanout --only long_writer', smoke: '--rounds 1 --backlog 2000' },
-    backlog: { command: 'backlog', smoke: '--jobs 5000' },
+    backlog: { command: 'backlog', smoke: '--jobs 5000 --seconds 2' },
 
     soak: { extra: true, command: 'soak', smoke: '--minutes 0.3 --warm-up 0.05' },
     partition: { extra: true, command: 'partition', smoke: '--events 1000' },
@@ -22,6 +22,7 @@ export const RUNS = {
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
     slow_neighbours: { extra: true, command: 'slow_neighbours', smoke: '--rounds 1 --seconds 3' },
     sse_more: { extra: true, command: 'sse_fanout --only tenants,stopped', smoke: '--rounds 1 --seconds 1' },
+    sse_rows: { extra: true, command: 'sse_rows', smoke: '--rounds 1 --connections 100 --events 1000' },
 };
 
 // The ratios of the summary table. The target is `min` or `max`. `peer` is the label in the plot of other systems.
