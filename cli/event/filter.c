@@ -90,7 +90,9 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
     values[FILTER_SEARCH] = option_value(cli, "search");
     values[FILTER_CODE] = value_of(cli, "code");
     values[FILTER_STATES] = defaults->states;
-    values[FILTER_DRY_RUN] = option_find(cli, "dry-run") && option_given(cli, "dry-run") ? "t" : "f";
+    if (option_find(cli, "dry-run")) {
+        values[FILTER_DRY_RUN] = option_given(cli, "dry-run") ? "t" : "f";
+    }
     values[FILTER_STEP_ROWS] = values[FILTER_SEARCH] ? "4000" : "20000"; // a search reads the data of each event
 
     const char *subscription = defaults->subscription ? defaults->subscription : value_of(cli, "subscription");

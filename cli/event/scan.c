@@ -47,7 +47,8 @@ static bool step(struct cli *cli, const struct scan *scan, const struct filter *
     memcpy(values, filter->values, sizeof values);
     values[FILTER_MOST] = DB_INT(most);
     values[FILTER_AFTER] = cursor->length > 0 ? buffer_cstr(&after) : NULL;
-    bool ok = cli_query_by_index(cli, scan->uses_brin, scan->step, FILTER_VALUES, values, ret_result, ret_error);
+    bool ok =
+        (scan->uses_brin ? cli_query_brin : cli_query)(cli, scan->step, FILTER_VALUES, values, ret_result, ret_error);
     buffer_free(&after);
     buffer_clear(cursor);
     if (ok && PQntuples(*ret_result) > 0) {

@@ -140,12 +140,10 @@ bool cli_query(struct cli *cli, const struct db_statement *statement, int value_
                        ret_error);
 }
 
-bool cli_query_by_index(struct cli *cli, bool uses_brin, const struct db_statement *statement, int value_count,
-                        const char *const *values, PGresult **ret_result, struct error *ret_error) {
-    const char *const settings[] = {name_sql, settings_sql, "select set_config('enable_seqscan', 'off', true)",
-                                    uses_brin ? "select set_config('enable_bitmapscan', 'on', true)"
-                                              : "select set_config('enable_bitmapscan', 'off', true)",
-                                    NULL};
+bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
+                    PGresult **ret_result, struct error *ret_error) {
+    static const char *const settings[] = {name_sql, settings_sql,
+                                           "select pg_catalog.set_config('enable_bitmapscan', 'on', true)", NULL};
     PGresult *result = run(cli->conn, settings + db_url_named(cli->conn), statement->sql, value_count, values);
     return take_result(cli, result, ret_result, ret_error);
 }

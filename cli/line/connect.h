@@ -23,9 +23,9 @@ const char *cli_database_url(const struct cli *cli, bool direct);
 // Runs one statement with text parameters. On success, the caller owns *ret_result.
 bool cli_query(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
                PGresult **ret_result, struct error *ret_error);
-// The same with sequential scans turned off, and bitmap scans only if the statement reads a BRIN index.
-bool cli_query_by_index(struct cli *cli, bool uses_brin, const struct db_statement *statement, int value_count,
-                        const char *const *values, PGresult **ret_result, struct error *ret_error);
+// The same with bitmap scans allowed, which a BRIN index needs.
+bool cli_query_brin(struct cli *cli, const struct db_statement *statement, int value_count, const char *const *values,
+                    PGresult **ret_result, struct error *ret_error);
 // Runs several statements without parameters and discards their rows.
 bool cli_script(struct cli *cli, const char *sql, struct error *ret_error);
 // Fills an error from a failed result: its message and hint, with a remedy where there is a usual one.

@@ -10,33 +10,34 @@
                    else '-infinity' end as begins_at
     from filter f, lateral (
       select 'epoch'::timestamptz + f.after[1] * interval '1 microsecond' as ends_at,
-             greatest(coalesce(f.after[5], 10000000), 1000) as length_us) p
+             greatest(coalesce(f.after[5], 10000000), 1000000) as length_us) p
 ),
 examined as materialized (
-  select array[(extract(epoch from k.started_at) * 1000000)::bigint, k.event_seq, k.subscription_id, k.attempt] as place, k.*
+  select row_number() over (order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc) as place, a.*
     from (select a.* from filter f, rowbell.attempts a
            where a.started_at between (select p.begins_at from period p) and (select coalesce(p.ends_at, 'infinity') from period p)
              and (f.after is null or (a.started_at, a.event_seq, a.subscription_id, a.attempt)
                                      < ((select p.ends_at from period p), f.after[2], f.after[3], f.after[4]))
              and
 \ir filter_attempt.sql
-           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc limit $2) k
+           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc limit $2) a
 ),
 found as materialized (
   select a.*, e.type_id, e.subject
     from filter f
-   cross join (select * from examined k order by k.place desc offset 0) a
+   cross join (select * from examined k order by k.place offset 0) a
     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
    where (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
      and
 \ir filter_event.sql
-   order by a.place desc limit $1
+   order by a.place limit $1
 ),
 next as materialized (
   select coalesce(
-           (select min(a.place) from found a having count(*) = $1),
-           (select min(a.place) || 2 * (max(a.place[1]) - min(a.place[1])) from examined a having count(*) = $2),
-           (select array[(extract(epoch from p.begins_at) * 1000000)::bigint, 0, 0, 0, 4 * p.length_us]
+           (select array[extract(epoch from a.started_at) * 1000000, a.event_seq, a.subscription_id, a.attempt,
+                         extract(epoch from (select max(k.started_at) from examined k) - a.started_at) * 1500000]::bigint[]
+              from examined a where a.place = coalesce((select max(k.place) from found k having count(*) = $1), $2)),
+           (select array[extract(epoch from p.begins_at) * 1000000, 0, 0, 0, 4 * p.length_us]::bigint[]
               from filter f, period p where p.begins_at > coalesce(f.since, '-infinity'))) as cursor
 )
 select coalesce((select s.name from rowbell.subscriptions s where s.id = a.subscription_id), '#' || a.subscription_id) as subscription,
@@ -44,4 +45,4 @@ select coalesce((select s.name from rowbell.subscriptions s where s.id = a.subsc
        rowbell.attempt_code(a.code, a.class, a.status, a.error) as code,
        (select t.type from rowbell.event_types t where t.id = a.type_id), a.subject, a.error, n.cursor
   from next n left join found a on true
- order by a.place desc;
+ order by a.place;

@@ -5,11 +5,11 @@
   select w.subscription_id, w.event_seq, w.state, w.run_at, null::timestamptz as lease_until, w.attempts, w.last_class
     from filter f, rowbell.jobs_waiting w
    where w.state = any (f.states) and w.state <> 'waiting'
-   order by w.state limit $2
+   order by w.state limit $2 / 5
 ),
 range as not materialized (
   select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after, coalesce(f.subscription_id, 2147483647) as last_id,
-         coalesce(f.states <@ '{held,poisoned,cancelled}', false) and (select count(*) from rare) < f.step_rows as all_rare
+         coalesce(f.states <@ '{held,poisoned,cancelled}', false) and (select count(*) from rare) < f.step_rows / 5 as all_rare
     from filter f
 ),
 examined as not materialized (
@@ -41,11 +41,11 @@ found as materialized (
                   and (f.classes is null or k.last_class = any (f.classes))
                   and k.event_seq between f.lowest_seq and f.highest_seq
                 order by k.subscription_id, k.event_seq offset 0) j
-    left join lateral (select * from rowbell.events v where v.seq = j.event_seq limit 1) e on true
+    left join lateral (select * from rowbell.events v where f.needs_details and v.seq = j.event_seq limit 1) e on true
     left join lateral (
       select rowbell.attempt_code(t.code, t.class, t.status, t.error) as code, t.error, t.response_head
         from rowbell.attempts t
-       where j.attempts > 0 and t.event_seq = j.event_seq and t.subscription_id = j.subscription_id
+       where f.needs_details and j.attempts > 0 and t.event_seq = j.event_seq and t.subscription_id = j.subscription_id
        order by t.attempt desc limit 1) a on true
    where (f.since is null or e.occurred_at >= f.since)
      and (f.until is null or e.occurred_at < f.until)

@@ -19,7 +19,7 @@ static const struct search {
     {&sql_event_list, FILTER_SEQS, "{1,3000}", 2, 1},
     {&sql_event_list, FILTER_HIGHEST_SEQ, "120", 120, 3},
     {&sql_job_list, FILTER_SUBJECT, "s/0", ROWS / 100, 31},
-    {&sql_job_list, FILTER_STATES, "{poisoned}", ROWS / 100, 2},
+    {&sql_job_list, FILTER_STATES, "{poisoned}", ROWS / 200, 1},
     {&sql_job_list, FILTER_STATES, "{held}", ROWS / 10, 31},
     {&sql_job_list, FILTER_SEQS, "{1,3000}", 2, 1},
     {&sql_attempt_list, FILTER_SUBJECT, "s/0", ROWS / 100, 200},
@@ -31,7 +31,7 @@ static void fill(PGconn *conn) {
                   "insert into rowbell.events (type_id, subject, fanned_out_at) "
                   "  select 1, 's/' || i % 100, case when i > 3 then now() end from generate_series(1, 6000) i;"
                   "insert into rowbell.jobs select 2 + seq % 3, seq from rowbell.events where seq % 2 = 1;"
-                  "insert into rowbell.jobs_waiting select 2 + seq % 3, seq, case when seq % 100 = 0 then 'poisoned' "
+                  "insert into rowbell.jobs_waiting select 2 + seq % 3, seq, case when seq % 200 = 0 then 'poisoned' "
                   "  when seq % 10 = 2 then 'held' else 'waiting' end from rowbell.events where seq % 2 = 0;"
                   // More attempts share a time than a step examines. The oldest are years old.
                   "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class) "
