@@ -30,6 +30,7 @@ packages_for() {
     package_server) printf '%s\n' systemd systemd-sysv postgresql ;;
     package_boot) printf '%s\n' systemd-container ;;
     kubernetes) printf '%s\n' kubernetes-client ;;
+    promtool) if package_known promtool; then echo promtool; else echo prometheus; fi ;; # Debian 13, 12
     on) printf '%s\n' debootstrap ;;
     lint) printf '%s\n' clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
@@ -55,6 +56,7 @@ package_installed() {
     case $1 in
     nodejs) command -v node >/dev/null && return ;;
     npm | chromium | docker-compose | redis-server) command -v "$1" >/dev/null && return ;;
+    prometheus | promtool) command -v promtool >/dev/null && return ;;
     nginx-light) command -v nginx >/dev/null && return ;;
     kubernetes-client) command -v kubectl >/dev/null && return ;;
     systemd-container) command -v systemd-nspawn >/dev/null && return ;;
@@ -112,7 +114,7 @@ packages_install() {
 
     export DEBIAN_FRONTEND=noninteractive
     local log=$state/apt.log service status=0 new=()
-    for service in redis-server nginx; do
+    for service in redis-server nginx prometheus; do
         command -v "$service" >/dev/null || new+=("$service")
     done
     command -v dockerd >/dev/null || new+=(docker.service docker.socket)

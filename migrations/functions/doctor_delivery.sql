@@ -58,7 +58,7 @@ begin atomic
          case when c.class = 'egress_denied' then
                 'The address is private or reserved. First correct the URL, or add the address to ROWBELL_ALLOW_EGRESS of the dispatchers '
                 'and of this shell.'
-              when c.class = 'http_4xx' and b.last_error ~ '^HTTP 40[13]' then
+              when c.class = 'http_4xx' and b.last_error ~ 'answered 40[13]' then
                 'The receiver refuses the signature or the credentials. First give it the right secret; '
                 '`rowbell subscription rotate-secret` makes a new one or takes the receiver''s.'
               when c.class in ('http_4xx', 'rejected') then

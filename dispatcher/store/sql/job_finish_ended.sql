@@ -48,7 +48,7 @@ news as materialized (
          case when not bool_or(d.fate = 'delivered') then now() end as failing_since,
          case when bool_or(d.fate = 'delivered') then now() end as last_success_at,
          case when not bool_and(d.fate = 'delivered') then now() end as last_failure_at,
-         max(coalesce(d.error, 'HTTP ' || d.status)) filter (where d.fate <> 'delivered' or d.error is not null) as last_error
+         max(d.error) as last_error
     from done d
    group by d.subscription_id
   having (select true from rowbell.subscriptions s where s.id = d.subscription_id)

@@ -1,0 +1,83 @@
+// Unit tests of the alert rules, and checks that rules, dashboard, autoscalers and runbook agree with the programs.
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { assertAlerts, promtool, root, rulesFile } from './promtool.mjs';
+
+const read = file => readFileSync(root + file, 'utf8');
+const captures = (text, pattern) => [...text.matchAll(pattern)].map(match => match[1]);
+const rules = readFileSync(rulesFile, 'utf8');
+const alerts = captures(rules, /- alert: (\w+)/g);
+const { panels } = JSON.parse(read('packaging/monitoring/dashboard.json'));
+const queries = panels.flatMap(panel => panel.targets.map(target => target.expr.replaceAll('$__rate_interval', '5m')));
+
+// For each alert: a series, its worst healthy values, and values that fire. _ is a missing sample.
+const CASES = {
+  RowbellNoRelay: ['rowbell_fanout_passes_total', '0+0', '_'],
+  RowbellNoDispatcher: ['rowbell_leases_lost_total', '0+0', '_'],
+  RowbellDatabaseDisconnected: ['rowbell_database_connected', '1+0', '0+0'],
+  RowbellShardsUnowned: ['rowbell_shards_owned{lane="webhook",instance="a"}', '32+0', '31+0'],
+  RowbellBacklogOld: ['rowbell_oldest_due_age_seconds{lane="outbox"}', '60+0', '61+0'],
+  RowbellSubscriptionFailing: ['rowbell_subscriptions_unhealthy{lane="webhook",health="failing"}', '0+0', '1+0'],
+  RowbellSubscriptionDisabled: ['rowbell_subscriptions_unhealthy{lane="webhook",health="disabled"}', '0+0', '1+0'],
+  RowbellJobsPoisoned: ['rowbell_backlog_jobs{lane="index",state="poisoned"}', '0+0', '1+0'],
+  RowbellEventsPoisoned: ['rowbell_backlog_events{state="poisoned"}', '0+0', '1+0'],
+  RowbellManyRedeliveries: ['rowbell_attempts_total{lane="webhook",class="timeout"}', '0+19', '0+21'],
+  RowbellRedisDisconnected: ['rowbell_redis_connected', '1+0', '0+0'],
+  RowbellClockWrong: ['rowbell_clock_offset_seconds', '60+0', '-61+0'],
+  RowbellHousekeepingFailing: ['rowbell_housekeeping_failing_since{chore="events_pruned"}', '0+0', '1700000000+0'],
+  RowbellNoBacklogGauges: ['rowbell_backlog_events{state="poisoned"}', '0+0', '_'],
+  RowbellLongTransaction: ['rowbell_oldest_transaction_age_seconds', '3600+0', '3601+0'],
+  RowbellInactiveReplicationSlot: ['rowbell_inactive_slot_wal_bytes', '1073741824+0', '1073741825+0'],
+};
+const HEALTHY = {
+  ...Object.fromEntries(Object.values(CASES).map(([series, healthy]) => [series, `${healthy}x35`])),
+  'rowbell_shards_owned{lane="webhook",instance="b"}': '32+0x35',
+  'rowbell_attempts_total{lane="webhook",class="delivered"}': '0+80x35',
+  'rowbell_backlog_jobs{lane="webhook",state="held"}': '5000+0x35',
+};
+
+test('rules: each alert fires alone, only past its threshold, and not in the first minute', () => {
+  execFileSync('promtool', ['check', 'rules', rulesFile]);
+  assert.deepEqual(Object.keys(CASES), alerts);
+  const cases = Object.entries(CASES).flatMap(([name, [changed, , values]]) => {
+    const series = { ...HEALTHY, [changed]: `${values}x35` };
+    return [{ name, series, at: '1m', firing: [] }, { name, series, at: '35m', firing: [name] }];
+  });
+  assertAlerts([{ name: 'healthy', series: HEALTHY, at: '35m', firing: [] }, ...cases]);
+});
+
+test('rules: the queries of the dashboard are valid', () => {
+  promtool(['check', 'rules'], { groups: [{ name: 'dashboard', rules: queries.map((expr, i) => ({ record: `query${i}`, expr })) }] });
+});
+
+test('rules: alerts, dashboard and autoscalers name only metrics and labels that exist', () => {
+  const labelsOf = new Map([['rowbell_build_info', ['version']]]);
+  const tables = ['relay', 'dispatcher', 'gateway'].map(program => read(`${program}/metrics.def`)).join('');
+  for (const [, kind, name, labels] of tables.matchAll(/^METRIC\((\w+), \w+, "(\w+)", "([\w,]*)"/gm)) {
+    if (kind === 'HISTOGRAM') labelsOf.set(`${name}_bucket`, ['le', ...labels.split(',')]);
+    else labelsOf.set(name, labels.split(','));
+  }
+  const expressions = [...captures(rules, /expr: (.*?)\n +for:/gs), ...queries];
+  assert.equal(expressions.length, alerts.length + queries.length);
+  for (const text of [...expressions, read('packaging/kubernetes/autoscaling/autoscalers.yaml')]) {
+    const labels = [...captures(text, /(\w+)[=!][=~]?"/g), ...captures(text, /by \((.*?)\)/g).flatMap(list => list.split(', '))];
+    for (const metric of text.match(/rowbell_\w+/g)) {
+      assert.ok(labelsOf.has(metric), `no program exports ${metric}`);
+      for (const label of labels) assert.ok(labelsOf.get(metric).includes(label), `${metric} has no label ${label}`);
+    }
+  }
+});
+
+test('rules: each alert links to a section of the runbook with a paragraph and a command', () => {
+  assert.deepEqual(captures(read('docs/runbook.md'), /^### (\w+)\n\n(?:.+\n)+\n```sh\n.+/gm), alerts);
+  assert.deepEqual(captures(rules, /runbook: docs\/runbook.md#(\w+)/g), alerts.map(alert => alert.toLowerCase()));
+});
+
+test('rules: the alerts and the dashboard are installed', () => {
+  const installed = Object.values(JSON.parse(execFileSync('meson', ['introspect', '--installed', process.env.ROWBELL_TEST_BIN])));
+  for (const file of ['alerts.yml', 'dashboard.json']) {
+    assert.ok(installed.some(path => path.endsWith(`/share/rowbell/monitoring/${file}`)), file);
+  }
+});
