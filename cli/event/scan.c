@@ -168,11 +168,15 @@ bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_err
     struct buffer cursor = {0};
     int64_t count = 0;
     bool ok = filter_init(&filter, cli, &scan->defaults, ret_error);
+    const char *search_rows = filter.values[FILTER_STEP_ROWS], *change_rows = DB_INT(CHANGE_ROWS);
     for (bool more = ok; more; more = cursor.length > 0) {
         PGresult *result = NULL;
         uint64_t began_ms = clock_ms();
         ok = step(cli, scan, &filter, CHANGE_ROWS, &cursor, &result, ret_error);
-        count += ok ? db_int64(result, 0, 0) : 0;
+        int64_t changed = ok ? db_int64(result, 0, 0) : 0;
+        count += changed;
+        // While every row matches, a step need not look further than it can change.
+        filter.values[FILTER_STEP_ROWS] = changed == CHANGE_ROWS ? change_rows : search_rows;
         PQclear(result);
         scan_progress(cli, scan, count);
         if (cursor.length > 0 && !option_given(cli, "dry-run")) {

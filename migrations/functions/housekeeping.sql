@@ -259,6 +259,6 @@ begin atomic
   alerted as (
     select rowbell.alert('rowbell.backlog', l.subject, jsonb_build_object('what', l.subject, 'oldest_seconds', l.seconds))::text as done
       from late l
-     where l.subject = any (array(select n.subject from noted n)))
+     where (select jsonb_object_agg(n.subject, true) from noted n) ? l.subject)   -- a join may go over all pairs
   select count(a.done) from alerted a;
 end;

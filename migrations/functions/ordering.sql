@@ -78,8 +78,7 @@ begin atomic
       from subjects s
      cross join lateral (
        select k.ctid as at, k.event_seq, k.blocked from rowbell.jobs_waiting k
-        where (k.subscription_id, k.subject) >= (s.subscription_id, s.subject) and k.subject is not null
-          and k.subscription_id = s.subscription_id and k.subject <= s.subject and k.state <> 'cancelled'
+        where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
         order by k.subject, k.event_seq limit 1) h
      where s.nth > 0 and h.blocked),
   -- The lowest 1,000 ready or running jobs of each subscription. A head above them waits: it would not be claimed yet anyway.

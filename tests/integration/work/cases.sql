@@ -5,7 +5,7 @@
 --   reads       the rows and index entries that it may read at most. The limit on blocks follows from this
 --   arguments   for EXECUTE
 --
--- The limits are the same at every size, except for two terms:
+-- The limits are the same at every size, except for commented cases and two terms:
 --   dead()            the statement starts at the front of a queue, where vacuum cannot remove rows under a held snapshot
 --   subscriptions()   it looks at each subscription
 create function dead() returns bigint return unit(1);
@@ -15,6 +15,9 @@ create function subscriptions() returns bigint return (select count(*) from rowb
 create function seqs(n int) returns bigint[] return array(select generate_series(unit(n) + 1, unit(n) + 20));
 create function times(value anycompatible) returns anycompatiblearray language sql as 'select array_fill(value, array[20])';
 create function above_dead() returns json return json_build_object('1', unit(2));
+-- Those of cli/sql/filter.sql, for a step that examines 200 rows and selects 20.
+create function step(subscription int, state text, after text, dry_run boolean) returns text
+  return format('20, 200, %L, %s array[%L], null, null, %s, %L', subscription, repeat('null, ', 10), state, after, dry_run);
 
 create view cases (statement, work, reads, arguments) as values
   ('relay_asleep', 1, 0, ''),
@@ -25,7 +28,7 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_isolate', 200, 400 + dead(), ''),
   ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
   ('relay_pass_simple', 900, 1000, 'above_dead()'),
-  ('relay_pending', 1, 301000, 'above_dead()'),
+  ('relay_pending', 1, 201000, 'above_dead()'),
   ('relay_probe', 1, 0, $$'probe'$$),
   ('relay_raise_sequences', 0, 2000, ''),
   ('relay_retry', 100, 500, $$seqs(8), true, '{}', '{}'$$),
@@ -102,6 +105,17 @@ create view cases (statement, work, reads, arguments) as values
   ('gateway_request_notify', 1, 0, ''),
   ('gateway_stream_keys', 1, 10, ''),
 
+  -- Counts stop at 100,000 for each state.
+  ('cli/sql/status.sql', 1, 800000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
+  -- With statistics of empty tables, these two sort all set-aside events below their cursor.
+  ('cli/sql/requeue_events.sql', 40, 1000 + 2 * unit(1), step(null, 'poisoned', 'array[unit(8)]', false)),
+  ('cli/sql/requeue_events.sql', 1, 1000 + 2 * unit(1), step(null, 'poisoned', 'array[unit(8)]', true)),
+  ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
+
+  ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),
   ($$select rowbell.index_walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),
   ($$select rowbell.set_subscription_state('busy', 'paused')$$, 2000, 3500 + dead(), ''),
   ($$select rowbell.remove_subscription('ordered')$$, 2000, 2500 + dead(), ''),

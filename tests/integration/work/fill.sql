@@ -10,9 +10,10 @@ create table posts (id int primary key, tenant text, title text);
 insert into posts select i, i % 100, 'title' from units(1, 3) i;
 select rowbell.publish('posts', scope => 'tenant');
 
--- Subscription 1 is the stream. These are 2 to 7. Subscription 0 was removed.
+-- Subscription 1 is the stream. These are 2 to 8. Subscription 0 was removed.
 select rowbell.add_webhook(name, 'https://w.example/', '{posts.*}') from unnest('{busy,ordered,paused,retrying,resumed}'::text[]) name;
 select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}');
+select rowbell.add_worker('worker', '{posts.*}');
 update rowbell.subscriptions set ordered = (name = 'ordered'), "coalesce" = false;
 update rowbell.subscriptions set state = 'paused', scope = '1' where name = 'paused';
 insert into rowbell.subscriptions (name, kind, types, scope)
@@ -29,8 +30,8 @@ insert into rowbell.events (occurred_at, xact, type_id, scope, key, op, subject,
 insert into rowbell.events_set_aside select i, 'posts/' || i, case when i > unit(8) then now() - interval '1 h' end from units(8, 9) i;
 
 insert into rowbell.jobs select s, i from generate_series(1, 4) s, units(2, 3) i;
-insert into rowbell.jobs select 0, i from units(3, 3) i;
-insert into rowbell.jobs select id, unit(6) + id from rowbell.subscriptions where id > 7;
+insert into rowbell.jobs select s, i from unnest('{0,8}'::int[]) s, units(3, 3) i;
+insert into rowbell.jobs select id, unit(6) + id from rowbell.subscriptions where id > 8;
 update rowbell.jobs set lease_until = now() + interval '1 d', lease_token = 2, attempts = 1
  where subscription_id = 2 and event_seq between unit(2) + 1 and unit(2) + 20;
 

@@ -1,6 +1,7 @@
 // Functions that work in steps, and shapes of data that fill.sql does not have. The tests that count rows run with
 // real statistics and with statistics of empty tables.
 #include "tests/integration/work/world.h"
+#include <string.h>
 
 enum { STATISTICS_EMPTY = 1, OUR_SESSION = 2, CASES = 4 };
 
@@ -184,8 +185,24 @@ START_TEST(a_backlog_raises_one_alert_an_hour) {
 }
 END_TEST
 
+START_TEST(a_large_table_is_not_indexed_under_a_lock) {
+    PGconn *conn = fixture_connect();
+    struct buffer migration = {0};
+    read_sql(&migration, "migrations", "0021_bounded_work.sql");
+    *strstr(buffer_cstr(&migration), "alter table") = '\0'; // only the index
+    sql_run(conn, "drop index rowbell.jobs_waiting_blocked; alter table rowbell.jobs_waiting set (fillfactor = 10);"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
+                  "select 1, generate_series(1, 8200), 'held', repeat('x', 500)");
+    ck_assert_str_eq(sql_error(conn, migration.bytes), "55000");
+    sql_run(conn, "create index jobs_waiting_blocked on rowbell.jobs_waiting (subscription_id, subject) where blocked");
+    sql_run(conn, migration.bytes);
+    buffer_free(&migration);
+}
+END_TEST
+
 void functions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "functions", 120);
+    tcase_add_test(tcase, a_large_table_is_not_indexed_under_a_lock);
     tcase_add_test(tcase, a_resume_with_a_rate_finishes_the_pause);
     tcase_add_test(tcase, stale_entries_of_the_set_aside_list_are_pruned_in_steps);
     tcase_add_test(tcase, a_backlog_raises_one_alert_an_hour);

@@ -15,22 +15,6 @@ enum { PROCESSES = 3 };
 static const struct db_statement *const *const processes[PROCESSES] = {relay_statements, dispatcher_statements,
                                                                        gateway_statements};
 
-// Appends a file, and those that it includes with psql's \ir.
-static void read_sql(struct buffer *sql, const char *folder, const char *name) { // NOLINT(misc-no-recursion)
-    char path[1000], line[1000], included[100];
-    snprintf(path, sizeof path, SOURCE_ROOT "/%s/%s", folder, name);
-    FILE *file = fopen(path, "r");
-    ck_assert_msg(file, "cannot read %s", path);
-    while (fgets(line, sizeof line, file)) {
-        if (sscanf(line, "\\ir %99s", included) == 1) {
-            read_sql(sql, folder, included);
-        } else {
-            buffer_text(sql, line);
-        }
-    }
-    fclose(file);
-}
-
 static void run_file(PGconn *conn, const char *name) {
     struct buffer sql = {0};
     read_sql(&sql, "tests/integration/work", name);
@@ -100,6 +84,9 @@ static int count_failures(const char *statistics) {
         snprintf(sql, sizeof sql, "set search_path = public; set plan_cache_mode = force_%s_plan", plans[i]);
         sql_run(conn, sql);
         for (int row = 0; row < PQntuples(cases); row++) {
+            if (i == 0 && strstr(db_text(cases, row, STATEMENT), "cli/sql/")) {
+                continue; // the CLI prepares nothing, so its plans are never generic
+            }
             // The first run may visit index entries that other cases rolled back. It marks them dead for the second.
             const char *violation = *run_case(conn, cases, row) ? run_case(conn, cases, row) : "";
             if (*violation) {

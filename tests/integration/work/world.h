@@ -1,6 +1,6 @@
 // The suite work: no statement grows with the tables (docs/decisions/0006).
 #pragma once
-#include "common/db/db_conn.h"
+#include "common/base/buffer.h"
 #include "tests/support/fixture.h"
 
 // Starts and migrates a server of the test's own, and connects. Open transactions affect all databases of a server.
@@ -10,6 +10,8 @@ PGconn *own_connect(void); // one more connection to it
 void make_tables_seem_empty(PGconn *conn);
 void use_our_settings(PGconn *conn);
 void prepare_statement(PGconn *conn, const char *name, const char *sql);
+// Appends a file, and those that it includes with psql's \ir.
+void read_sql(struct buffer *sql, const char *folder, const char *name);
 
 void statements_tests(Suite *suite);
 void functions_tests(Suite *suite);
