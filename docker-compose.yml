@@ -67,6 +67,7 @@ services:
       - secrets-gateway:/secrets/gateway
       - secrets-demo:/secrets/demo
       - secrets-operator:/secrets/operator
+      - secrets-console:/secrets/console
       - secrets-rekey:/secrets/rekey
       - secrets-app:/secrets/app
 
@@ -217,6 +218,25 @@ services:
       - secrets-operator:/secrets:ro
     networks: [database]
 
+  # The web console, on loopback: docker compose up -d console (docs/console.md)
+  console:
+    <<: *rowbell
+    profiles: [console]
+    command: rowbell console --listen 0.0.0.0:8070 --token-file /secrets/token ${CONSOLE_FLAGS:-}
+    environment:
+      ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-} # for "Send a test"
+    ports:
+      - "127.0.0.1:${ROWBELL_CONSOLE_PORT:-8070}:8070"
+    volumes:
+      - secrets-console:/secrets:ro
+    networks: [database, egress]
+    depends_on: *after-migrate
+    healthcheck:
+      test: ["CMD", "curl", "-fsS", "-o", "/dev/null", "http://127.0.0.1:8070/"]
+      interval: 5s
+      timeout: 3s
+      retries: 3
+
   # Seals plain-text secrets, and reseals all secrets after a key change: docker compose run --rm rekey
   rekey:
     <<: *once
@@ -296,5 +316,6 @@ volumes:
   secrets-gateway:
   secrets-demo:
   secrets-operator:
+  secrets-console:
   secrets-rekey:
   secrets-app:

@@ -21,6 +21,7 @@ packages_for() {
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
     test) printf '%s\n' pgbouncer faketime php-cli php-pgsql jq python3-psycopg ;;
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
+    screenshots) printf '%s\n' fonts-inter pngquant ;;
     node) printf '%s\n' nodejs npm ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;

@@ -82,7 +82,8 @@ grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_di
 
 -- Status and gauges.
 grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;
-grant select on rowbell.processes to rowbell_operator;
+grant select on rowbell.processes, rowbell.history to rowbell_operator;
+grant execute on function rowbell.sample_history to rowbell_dispatcher;
 grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;
 

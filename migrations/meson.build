@@ -23,6 +23,7 @@ migration_files = files(
   '0019_rows.sql',
   '0020_processes.sql',
   '0021_bounded_work.sql',
+  '0022_history.sql',
 )
 function_files = files(
   'functions/replace.sql',
@@ -60,6 +61,7 @@ function_files = files(
   'functions/sequences.sql',
   'functions/views.sql',
   'functions/backlog.sql',
+  'functions/history.sql',
   'functions/processes.sql',
   'functions/snapshots.sql',
   'functions/attempts.sql',

@@ -4,9 +4,16 @@ data_directory = get_option('datadir')
 man_directory = get_option('mandir') / 'man1'
 unit_directory = 'lib/systemd/system'
 
+unit_values = {
+  'BIN': get_option('prefix') / get_option('bindir'),
+  'CONFIG': config_directory,
+  'HARDENING': import('fs').read('systemd/hardening.conf').strip(),
+}
+configure_file(input: 'systemd/console.service.in', output: 'rowbell-console.service', configuration: unit_values,
+  install_dir: unit_directory)
 foreach process : ['relay', 'dispatcher', 'gateway']
   configure_file(input: 'systemd/process.service.in', output: 'rowbell-' + process + '@.service',
-    configuration: {'PROCESS': process, 'BIN': get_option('prefix') / get_option('bindir'), 'CONFIG': config_directory},
+    configuration: unit_values + {'PROCESS': process},
     install_dir: unit_directory)
 endforeach
 install_data('systemd/rowbell.target', install_dir: unit_directory)

@@ -3,11 +3,12 @@
 //   POST /run {"command": "event list", "options": {"state": "poisoned"}}
 //     --> rowbell event list --json --state=poisoned
 //
-// Each request runs one command from the table below in a child process. The response has its exit status, output and
-// error. The page therefore has the same rights, checks and messages as the command line. Every request carries a token
-// in a header that other sites cannot set. The page reads the token from the URL's fragment, which the browser never
-// sends.
+// Each request runs one command from the table in console_request.c in a child process. The response has its exit
+// status, output and error. The page therefore has the same rights, checks and messages as the command line. Every
+// request carries a token in a header that other sites cannot set. The page reads the token from the URL's fragment,
+// which the browser never sends.
 #include "cli/console/console_child.h"
+#include "cli/console/console_request.h"
 #include "cli/console_files.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
@@ -29,35 +30,15 @@ enum {
     MAX_CHILDREN = 8,
     MAX_READERS = 6, // slow reads must leave room for commands that write
     READER_DEADLINE_MS = 60 * 1000,
-    MAX_ARGUMENTS = 64,
     TOKEN_BYTES = 24,
     TOKEN_LEAST = 16,
     TOKEN_MOST = 512
 };
 
-// The commands that the page may run. They never print secrets, change the schema, read local files or run without end.
-static const struct runnable {
-    const char *path;
-    const char *options; // allowed options; name= takes a value
-    bool acts;           // it writes, so --read-only forbids it
-} runnables[] = {
-    {"status", "", false},
-    {"doctor", "", false},
-    {"event list", "type= state= limit=", false},
-    {"event show", "", false},
-    {"event cancel", "", true},
-    {"job list", "state= subscription= limit=", false},
-    {"job retry", "", true},
-    {"job cancel", "", true},
-    {"attempt list", "subscription= class= limit=", false},
-    {"requeue events", "id= all dry-run", true},
-    {"requeue jobs", "id= subscription= state= all dry-run", true},
-    {"subscription list", "", false},
-    {"subscription show", "", false},
-    {"subscription pause", "", true},
-    {"subscription resume", "rate=", true},
-    {"subscription test", "", true},
-    {"index status", "", false},
+// A recent answer of a command that counts rows. All open pages share it.
+struct cached_answer {
+    struct buffer body;
+    uint64_t until_ms;
 };
 
 struct console {
@@ -65,15 +46,17 @@ struct console {
     struct http_server *server;
     uv_signal_t signals[2];
     char token[TOKEN_MOST + 1];
-    bool read_only;
+    enum console_access access;
     bool stopping;
     struct run *runs[MAX_CHILDREN]; // NULL: free
+    struct cached_answer *cache;    // owned; one for each row of `runnables`
 };
 
 // A command that runs for a request.
 struct run {
     struct console *console;
     bool acts;
+    const struct runnable *cache_as; // NULL: the answer is not cached
     struct http_exchange *exchange;
     struct console_child *child;
     struct buffer line; // as a person would type it
@@ -100,6 +83,37 @@ static void respond_error(struct http_exchange *exchange, int status, const char
     respond_json(exchange, status, &body);
 }
 
+// ---- the cache
+
+static void cache_store(struct console *console, const struct runnable *runnable, const struct buffer *body) {
+    struct cached_answer *cached = &console->cache[runnable - runnables];
+    buffer_free(&cached->body);
+    buffer_append(&cached->body, body->bytes, body->length);
+    cached->until_ms = uv_now(&console->loop) + runnable->cache_ms;
+}
+
+static bool cache_respond(struct console *console, const struct runnable *runnable, struct http_exchange *exchange) {
+    const struct cached_answer *cached = &console->cache[runnable - runnables];
+    if (uv_now(&console->loop) >= cached->until_ms) {
+        return false;
+    }
+    http_exchange_respond(exchange, 200, "application/json", page_headers, cached->body.bytes, cached->body.length);
+    return true;
+}
+
+// Reads that are still running may have seen the old state, so their answers are not cached either.
+static void cache_clear(struct console *console) {
+    for (size_t i = 0; i < runnables_count; i++) {
+        buffer_free(&console->cache[i].body);
+        console->cache[i].until_ms = 0;
+    }
+    for (size_t i = 0; i < MAX_CHILDREN; i++) {
+        if (console->runs[i]) {
+            console->runs[i]->cache_as = NULL;
+        }
+    }
+}
+
 // ---- a command
 
 static void run_end(struct run *run) {
@@ -114,6 +128,9 @@ static void run_end(struct run *run) {
 
 static void on_end(void *arg, const struct console_outcome *outcome, const struct error *error) {
     struct run *run = arg;
+    if (run->acts) {
+        cache_clear(run->console);
+    }
     if (!outcome) {
         struct error wrapped = *error;
         if (run->acts) {
@@ -138,128 +155,11 @@ static void on_end(void *arg, const struct console_outcome *outcome, const struc
         buffer_text(&body, "null");
     }
     buffer_text(&body, "}\n");
+    if (run->cache_as && outcome->output.length > 0) {
+        cache_store(run->console, run->cache_as, &body);
+    }
     respond_json(run->exchange, 200, &body);
     run_end(run);
-}
-
-// A word as a shell takes it.
-static void append_word(struct buffer *line, const char *word) {
-    size_t plain = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@%+=");
-    buffer_char(line, ' ');
-    if (plain > 0 && word[plain] == 0) {
-        buffer_text(line, word);
-        return;
-    }
-    buffer_char(line, '\'');
-    for (; *word != 0; word++) {
-        if (*word == '\'') {
-            buffer_text(line, "'\\''");
-        } else {
-            buffer_char(line, *word);
-        }
-    }
-    buffer_char(line, '\'');
-}
-
-struct command_line {
-    char *words[MAX_ARGUMENTS + 1]; // owned
-    size_t count;
-};
-
-static bool add_word(struct command_line *line, const char *word) {
-    if (line->count == MAX_ARGUMENTS) {
-        return false;
-    }
-    line->words[line->count++] = memory_copy_text(word);
-    return true;
-}
-
-static void command_line_free(struct command_line *line) {
-    for (size_t i = 0; i < line->count; i++) {
-        free(line->words[i]);
-    }
-}
-
-static const struct runnable *runnable_find(const char *path) {
-    for (size_t i = 0; path && i < sizeof runnables / sizeof *runnables; i++) {
-        if (strcmp(runnables[i].path, path) == 0) {
-            return &runnables[i];
-        }
-    }
-    return NULL;
-}
-
-// *ret_valued: it takes a value.
-static bool option_may(const struct runnable *runnable, const char *name, bool *ret_valued) {
-    size_t length = strlen(name);
-    for (const char *at = runnable->options; *at != 0; at += strcspn(at, " "), at += *at == ' ') {
-        if (strcspn(at, " =") == length && strncmp(at, name, length) == 0) {
-            *ret_valued = at[length] == '=';
-            return true;
-        }
-    }
-    return false;
-}
-
-// Always uses --name=value, so that a value cannot be read as another flag.
-static bool add_option(struct command_line *line, const char *name, bool valued, const struct json_value *value) {
-    struct buffer word = {0};
-    buffer_format(&word, "--%s", name);
-    if (valued && json_is(value, JSON_STRING)) {
-        buffer_format(&word, "=%s", value->text);
-    }
-    bool ok = json_is(value, valued ? JSON_STRING : JSON_TRUE) && add_word(line, word.bytes);
-    buffer_free(&word);
-    return ok;
-}
-
-// {"option": "value" | true | ["value", ...]}
-static bool add_options(struct command_line *line, const struct runnable *runnable, const struct json_value *options) {
-    bool valued = false;
-    for (const struct json_value *option = options->first; option; option = option->next) {
-        if (!option_may(runnable, option->name, &valued)) {
-            return false;
-        }
-        if (!json_is(option, JSON_ARRAY)) {
-            if (!add_option(line, option->name, valued, option)) {
-                return false;
-            }
-            continue;
-        }
-        for (const struct json_value *value = option->first; value; value = value->next) {
-            if (!add_option(line, option->name, valued, value)) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-// Builds the command line for a request. Returns false if the request is invalid.
-static bool read_command_line(const struct json_value *request, const struct runnable *runnable,
-                              struct command_line *line) {
-    const struct json_value *options = json_member(request, "options"), *arguments = json_member(request, "arguments");
-    if ((options && !json_is(options, JSON_OBJECT)) || (arguments && !json_is(arguments, JSON_ARRAY))) {
-        return false;
-    }
-    add_word(line, "rowbell");
-    char *path = memory_copy_text(runnable->path), *rest = path;
-    for (char *word; (word = strsep(&rest, " "));) {
-        add_word(line, word);
-    }
-    free(path);
-    add_word(line, "--json");
-    if (options && !add_options(line, runnable, options)) {
-        return false;
-    }
-    if (!arguments || !arguments->first) {
-        return true;
-    }
-    bool ok = add_word(line, "--"); // what follows is never a flag
-    for (const struct json_value *word = arguments->first; ok && word; word = word->next) {
-        ok = json_is(word, JSON_STRING) && add_word(line, word->text);
-    }
-    return ok;
 }
 
 // MAX_CHILDREN: there is no room.
@@ -276,7 +176,7 @@ static size_t slot_find(const struct console *console, bool acts) {
 }
 
 static void run_start(struct console *console, struct http_exchange *exchange, const struct command_line *line,
-                      bool acts) {
+                      bool acts, const struct runnable *cache_as) {
     struct error error = {0};
     size_t slot = slot_find(console, acts);
     if (slot == MAX_CHILDREN || console->stopping) {
@@ -285,20 +185,19 @@ static void run_start(struct console *console, struct http_exchange *exchange, c
         return;
     }
     struct run *run = memory_alloc(sizeof *run);
-    *run = (struct run){.console = console, .acts = acts, .exchange = exchange};
-    buffer_text(&run->line, line->words[0]);
-    for (size_t i = 1; i < line->count; i++) {
-        bool ours = strcmp(line->words[i], "--json") == 0 || strcmp(line->words[i], "--") == 0;
-        if (!ours || (i > 1 && strcmp(line->words[i - 1], "--") == 0)) {
-            append_word(&run->line, line->words[i]);
-        }
-    }
+    *run = (struct run){.console = console, .acts = acts, .cache_as = cache_as, .exchange = exchange};
+    command_line_show(line, &run->line);
     console->runs[slot] = run;
     run->child = console_child_start(&console->loop, line->words, acts ? 0 : READER_DEADLINE_MS, on_end, run, &error);
     if (!run->child) {
         respond_error(exchange, 500, error.text);
         run_end(run);
     }
+}
+
+static bool has_items(const struct json_value *request, const char *member) {
+    const struct json_value *items = json_member(request, member);
+    return items && items->first;
 }
 
 static void handle_run(struct console *console, struct http_exchange *exchange, const struct http_request *request) {
@@ -308,18 +207,21 @@ static void handle_run(struct console *console, struct http_exchange *exchange, 
     const struct json_value *root = document ? json_root(document) : NULL;
     const struct runnable *runnable = runnable_find(json_member_text(root, "command"));
     bool dry = json_is(json_member(json_member(root, "options"), "dry-run"), JSON_TRUE);
+    bool cached = runnable && runnable->cache_ms > 0 && !has_items(root, "options") && !has_items(root, "arguments");
     if (!document) {
         respond_error(exchange, 400, error.text);
     } else if (!runnable) {
         respond_error(exchange, 404, "expected {\"command\": ...} with a command that the console runs");
-    } else if (console->read_only && runnable->acts && !dry) {
-        respond_error(exchange, 403, "this console was started with --read-only");
-    } else if (!read_command_line(root, runnable, &line)) {
+    } else if (runnable->access > console->access && !dry) {
+        respond_error(exchange, 403,
+                      console->access == CONSOLE_READ ? "this console was started with --read-only"
+                                                      : "this console was started without --edit-webhooks");
+    } else if (!command_line_read(root, runnable, &line)) {
         respond_error(exchange, 400,
                       "expected \"arguments\": [text, ...] and \"options\": {name: text, true or a list of "
                       "texts}, with options that the console allows for this command");
-    } else {
-        run_start(console, exchange, &line, runnable->acts && !dry);
+    } else if (!cached || !cache_respond(console, runnable, exchange)) {
+        run_start(console, exchange, &line, runnable->access > CONSOLE_READ && !dry, cached ? runnable : NULL);
     }
     command_line_free(&line);
     json_free(document);
@@ -338,41 +240,41 @@ static bool token_matches(const struct console *console, const struct http_reque
     return strlen(given) == length && CRYPTO_memcmp(given, console->token, length) == 0;
 }
 
-static const struct {
-    const char *path, *name, *content_type;
-} pages[] = {
-    {"/", "index.html", "text/html; charset=utf-8"},
-    {"/console.css", "console.css", "text/css; charset=utf-8"},
-    {"/console.js", "console.js", "text/javascript; charset=utf-8"},
-};
-
-static const struct embedded_file *page_find(const char *path, const char **ret_type) {
-    for (size_t i = 0; i < sizeof pages / sizeof *pages; i++) {
-        for (size_t k = 0; strcmp(pages[i].path, path) == 0 && k < console_files_count; k++) {
-            if (strcmp(console_files[k].name, pages[i].name) == 0) {
-                *ret_type = pages[i].content_type;
-                return &console_files[k];
-            }
+static const struct embedded_file *page_find(const char *path) {
+    const char *name = strcmp(path, "/") == 0 ? "index.html" : path + 1;
+    for (size_t i = 0; path[0] == '/' && i < console_files_count; i++) {
+        if (strcmp(console_files[i].name, name) == 0) {
+            return &console_files[i];
         }
     }
     return NULL;
 }
 
+static const char *page_type(const struct embedded_file *page) {
+    if (strstr(page->name, ".html")) {
+        return "text/html; charset=utf-8";
+    }
+    return strstr(page->name, ".css") ? "text/css; charset=utf-8" : "text/javascript; charset=utf-8";
+}
+
 static void handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     struct console *console = arg;
-    const char *type = NULL;
-    const struct embedded_file *page = page_find(request->path, &type);
+    const struct embedded_file *page = page_find(request->path);
     if (page && (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0)) {
-        http_exchange_respond(exchange, 200, type, page_headers, page->bytes, page->length);
+        http_exchange_respond(exchange, 200, page_type(page), page_headers, page->bytes, page->length);
     } else if (page) {
         http_exchange_respond(exchange, 405, NULL, "Allow: GET, HEAD\r\n", "", 0);
-    } else if (strcmp(request->path, "/run") != 0) {
+    } else if (strcmp(request->path, "/run") != 0 && strcmp(request->path, "/commands") != 0) {
         respond_error(exchange, 404, "nothing here; the page is at /");
     } else if (strcmp(request->method, "POST") != 0) {
         http_exchange_respond(exchange, 405, NULL, "Allow: POST\r\n", "", 0);
     } else if (!token_matches(console, request)) {
         respond_error(exchange, 401,
                       "expected Authorization: Bearer TOKEN, with the token that the console was started with");
+    } else if (strcmp(request->path, "/commands") == 0) {
+        struct buffer body = {0};
+        runnables_json(console->access, &body);
+        respond_json(exchange, 200, &body);
     } else {
         handle_run(console, exchange, request);
     }
@@ -446,7 +348,13 @@ static void tell_address(const struct cli *cli, const struct console *console, b
 }
 
 bool run_console(struct cli *cli, struct error *ret_error) {
-    struct console console = {.read_only = option_given(cli, "read-only")};
+    struct console console = {.access = option_given(cli, "edit-webhooks") ? CONSOLE_EDIT : CONSOLE_OPERATE};
+    if (option_given(cli, "read-only")) {
+        if (console.access == CONSOLE_EDIT) {
+            return error_set(ret_error, ERROR_USAGE, "give either --read-only or --edit-webhooks");
+        }
+        console.access = CONSOLE_READ;
+    }
     const char *token_file = option_value(cli, "token-file");
     if (token_file && !read_token_file(token_file, console.token, ret_error)) {
         return false;
@@ -463,6 +371,7 @@ bool run_console(struct cli *cli, struct error *ret_error) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
     }
 
+    console.cache = memory_alloc(runnables_count * sizeof *console.cache);
     uv_loop_init(&console.loop);
     const struct http_server_options options = {.listen = option_given(cli, "listen") ? option_value(cli, "listen")
                                                                                       : "127.0.0.1:8070",
@@ -482,6 +391,8 @@ bool run_console(struct cli *cli, struct error *ret_error) {
     }
     uv_run(&console.loop, UV_RUN_DEFAULT);
     uv_loop_close(&console.loop);
+    cache_clear(&console);
+    free(console.cache);
     OPENSSL_cleanse(console.token, sizeof console.token);
     return console.server != NULL;
 }

@@ -246,6 +246,7 @@ static const struct command_option console_options[] = {
     FLAG("listen", "ADDRESS:PORT", "the address of the page (127.0.0.1:8070)"),
     FLAG("token-file", "FILE", "use the token in the file's first line instead of a random one"),
     FLAG("read-only", NULL, "forbid commands that change data"),
+    FLAG("edit-webhooks", NULL, "also allow adding and changing webhooks and rotating their secrets"),
     {0},
 };
 
@@ -311,6 +312,7 @@ const struct command commands[] = {
     {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
      run_secrets_rekey},
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},
+    {"history", "", 0, 0, "Show backlog, outcomes and rates for each minute of the last hour", NULL, run_history},
     {"status", "", 0, 0, "Show an overview of the installation", status_options, run_status},
     {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if there are any", NULL, run_doctor},
     {"check", "relay|dispatcher|gateway", 1, 1, "Check the variables and the database of a process before it starts",

@@ -1,6 +1,7 @@
 -- One subscription in full. Shows only how its secrets are stored, and omits header values, which may be credentials.
 -- $1 name. One row or none. Locks: none. Index: subscriptions_name_key.
-select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.owner, h.ordered, h."coalesce", h.settings, h.created_at,
+select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.condition::text, h.owner, h.ordered, h."coalesce",
+       h.settings, h.created_at,
        (select string_agg(case when c.key_id is null then 'plain' else 'sealed under ' || c.key_id end
                           || coalesce(' until ' || to_char(c.ends_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), ''), ', ')
           from rowbell.subscription_secrets(h.name) as c) as signs_with,

@@ -6,7 +6,7 @@
 #include <stdbool.h>
 
 // The newest table migration that this build knows: the number of migrations/NNNN_*.sql compiled in.
-#define SCHEMA_VERSION 21
+#define SCHEMA_VERSION 22
 
 // Runs before any statement that names an object of the schema, in the same batch or script: it fails where the schema
 // is missing, or belongs to a role whose code must not run with the rights of this login; and, with

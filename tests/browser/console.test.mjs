@@ -1,18 +1,31 @@
 // The console in a real browser, beside a relay and a dispatcher: what is poisoned is seen, looked into, and sent again.
 import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
-import { after, before, test } from 'node:test';
+import { after, afterEach, before, test } from 'node:test';
+import axe from 'axe-core';
+import { Webhook } from 'standardwebhooks';
 import { chromiumStart } from './chromium.mjs';
-import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql } from './harness.mjs';
+import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql, psqlWait } from './harness.mjs';
+import { until } from '../reconcile/clock.mjs';
 
 const TIME = { timeout: 60_000 };
 const received = [];
-const receiver = createServer((request, response) => {
-    received.push(request.headers['webhook-id']);
-    request.resume().on('end', () => response.end());
+const MARKUP = '<img src=x onerror=hacked()>';
+let shopStatus = 200, shopRequest;
+const receiver = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    if (request.url === '/shop') {
+        shopRequest = [body, request.headers];
+        response.writeHead(shopStatus).end(MARKUP);
+    } else {
+        received.push(request.headers['webhook-id']);
+        response.end();
+    }
 });
 let browser, page, console, url, token;
 const problems = [];
+
+const rowbell = (...args) => programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, args);
 
 before(async () => {
     await databaseMake();
@@ -22,9 +35,12 @@ before(async () => {
                 select rowbell.declare_type('order.paid', 'x', true);
                 update posts set title = 'new'; insert into posts values ('<img src=x onerror=hacked()>');
                 select rowbell.record('order.paid', 'order/42', '{"amount": 123456789012345678901234567890, "price": 1.10}')`);
+    await psql(`insert into rowbell.history select now() - ago * interval '1 minute', 600, 7, ago * 100, 90, 10, 250, 1.5, 0
+                  from unnest('{31, 30, 21, 20}'::int[]) ago`);
     daemonStart('relay');
     daemonStart('dispatcher', '--allow-egress', '127.0.0.1/32');
-    console = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['console', '--listen', '127.0.0.1:0']);
+    await psqlWait('select jobs_poisoned = 2 from rowbell.status');
+    console = rowbell('console', '--listen', '127.0.0.1:0', '--edit-webhooks');
     [, url, token] = await logMatch(console, /(http:\S+\/)#token=(\w+)\n/);
 
     browser = await chromiumStart();
@@ -40,14 +56,67 @@ after(async () => {
     await everythingStop();
 });
 
+// A failed test must not block the next one.
+afterEach(() => page.evaluate(() => document.querySelector('dialog[open]')?.close()));
+
 const card = (name) => page.locator(`[data-card="${name}"]`);
 const has = (selector, wanted) =>
     page.waitForFunction(([s, w]) => document.querySelector(s)?.innerText.includes(w), [selector, wanted], TIME);
+const button = (name) => page.getByRole('button', { name, exact: true });
+const input = (label) => page.locator('dialog[open]').getByLabel(label, { exact: true });
+const shownCommand = () => page.locator('#confirm-command').innerText();
+
+// Opens a view and waits for its data.
+async function open(path) {
+    await page.evaluate((hash) => {
+        history.pushState(null, '', hash);
+        dispatchEvent(new Event('hashchange'));
+    }, `#/${path}`);
+    await page.locator('.loading').waitFor({ state: 'detached' });
+    assert.equal(await page.locator('#problem').isVisible(), false, await page.locator('#problem').textContent());
+}
+
+async function closeDialog() {
+    await page.keyboard.press('Escape');
+    await page.locator('#confirm-run').waitFor({ state: 'detached' });
+}
+
+// Runs the open dialog's command, waits for the text, and returns the whole result.
+async function confirm(wanted) {
+    await page.locator('#confirm-run').click();
+    await page.locator('#confirm-result > *').first().waitFor();
+    const result = await page.locator('#confirm-result').innerText();
+    assert.ok(result.includes(wanted), result);
+    await closeDialog();
+    return result;
+}
+
+// Delays the requests for a command until the returned function is called.
+async function hold(command) {
+    let release;
+    const held = new Promise((resolve) => (release = resolve));
+    await page.route('**/run', async (route) => {
+        if (route.request().postData().includes(command)) await held;
+        await route.continue();
+    });
+    return release;
+}
+
+test('the charts leave gaps for missing samples, and a table has the same numbers', async () => {
+    await has('.charts', 'Backlog');
+    assert.deepEqual(await page.locator('.chart h2').allInnerTexts(),
+        ['Oldest due age', 'Failing endpoints', 'Backlog', 'Outcomes per minute', 'Attempt duration, p99', 'Events per second']);
+    assert.ok(await page.getByRole('img', { name: 'Backlog over the last hour: peak 3,100' }).locator('.line').count() >= 2);
+    await page.getByText('Show the charts as a table').click();
+    const [, ...oldest] = await page.locator('#history tbody tr:last-child td').allInnerTexts();
+    assert.deepEqual(oldest, ['10 min', '7', '3,100', '10', '90', '250 ms', '1.5']);
+    await has('#processes', '64 webhook');
+});
 
 test('the overview counts what is poisoned, and says what to do', async () => {
     await has('[data-card="jobs poisoned"] b', '2');
     assert.equal(await card('events poisoned').locator('b').innerText(), '0');
-    await has('#problems', 'jobs of partner');
+    await has('#problems', 'partner');
     await has('#subscriptions', 'partner');
     assert.equal(new URL(page.url()).hash, '#/', 'the token stays in the address');
 });
@@ -56,14 +125,15 @@ test('its jobs, and one event with all that is known about it', async () => {
     await card('jobs poisoned').click();
     await has('#jobs', 'condition');
     assert.equal(await page.locator('#filters select[name=state]').inputValue(), 'poisoned');
-    await page.locator('#jobs tbody a').nth(1).click();
+    await page.locator('#jobs tr', { hasText: 'row-of-the-test' }).locator('a').first().click();
+    await page.locator('dl a[href^="#/events/"]').click();
     await has('#fanout', 'partner');
     await has('#view dl', 'posts/row-of-the-test');
     assert.equal(await page.locator('#fanout tr', { hasText: 'partner' }).locator('.state').first().innerText(), 'poisoned');
 });
 
 test('nothing that is stored becomes markup', async () => {
-    await page.goto(`${url}#/events`);
+    await open('events');
     await has('#events', 'posts/%3Cimg%20src%3Dx%20onerror%3Dhacked%28%29%3E');
     assert.equal(await page.locator('#view img').count(), 0);
 });
@@ -76,15 +146,14 @@ test('numbers of an event are shown as they were recorded', async () => {
 
 test('a job is sent again from the page, after its command line was shown', async () => {
     await psql(`update rowbell.subscriptions set condition = null where name = 'partner'`);
-    await page.goto(`${url}#/jobs?state=poisoned`);
+    await open('jobs?state=poisoned');
     const row = page.locator('#jobs tr', { hasText: 'posts/row-of-the-test' });
-    const seq = await row.locator('a').nth(1).innerText();
-    await row.getByRole('button', { name: 'Send now' }).click();
-    assert.equal(await page.locator('#confirm-command').innerText(), `rowbell job retry partner ${seq}`);
+    const seq = await row.locator('a').first().innerText();
+    await row.getByRole('checkbox').check();
+    await button('Send now').click();
+    assert.equal(await shownCommand(), `rowbell job retry partner ${seq}`);
     assert.equal(received.length, 0);
-    await page.locator('#confirm-run').click();
-    await has('#confirm-result', 'It was poisoned and is now queued.');
-    await page.locator('#confirm-close').click();
+    await confirm('1 job retried.');
     await page.goto(`${url}#/events/${seq}`);
     await page.waitForFunction(() => [...document.querySelectorAll('#fanout tr')].some((it) => /partner[\s\S]*delivered/.test(it.innerText)), null, TIME);
     assert.equal(received.length, 1);
@@ -92,15 +161,13 @@ test('a job is sent again from the page, after its command line was shown', asyn
 });
 
 test('all that is poisoned is counted before it is put back', async () => {
-    await page.goto(`${url}#/jobs?state=poisoned`);
+    await open('jobs?state=poisoned');
     await page.getByRole('button', { name: 'Requeue all poisoned' }).click();
-    await has('#confirm-result', '1 would be requeued.');
-    assert.equal(await page.locator('#confirm-command').innerText(), 'rowbell requeue jobs --state=poisoned --all');
-    await page.locator('#confirm-run').click();
-    await has('#confirm-result', '1 requeued.');
-    await page.locator('#confirm-close').click();
-    await has('#jobs', 'There is no such job.');
-    await page.goto(`${url}#/attempts?subscription=partner`);
+    await has('#confirm-result', '1 job would be requeued.');
+    assert.equal(await shownCommand(), 'rowbell requeue jobs --state=poisoned --all');
+    await confirm('1 job requeued.');
+    await has('#jobs', 'No jobs match.');
+    await open('attempts?subscription=partner');
     await page.waitForFunction(() => document.querySelectorAll('#attempts tbody tr').length === 2, null, TIME);
     const known = await psql(`select string_agg(m[1], ' ' order by m[1] collate "C") from pg_constraint,
                               regexp_matches(pg_get_constraintdef(oid), $$'(\\w+)'$$, 'g') m where conname = 'attempts_class_check'`);
@@ -110,46 +177,193 @@ test('all that is poisoned is counted before it is put back', async () => {
 });
 
 test('a subscription is tested, paused and resumed', async () => {
-    await page.goto(`${url}#/subscriptions/partner`);
+    await open('subscriptions/partner');
     await page.getByRole('button', { name: 'Send a test' }).click();
-    await page.locator('#confirm-run').click();
-    await has('#confirm-result', 'egress'); // the console was not started with --allow-egress
-    await page.locator('#confirm-close').click();
-    for (const [button, state] of [['Pause', 'paused'], ['Resume', 'active']]) {
-        await page.getByRole('button', { name: button }).click();
-        await page.locator('#confirm-run').click();
-        await has('#confirm-result', `It is ${state}.`);
-        await page.locator('#confirm-close').click();
-        await page.locator(`.title [data-state="${state}"]`).waitFor(TIME);
+    await confirm('egress'); // the console was not started with --allow-egress
+    for (const [label, state] of [['Pause', 'paused'], ['Resume', 'active']]) {
+        await button(label).click();
+        await confirm(`It is ${state}.`);
         assert.equal(await psql(`select state from rowbell.subscriptions where name = 'partner'`), `${state}\n`);
     }
 });
 
 test('an answer that comes late is not shown in the next dialog', async () => {
-    let release;
-    const held = new Promise((resolve) => (release = resolve));
-    await page.route('**/run', async (route) => {
-        if (route.request().postData().includes('subscription pause')) await held;
-        await route.continue();
-    });
-    await page.getByRole('button', { name: 'Pause' }).click();
+    const release = await hold('subscription pause');
+    await button('Pause').click();
     await page.locator('#confirm-run').click();
-    await has('#confirm-result', 'running');
-    await page.keyboard.press('Escape');
-    await page.getByRole('button', { name: 'Send a test' }).click();
-    const answered = page.waitForResponse((response) => response.request().postData()?.includes('subscription pause'));
+    await has('#confirm-result', 'Running');
+    await closeDialog();
+    await button('Send a test').click();
     release();
-    await (await answered).finished();
-    await page.locator('.title [data-state="paused"]').waitFor(TIME);
+    await has('#view dl', 'paused');
     assert.equal(await page.locator('#confirm-result').innerText(), '');
     assert.equal(await page.locator('#confirm-run').innerText(), 'Send a test');
-    await page.keyboard.press('Escape');
-    await page.unroute('**/run');
+    await closeDialog();
     await psql(`select rowbell.set_subscription_state('partner', 'active')`);
 });
 
+test('the old view is gone while the next one loads', async () => {
+    const release = await hold('event list');
+    await page.getByRole('link', { name: 'Events', exact: true }).press('Enter');
+    await has('h1:focus', 'Events');
+    assert.equal(await page.locator('#view').innerText(), 'Loading…');
+    release();
+    await has('#events', 'order/42');
+});
+
+const shopJobs = (state) => `select count(*) from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
+                              where s.name = 'shop' and j.state like '${state}'`;
+const recordOrders = (prefix, count) => psql(`select rowbell.record('order.paid', '${prefix}/' || n, '{"amount": 1}') from generate_series(1, ${count}) n`);
+
+async function expectSignedWith(result) {
+    const [secret] = /whsec_\S+/.exec(result);
+    assert.ok(!(await page.content()).includes(secret), 'the secret leaves the page with its dialog');
+    // A dispatcher learns of a new secret a moment later.
+    await until('a request is signed with the secret', TIME.timeout, async () => {
+        shopRequest = null;
+        await recordOrders('signed', 1);
+        await until('a request arrives', TIME.timeout, () => shopRequest);
+        const [body, headers] = shopRequest;
+        const signature = new Webhook(secret).sign(headers['webhook-id'], new Date(headers['webhook-timestamp'] * 1000), body);
+        return headers['webhook-signature'].includes(signature);
+    });
+}
+
+test('a webhook is added after a mistake is corrected, and its secret is rotated', async () => {
+    await open('subscriptions');
+    await button('Add webhook').click();
+    await input('Name').fill('shop');
+    await input('URL').fill(`http://127.0.0.1:${receiver.address().port}/shop`);
+    await input('Event types').fill('order.*');
+    await input('Condition').fill('$.amount > 0');
+    await page.keyboard.press('Enter');
+    await has('#confirm-result', '--allow-http');
+    await input('Allow an http: URL').check();
+    await expectSignedWith(await confirm('Save this secret'));
+    await open('subscriptions/shop');
+    await button('Rotate secret').click();
+    await expectSignedWith(await confirm('Save this secret'));
+});
+
+test('changing a webhook sends only the edited fields', async () => {
+    await psql(`select rowbell.set_webhook('shop', '{"retry": [1500, 60000], "statuses": {"422": "reject"}}')`);
+    await open('subscriptions/shop');
+    await button('Change').click();
+    assert.equal(await input('Retry delays').inputValue(), '1500ms,1m');
+    await input('Retry delays').fill('0s');
+    await input('Condition').fill('');
+    assert.equal(await shownCommand(), 'rowbell subscription set shop --retry=0s --unset=condition');
+    await confirm('It is changed.');
+    assert.equal(await psql(`select condition is null, settings -> 'retry' from rowbell.subscriptions where name = 'shop'`), 't|[0]\n');
+});
+
+test('lists are filtered and paged, and Back restores the filters', async () => {
+    await recordOrders('paged', 12);
+    await open('events?limit=10');
+    await page.getByLabel('Subject', { exact: true }).fill('paged/*');
+    await page.keyboard.press('Enter');
+    await page.locator('a[href*="subject=paged"]', { hasText: 'Next page' }).click();
+    await page.getByRole('link', { name: 'First page' }).waitFor();
+    assert.deepEqual(await page.locator('td[data-label=Subject]').allInnerTexts(), ['paged/2', 'paged/1']);
+    await page.evaluate(() => history.go(-2));
+    await page.waitForFunction(() => document.querySelector('[name=subject]').value === '');
+});
+
+test('a replay is counted first, and again after its form has changed', async () => {
+    await psqlWait(`select events_pending = 0 and (${shopJobs('%')}) = 0 from rowbell.status`);
+    await open('subscriptions/shop');
+    await button('Replay').click();
+    await input('Also send events that were delivered').check();
+    await button('Count').click();
+    await has('#confirm-result', 'events would be queued.');
+    await input('Also send events that were delivered').uncheck();
+    await button('Count').click();
+    await has('#confirm-result', '1 event would be queued.');
+    await confirm('1 event queued.');
+    await psqlWait(`select (${shopJobs('%')}) = 0`);
+    assert.match(shopRequest[0], /order\/42/);
+});
+
+test('failures are grouped by error, and only the selected jobs are cancelled', async () => {
+    shopStatus = 422;
+    await recordOrders('refused', 3);
+    await psqlWait(`select (${shopJobs('poisoned')}) = 3`);
+    await open('failures?subscription=shop');
+    assert.deepEqual(await page.locator('#failures code').allInnerTexts(), ['http_422']);
+    await page.getByRole('link', { name: 'Undelivered jobs' }).click();
+    await page.getByLabel('Select all rows').check();
+    await page.locator('tr', { hasText: 'refused/2' }).getByRole('checkbox').uncheck();
+    await has('#selection', '2 of 3 selected');
+    await has('#live', 'Paused');
+    await button('Cancel delivery').click();
+    await confirm('2 jobs cancelled.');
+    await open('jobs?state=poisoned');
+    await page.locator('tr', { hasText: 'refused/2' }).locator('a').first().click();
+    await has('#attempts', MARKUP);
+});
+
+test('a failing endpoint is shown, and its remedy stops when the test fails', async () => {
+    await open('');
+    assert.match(await page.locator('#subscriptions tbody tr').first().innerText(), /shop[^]*failing[^]*since[^]*422/);
+    await page.locator('.finding', { hasText: 'requeue jobs' }).getByRole('button', { name: 'Run remedy' }).first().click();
+    assert.match(await shownCommand(), /^rowbell subscription test shop\nrowbell requeue jobs --subscription=shop/);
+    await confirm('The remaining commands were not run.'); // the console may not reach this address
+});
+
+test('a line break in a scope does not move the webhook to another tenant', async () => {
+    await psql(`select rowbell.set_webhook('partner', jsonb_build_object('scope', 'ten' || chr(10) || 'ant'))`);
+    await open('subscriptions/partner');
+    await button('Change').click();
+    assert.equal(await shownCommand(), 'rowbell subscription set partner');
+    await closeDialog();
+});
+
+test('a worker subscription has no webhook buttons', async () => {
+    assert.equal(await rowbell('subscription', 'add', 'worker', 'mailer', '--type', 'order.*').ended, 0);
+    await open('subscriptions/mailer');
+    await has('#view', 'worker');
+    assert.deepEqual(await page.locator('#tools button').allInnerTexts(), ['Replay', 'Pause']);
+});
+
+test('axe finds no violation, and nothing is wider than a phone', async () => {
+    const long = process.env.ROWBELL_TEST_LONG;
+    const paths = long ? ['', 'events', 'events/1', 'jobs', 'attempts?limit=10', 'failures', 'subscriptions/shop'] : [''];
+    async function check(what) {
+        const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }));
+        assert.deepEqual(violations.map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`), [], what);
+        const wide = await page.locator('html, section').evaluateAll((all) => all.filter((it) => it.scrollWidth > it.clientWidth).length);
+        assert.equal(wide, 0, what);
+    }
+    await page.evaluate(axe.source);
+    await page.locator('#live').click(); // nothing may be redrawn while axe reads the page
+    for (const [colorScheme, width] of [['dark', 375], ['light', 1400]]) {
+        await page.emulateMedia({ colorScheme });
+        await page.setViewportSize({ width, height: 900 });
+        for (const path of [...paths, 'subscriptions']) {
+            await open(path);
+            await check(`${colorScheme} #/${path}`);
+        }
+        await button('Add webhook').click();
+        await check(`${colorScheme} form`);
+        await closeDialog();
+    }
+    await page.locator('#live').click();
+});
+
+test('a read-only console offers no actions', async () => {
+    const [, address, fragment] = await logMatch(rowbell('console', '--listen', '127.0.0.1:0', '--read-only'), /(http:\S+\/)(#\S+)\n/);
+    const other = await browser.newPage();
+    await other.goto(address + fragment);
+    for (const [path, table] of [['subscriptions/shop', '#log'], ['jobs', '#jobs']]) {
+        await other.goto(`${address}#/${path}`);
+        await other.locator(table).waitFor();
+        assert.equal(await other.locator('#tools button, #view button, #view input').count(), 0);
+    }
+    await other.close();
+});
+
 test('what has the focus keeps it when the view is drawn again', async () => {
-    await page.goto(`${url}#/subscriptions`);
+    await open('subscriptions');
     await has('#subscriptions', 'partner');
     await page.locator('#subscriptions a', { hasText: 'partner' }).focus();
     await psql(`update rowbell.subscriptions set types = '{posts.*,order.paid}' where name = 'partner'`);
@@ -159,7 +373,7 @@ test('what has the focus keeps it when the view is drawn again', async () => {
 
 test('an invalid address shows the overview, and the page goes on', async () => {
     for (const hash of ['#/events/%', '#/constructor', '#/__proto__/x', '#token=']) {
-        await page.goto(`${url}#/attempts`);
+        await open('attempts');
         await has('#attempts', 'delivered');
         await page.goto(url + hash);
         await has('#tables', 'events');
@@ -167,7 +381,7 @@ test('an invalid address shows the overview, and the page goes on', async () => 
 });
 
 test('what is new appears without a hand', async () => {
-    await page.goto(`${url}#/events`);
+    await open('events');
     await has('#events', 'order/42');
     await psql(`insert into posts values ('came-later')`);
     await has('#events', 'posts/came-later');
@@ -176,7 +390,7 @@ test('what is new appears without a hand', async () => {
 test('an event that is not there is said, and the page goes on', async () => {
     await page.goto(`${url}#/events/999999`);
     await has('#problem', 'there is no event 999999');
-    await page.goto(`${url}#/`);
+    await open('');
     await has('#subscriptions', 'partner');
     assert.equal(await page.locator('#problem').isVisible(), false);
 });
@@ -189,7 +403,7 @@ test('without the token the page asks for it, and shows nothing', async () => {
     await other.locator('#login').waitFor(TIME);
     await other.locator('#login-token').fill('not the token');
     await other.keyboard.press('Enter');
-    await other.waitForFunction(() => document.querySelector('#problem').innerText.includes('expected Authorization'), null, TIME);
+    await other.waitForFunction(() => document.querySelector('#problem').innerText.includes('The token is missing or wrong'), null, TIME);
     assert.equal(await other.locator('#view').innerText(), '');
     await other.locator('#login-token').fill(token);
     await other.keyboard.press('Enter');
@@ -203,7 +417,7 @@ test('the printed address also serves in a tab that is open, and a token that no
     await other.goto(url);
     await other.locator('#login-token').fill('tok\u2713en');
     await other.keyboard.press('Enter');
-    await other.waitForFunction(() => document.querySelector('#problem').innerText.includes('expected Authorization'), null, TIME);
+    await other.waitForFunction(() => document.querySelector('#problem').innerText.includes('The token is missing or wrong'), null, TIME);
     await other.locator('#login').waitFor(TIME);
     await other.goto(`${url}#token=${token}`);
     await other.locator('#subscriptions').waitFor(TIME);
@@ -212,7 +426,7 @@ test('the printed address also serves in a tab that is open, and a token that no
 });
 
 test('when the console ends, the page says so', async () => {
-    await page.goto(`${url}#/`);
+    await open('');
     await has('#subscriptions', 'partner');
     console.kill('SIGTERM');
     assert.equal(await console.ended, 0);

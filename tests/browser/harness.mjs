@@ -12,6 +12,9 @@ assert.ok(server && redis && binaries, 'run this with dev/test --suite browser')
 const database = `t_browser_${process.pid}`;
 const url = `${server}/${database}`;
 export const psql = async (sql, where = url) => (await run('psql', [where, '-qXAt', '-v', 'ON_ERROR_STOP=1', '-c', sql])).stdout;
+// Waits until the query returns true.
+export const psqlWait = (query) =>
+    psql(`set statement_timeout = '2min'; do $$ begin while (${query}) is not true loop perform pg_sleep(0.1); end loop; end $$`);
 
 const daemons = [];
 export function daemonStart(name, ...args) {

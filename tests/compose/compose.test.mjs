@@ -108,6 +108,20 @@ step('the proxy serves TLS and HTTP/2 as docker-compose.yml says', () => hostile
 step('without a token nobody enters, and nothing but streams is there', () => hostile.onlyTokensOpen(proxyUrl));
 step('only the demo is anonymous, and runs only with its profile', () => hostile.onlyTheDemoIsAnonymous(stack, proxyUrl, demoUrl));
 
+step('the console runs on request, on loopback, and needs its token', async () => {
+    await stack.compose('up', '-d', '--no-deps', 'console');
+    await stack.ready('console', 1);
+    const [{ Id, HostConfig }] = await stack.containers('console');
+    const [{ HostIp, HostPort }] = HostConfig.PortBindings['8070/tcp'];
+    assert.equal(HostIp, '127.0.0.1');
+    const ask = (bearer) =>
+        fetch(`http://${HostIp}:${HostPort}/run`, { method: 'POST', headers: { authorization: `Bearer ${bearer}` }, body: '{"command":"history"}' });
+    assert.equal((await ask('wrong')).status, 401);
+    const answer = await ask(await stack.exec('console', 'cat', '/secrets/token'));
+    assert.equal((await answer.json()).exit, 0);
+    await stack.docker('rm', '--force', Id);
+});
+
 step('two EventSources go through the proxy to different gateways', async () => {
     const headers = { Authorization: `Bearer ${token((await stack.secretsOfTool('app')).ROWBELL_JWT_SECRET)}` };
     subscribers.push(new Subscriber('sse a', proxyUrl, headers), new Subscriber('sse b', proxyUrl, headers));

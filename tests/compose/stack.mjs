@@ -149,6 +149,6 @@ export class Stack {
     }
 
     async remove() {
-        await this.compose('--profile', 'demo', '--profile', 'tools', 'down', '--volumes', '--timeout', '5');
+        await this.compose('--profile', 'console', '--profile', 'demo', '--profile', 'tools', 'down', '--volumes', '--timeout', '5');
     }
 }

@@ -4,7 +4,6 @@ test_programs += {'cli-e2e': {
   'sources': files(
     'cli/main.c',
     'cli/world.c',
-    'cli/test_console.c',
     'cli/test_events.c',
     'cli/test_deliveries.c',
     'cli/test_lists.c',
@@ -17,6 +16,11 @@ test_programs += {'cli-e2e': {
   ),
   'logins': 'long',
   'shares': 3,
+}}
+
+test_programs += {'console-e2e': {
+  'sources': files('cli/test_console.c', 'cli/world.c'),
+  'logins': 'long',
 }}
 
 test_programs += {'migrate-e2e': {

@@ -100,6 +100,7 @@ static const struct {
     {{"replay", "w", "--since", "1h"}, 0},
     {{"secrets", "rekey"}, 0},
     {{"prune"}, 0},
+    {{"history"}, 0},
     {{"status"}, 0},
     {{"doctor"}, 5},
     {{"check", "relay"}, 0},

@@ -131,7 +131,11 @@ START_TEST(test_console_refuses) {
         {"{\"command\":\"migrate\"}", 404},
         {"{\"command\":\"status --watch\"}", 404},
         {"{\"command\":\"secrets rekey\"}", 404},
-        {"{\"command\":\"subscription rotate-secret\",\"arguments\":[\"a\"]}", 404},
+        {"{\"command\":\"subscription rotate-secret\",\"arguments\":[\"a\"]}", 403},
+        {"{\"command\":\"subscription add webhook\"}", 403},
+        {"{\"command\":\"subscription set\"}", 403},
+        {"{\"command\":\"subscription set\",\"options\":{\"dry-run\":true}}", 400},
+        {"{\"command\":\"worker\"}", 404},
         {"{\"command\":\"subscription remove\",\"arguments\":[\"a\"]}", 404},
         {"{\"command\":\"console\"}", 404},
         {"{\"command\":\"status\",\"options\":{\"watch\":true}}", 400},
@@ -176,6 +180,7 @@ START_TEST(test_console_asks_for_its_token) {
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++) {
         ck_assert_int_eq(request("/run", wrong[i], "{\"command\":\"status\"}"), 401);
     }
+    ck_assert_int_eq(request("/commands", NULL, "{}"), 401);
     bearer[strlen(bearer) - 1] ^= 1;
     ck_assert_int_eq(request("/run", bearer, "{\"command\":\"status\"}"), 401);
     ck_assert_int_eq(request("/", NULL, NULL), 200);
@@ -311,7 +316,87 @@ START_TEST(test_console_ends_with_what_runs) {
 }
 END_TEST
 
-void console_tests(Suite *suite) {
+START_TEST(test_console_edits_webhooks_without_local_files) {
+    static const char *const commands[] = {"add webhook", "set", "rotate-secret"};
+    static const char *const flags[] = {"secret-file", "ca", "client-certificate", "client-key", "header"};
+    make_events();
+    expect_status(RUN("console", "--read-only", "--edit-webhooks"), 2);
+    CONSOLE("--edit-webhooks");
+    for (size_t i = 0; i < sizeof commands / sizeof *commands; i++) {
+        for (size_t k = 0; k < sizeof flags / sizeof *flags; k++) {
+            char body[200];
+            snprintf(body, sizeof body, "{\"command\":\"subscription %s\",\"options\":{\"%s\":\"/etc/passwd\"}}",
+                     commands[i], flags[k]);
+            expect_run(body, 400);
+        }
+    }
+    expect_run("{\"command\":\"subscription rotate-secret\",\"arguments\":[\"a\"]}", 200);
+    expect_json("j -> 'output' ->> 'secret' like 'whsec%'");
+    expect_text(answer_head, "Cache-Control: no-store");
+}
+END_TEST
+
+#define INSERT_SAMPLE(age)                                                                                             \
+    "insert into rowbell.history values (now() - interval '" age "', 0, 0, 0, 0, 0, null, null, 0);"
+
+START_TEST(test_console_caches_until_an_action) {
+    static const char history[] = "{\"command\":\"history\"}";
+    make_events();
+    CONSOLE();
+    sql_run(conn, INSERT_SAMPLE("1 minute"));
+    // On a slow machine the cache can expire between two requests, so this tries several times.
+    char fresh[32];
+    int tries = 0;
+    do {
+        ck_assert_int_lt(++tries, 10);
+        expect_run(history, 200);
+        sql_run(conn, "update rowbell.history set backlog = backlog + 1");
+        snprintf(fresh, sizeof fresh, "\"backlog\":%d", tries);
+        expect_run(history, 200);
+    } while (strstr(answer, fresh));
+    ck_assert_int_eq(request("/run", NULL, history), 401);
+    expect_run("{\"command\":\"subscription pause\",\"arguments\":[\"a\"]}", 200);
+    expect_run(history, 200);
+    expect_text(answer, fresh);
+
+    // A request with filters never gets the cached answer.
+    expect_run("{\"command\":\"attempt errors\"}", 200);
+    expect_run("{\"command\":\"attempt errors\",\"options\":{\"class\":\"dns\"}}", 200);
+    expect_text(answer, "--class=dns");
+}
+END_TEST
+
+START_TEST(test_history_samples_the_last_minute) {
+    set_up();
+    sql_run(conn, "begin"); // now() stays the same
+    sql_run(conn, INSERT_SAMPLE("61 minutes") INSERT_SAMPLE("1 minute") INSERT_SAMPLE("-1 day"));
+    sql_run(conn, "select rowbell.declare_type('order.paid', 'x', true);"
+                  "select rowbell.record('order.paid', 'order/' || n) from generate_series(1, 30) n;"
+                  "update rowbell.events set occurred_at = now() - interval '40 seconds'");
+    // Of the last two attempts, only the slow one ended within the minute.
+    sql_run(conn,
+            "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, total_ms, class) "
+            "select 1, 1, 1, now() - interval '10 seconds', n, 'delivered' from generate_series(1, 99) n union all "
+            "select 1, 1, 1, now() - interval '70 seconds', unnest('{5, 20000}'::int[]), 'timeout'");
+    sql_run(conn, "select rowbell.sample_history(); select rowbell.sample_history(); commit");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.history"), 2);
+    expect_status(RUN("history", "--json"), 0);
+    expect_json(
+        "j -> 1 @> '{\"oldest_due_seconds\": 40, \"failing\": 0, \"backlog\": 30, \"delivered\": 99, \"failed\": 1, "
+        "\"p99_ms\": 99, \"events_per_second\": 0.5}'");
+}
+END_TEST
+
+START_TEST(test_history_is_sampled_by_a_dispatcher) {
+    set_up();
+    daemon_start("rowbell-dispatcher", NULL);
+    sql_wait(conn, HANG_MS, "select count(*) from rowbell.history");
+    expect_status(RUN("history", "--json"), 0);
+    expect_json("j -> 0 @> '{\"backlog\": 0, \"p99_ms\": null, \"events_per_second\": null}'");
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "console", 120);
     tcase_add_test(tests, test_console_runs_commands);
     tcase_add_test(tests, test_console_words_are_never_flags);
@@ -322,4 +407,12 @@ void console_tests(Suite *suite) {
     tcase_add_test(tests, test_console_starts_with_an_error);
     tcase_add_test(tests, test_console_bounds_what_runs);
     tcase_add_test(tests, test_console_ends_with_what_runs);
+    tcase_add_test(tests, test_console_edits_webhooks_without_local_files);
+    tcase_add_test(tests, test_console_caches_until_an_action);
+    tcase_add_test(tests, test_history_samples_the_last_minute);
+    tcase_add_test(tests, test_history_is_sampled_by_a_dispatcher);
+}
+
+int main(void) {
+    return suite_main("console", add_tests);
 }

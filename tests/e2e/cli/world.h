@@ -31,4 +31,3 @@ void deliveries_tests(Suite *suite);
 void operating_tests(Suite *suite);
 void usage_tests(Suite *suite);
 void tail_tests(Suite *suite);
-void console_tests(Suite *suite);

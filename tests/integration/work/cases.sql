@@ -89,6 +89,8 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_prune_stream_log', 1000, 6000, '86400000'),
   ('dispatcher_raise_order_marks', 2, 50 + subscriptions(), '0'),
   ('dispatcher_release_stream_jobs', 2000, 2500, ''),
+  -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
+  ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),
   ('dispatcher_survey', 10, 100000 + 30 * subscriptions() + 12 * dead(), ''),
   ('dispatcher_unblock_subjects', 1, 3000, $$'0'$$),
 

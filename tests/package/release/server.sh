@@ -50,8 +50,20 @@ systemctl restart rowbell-gateway@1
 units=(rowbell-{relay,dispatcher,gateway}@1)
 processes() { systemctl show --property MainPID --value "${units[@]}" | xargs; }
 
+echo '== the console is off until it has a token'
+[ "$(systemctl is-enabled rowbell-console)" = disabled ]
+eval "$(commands console.md systemd)"
+console_status() (
+    body='{"command":"status"}'
+    exec 3<>/dev/tcp/127.0.0.1/8070
+    printf 'POST /run HTTP/1.1\r\nHost: x\r\nConnection: close\r\nAuthorization: Bearer %s\r\nContent-Length: %s\r\n\r\n%s' \
+        "$(cat /etc/rowbell/console-token)" ${#body} "$body" >&3
+    grep -q '"exit":0' <&3
+)
+wait_for console_status
+
 echo '== hardening'
-for unit in "${units[@]}"; do
+for unit in "${units[@]}" rowbell-console; do
     systemctl is-active "$unit"
     systemd-analyze security --threshold 15 "$unit" | tail -1
 done

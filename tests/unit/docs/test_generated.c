@@ -231,7 +231,7 @@ static const struct part {
     {"migrations/functions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
      setting_rows},
     {"migrations/functions/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},
-    {"console/console.js", "// generated from common/rules\n", "// end\n", states_javascript, NULL},
+    {"console/rules.js", "// generated from common/rules\n", "// end\n", states_javascript, NULL},
 };
 
 static void check_part(const struct part *part) {

@@ -1,0 +1,172 @@
+#include "cli/console/console_request.h"
+#include "common/base/memory.h"
+#include <stdlib.h>
+#include <string.h>
+
+#define EVENT_FILTERS "id= since= until= type= subject= scope= search= subscription= state="
+#define JOB_FILTERS EVENT_FILTERS " class= code="
+#define PAGING " limit= after= page"
+// Not --header: its value may be a credential, and other users of the machine can see command lines.
+#define WEBHOOK_OPTIONS "type= scope= condition= ordered retry= deadline= max-in-flight= rate= allow-http"
+
+// No row may read a local file, print a stored secret, delete a subscription, change the schema or run without end.
+const struct runnable runnables[] = {
+    {"status", "", CONSOLE_READ, 3000},
+    {"doctor", "", CONSOLE_READ, 15000},
+    {"history", "", CONSOLE_READ, 10000},
+    {"event list", EVENT_FILTERS PAGING, CONSOLE_READ, 0},
+    {"event show", "", CONSOLE_READ, 0},
+    {"job list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
+    {"job show", "", CONSOLE_READ, 0},
+    {"attempt list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
+    {"attempt errors", JOB_FILTERS, CONSOLE_READ, 10000},
+    {"subscription list", "", CONSOLE_READ, 3000},
+    {"subscription show", "", CONSOLE_READ, 0},
+    {"index status", "", CONSOLE_READ, 0},
+    {"event cancel", "", CONSOLE_OPERATE, 0},
+    {"job retry", "", CONSOLE_OPERATE, 0},
+    {"job cancel", "", CONSOLE_OPERATE, 0},
+    {"requeue events", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
+    {"requeue jobs", JOB_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
+    {"replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
+    {"subscription pause", "", CONSOLE_OPERATE, 0},
+    {"subscription resume", "rate=", CONSOLE_OPERATE, 0},
+    {"subscription enable", "rate=", CONSOLE_OPERATE, 0},
+    {"subscription test", "", CONSOLE_OPERATE, 0},
+    {"subscription add webhook", WEBHOOK_OPTIONS, CONSOLE_EDIT, 0},
+    {"subscription set", WEBHOOK_OPTIONS " url= unset=", CONSOLE_EDIT, 0},
+    {"subscription rotate-secret", "grace= ed25519", CONSOLE_EDIT, 0},
+};
+const size_t runnables_count = sizeof runnables / sizeof *runnables;
+
+void runnables_json(enum console_access access, struct buffer *json) {
+    buffer_char(json, '[');
+    for (size_t i = 0; i < runnables_count; i++) {
+        buffer_format(json, "%s{\"command\":\"%s\",\"options\":\"%s\",\"allowed\":%s}", i > 0 ? "," : "",
+                      runnables[i].path, runnables[i].options, runnables[i].access <= access ? "true" : "false");
+    }
+    buffer_text(json, "]\n");
+}
+
+// A word as a shell takes it.
+static void append_word(struct buffer *line, const char *word) {
+    size_t plain = strspn(word, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@%+=");
+    buffer_char(line, ' ');
+    if (plain > 0 && word[plain] == 0) {
+        buffer_text(line, word);
+        return;
+    }
+    buffer_char(line, '\'');
+    for (; *word != 0; word++) {
+        if (*word == '\'') {
+            buffer_text(line, "'\\''");
+        } else {
+            buffer_char(line, *word);
+        }
+    }
+    buffer_char(line, '\'');
+}
+
+static bool add_word(struct command_line *line, const char *word) {
+    if (line->count == COMMAND_LINE_MAX_WORDS) {
+        return false;
+    }
+    line->words[line->count++] = memory_copy_text(word);
+    return true;
+}
+
+void command_line_free(struct command_line *line) {
+    for (size_t i = 0; i < line->count; i++) {
+        free(line->words[i]);
+    }
+}
+
+const struct runnable *runnable_find(const char *path) {
+    for (size_t i = 0; path && i < runnables_count; i++) {
+        if (strcmp(runnables[i].path, path) == 0) {
+            return &runnables[i];
+        }
+    }
+    return NULL;
+}
+
+// *ret_valued: it takes a value.
+static bool option_may(const struct runnable *runnable, const char *name, bool *ret_valued) {
+    size_t length = strlen(name);
+    for (const char *at = runnable->options; *at != 0; at += strcspn(at, " "), at += *at == ' ') {
+        if (strcspn(at, " =") == length && strncmp(at, name, length) == 0) {
+            *ret_valued = at[length] == '=';
+            return true;
+        }
+    }
+    return false;
+}
+
+// Always uses --name=value, so that a value cannot be read as another flag.
+static bool add_option(struct command_line *line, const char *name, bool valued, const struct json_value *value) {
+    struct buffer word = {0};
+    buffer_format(&word, "--%s", name);
+    if (valued && json_is(value, JSON_STRING)) {
+        buffer_format(&word, "=%s", value->text);
+    }
+    bool ok = json_is(value, valued ? JSON_STRING : JSON_TRUE) && add_word(line, word.bytes);
+    buffer_free(&word);
+    return ok;
+}
+
+// {"option": "value" | true | ["value", ...]}
+static bool add_options(struct command_line *line, const struct runnable *runnable, const struct json_value *options) {
+    bool valued = false;
+    for (const struct json_value *option = options->first; option; option = option->next) {
+        if (!option_may(runnable, option->name, &valued)) {
+            return false;
+        }
+        if (!json_is(option, JSON_ARRAY)) {
+            if (!add_option(line, option->name, valued, option)) {
+                return false;
+            }
+            continue;
+        }
+        for (const struct json_value *value = option->first; value; value = value->next) {
+            if (!add_option(line, option->name, valued, value)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+bool command_line_read(const struct json_value *request, const struct runnable *runnable, struct command_line *line) {
+    const struct json_value *options = json_member(request, "options"), *arguments = json_member(request, "arguments");
+    if ((options && !json_is(options, JSON_OBJECT)) || (arguments && !json_is(arguments, JSON_ARRAY))) {
+        return false;
+    }
+    add_word(line, "rowbell");
+    char *path = memory_copy_text(runnable->path), *rest = path;
+    for (char *word; (word = strsep(&rest, " "));) {
+        add_word(line, word);
+    }
+    free(path);
+    add_word(line, "--json");
+    if (options && !add_options(line, runnable, options)) {
+        return false;
+    }
+    if (!arguments || !arguments->first) {
+        return true;
+    }
+    bool ok = add_word(line, "--"); // what follows is never a flag
+    for (const struct json_value *word = arguments->first; ok && word; word = word->next) {
+        ok = json_is(word, JSON_STRING) && add_word(line, word->text);
+    }
+    return ok;
+}
+
+void command_line_show(const struct command_line *line, struct buffer *text) {
+    buffer_text(text, line->words[0]);
+    for (size_t i = 1; i < line->count; i++) {
+        bool ours = strcmp(line->words[i], "--json") == 0 || strcmp(line->words[i], "--") == 0;
+        if (!ours || (i > 1 && strcmp(line->words[i - 1], "--") == 0)) {
+            append_word(text, line->words[i]);
+        }
+    }
+}

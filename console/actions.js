@@ -1,0 +1,101 @@
+// Buttons that send, requeue or cancel events and jobs.
+import { exists } from "./address.js";
+import { actionButton } from "./dialog.js";
+import { make } from "./dom.js";
+import { plural, state } from "./format.js";
+import { filter } from "./list.js";
+
+// Describes commands that print a count under `key`. For a single ID, some print the row instead.
+const total = (noun, key) => (outputs) => `${plural(outputs.reduce((sum, output) => sum + (output[key] ?? 1), 0), noun)} ${key}.`;
+const counted = (noun, key) => ({ preview: (output) => `${plural(output[key], noun)} would be ${key}.`, result: total(noun, key) });
+
+const ids = (rows) => [...new Set(rows.map((row) => row.seq))].join(",");
+
+// `rows` have a subscription and a seq. The command runs once for each subscription.
+function onJobs(rows, action) {
+  const names = [...new Set(rows.map((row) => row.subscription))].filter(exists);
+  const calls = () => names.map((name) => ({ args: [name, ids(rows.filter((row) => row.subscription === name))] }));
+  return names.length > 0 && actionButton({ ...action, calls });
+}
+
+export const sendNow = (rows) => onJobs(rows, {
+  label: "Send now",
+  says: "Each event is sent now, even if it was delivered before.",
+  command: "job retry",
+  result: total("job", "retried"),
+});
+
+export const cancelJobs = (rows) => onJobs(rows.filter((row) => !["delivered", "cancelled"].includes(row.state)), {
+  label: "Cancel delivery",
+  says: "These events will not be sent. An ordered subscription continues without them.",
+  command: "job cancel",
+  result: total("job", "cancelled"),
+});
+
+// `noun` is "event" or "job".
+export const requeue = (label, noun, filters) => actionButton({
+  label,
+  says: `Every matching ${noun} is queued again. Fix the cause first, or it will fail again.`,
+  command: `requeue ${noun}s`,
+  options: Object.keys(filters).some((name) => name !== "state") ? filters : { ...filters, all: true },
+  ...counted(noun, "requeued"),
+});
+
+export function poisonedEventButtons(events) {
+  const id = ids(events.filter((event) => event.state === "poisoned"));
+  if (id === "") return [];
+  return [
+    requeue("Requeue", "event", { id }),
+    actionButton({
+      label: "Give up",
+      says: "Only the stream will get these poisoned events. Ordered subscriptions continue without them.",
+      command: "event cancel",
+      args: [id],
+      result: total("event", "cancelled"),
+    }),
+  ];
+}
+
+export const replay = (name) => actionButton({
+  label: "Replay",
+  says: `Sends past events that ${name} never received. They are counted before anything is sent.`,
+  command: "replay",
+  args: [name],
+  fields: [
+    { ...filter.since, required: true, hint: "An age, or a time such as 2026-11-29T20:00Z" },
+    filter.until,
+    filter.type,
+    { name: "rate", label: "Events per second", example: "no limit" },
+    { name: "again", label: "Also send events that were delivered", check: true },
+  ],
+  values: { since: "1h" },
+  ...counted("event", "queued"),
+});
+
+export const testSteps = (steps) =>
+  make("ol", { className: "plain" }, steps.map((it) => make("li", {}, state(it.passed ? "ok" : "failed"), ` ${it.step}: ${it.text}`)));
+
+export const sendTest = (name) => actionButton({
+  label: "Send a test",
+  says: "A test event is sent from the console's machine, and every step is explained. Nothing is stored.",
+  command: "subscription test",
+  args: [name],
+  result: ([output]) => testSteps(output.steps),
+});
+
+export const pause = (name) => actionButton({
+  label: "Pause",
+  says: "Its jobs are held until it is resumed.",
+  command: "subscription pause",
+  args: [name],
+  result: () => "It is paused.",
+});
+
+export const resume = (name) => actionButton({
+  label: "Resume",
+  says: "Delivery resumes, held jobs first.",
+  command: "subscription resume",
+  args: [name],
+  fields: [{ name: "rate", label: "Held jobs per second", example: "no limit" }],
+  result: () => "It is active.",
+}, "main");

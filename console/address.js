@@ -1,0 +1,24 @@
+// The page's address: #/view/id?filter=value. Every view and filter can be bookmarked.
+import { make } from "./dom.js";
+
+export function address(path, filters = {}) {
+  const query = String(new URLSearchParams(Object.entries(filters).filter(([, value]) => value)));
+  return `#/${path.map(encodeURIComponent).join("/")}${query && `?${query}`}`;
+}
+
+// Returns { path: [view, ...ids], filters }.
+export function currentAddress() {
+  const [path, query] = location.hash.replace(/^#\/?/, "").split("?");
+  try {
+    return { path: path.split("/").map(decodeURIComponent), filters: Object.fromEntries(new URLSearchParams(query)) };
+  } catch {
+    return { path: [""], filters: {} }; // invalid percent-encoding
+  }
+}
+
+export const link = (label, path, filters) => make("a", { href: address(path, filters) }, label);
+export const eventLink = (row) => link(row.seq, ["events", row.seq]);
+
+// Commands print a removed subscription as #ID.
+export const exists = (subscription) => Boolean(subscription) && !subscription.startsWith("#");
+export const subscriptionLink = (name) => (exists(name) ? link(name, ["subscriptions", name]) : name);

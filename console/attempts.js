@@ -1,0 +1,52 @@
+// The delivery log, and its failures grouped by error.
+import { sendNow } from "./actions.js";
+import { eventLink, exists, link, subscriptionLink } from "./address.js";
+import { div, section, small, table } from "./dom.js";
+import { code, milliseconds, number, state, when } from "./format.js";
+import { filter, listView } from "./list.js";
+
+export const subscriptionColumn = ["Subscription", (row) => subscriptionLink(row.subscription)];
+export const attemptColumns = [
+  ["Result", (row) => state(row.class)],
+  ["Status", (row) => row.status, "number"],
+  ["Duration", (row) => milliseconds(row.total_ms), "number"],
+  ["Attempt", (row) => row.attempt, "number"],
+  ["Started", (row) => when(row.started_at)],
+  ["Error", (row) => row.error, "text"],
+];
+export const responseColumns = [
+  ["Peer", (row) => row.peer],
+  ["Response", (row) => code(row.response_head || null), "text"],
+];
+
+export const attemptList = listView("attempt", {
+  title: "Attempts",
+  filters: [filter.subscription, filter.class, filter.code],
+  columns: [["Event", eventLink], subscriptionColumn, ["Type", (row) => row.type], ...attemptColumns],
+  name: (row) => `attempt ${row.attempt} of event ${row.seq} for ${row.subscription}`,
+  buttons: (rows) => [sendNow(rows)],
+});
+
+function failureColumns(filters) {
+  const group = (row) => ({ subscription: row.subscription, class: row.class, code: row.code });
+  const attempts = (row) => link(number(row.attempts), ["attempts"], { since: "1h", ...filters, ...group(row) });
+  return [
+    ["Error", (row) => div("", code(row.code), small(row.error)), "text"],
+    subscriptionColumn,
+    ["Result", (row) => state(row.class)],
+    ["Attempts", (row) => (exists(row.subscription) ? attempts(row) : number(row.attempts)), "number"],
+    ["First", (row) => when(row.first_at)],
+    ["Last", (row) => when(row.last_at)],
+    ["Last event", (row) => eventLink({ seq: row.last_seq })],
+    ["Jobs", (row) => exists(row.subscription) && link("Undelivered jobs", ["jobs"], group(row)), "buttons"],
+  ];
+}
+
+export const failureList = {
+  title: () => "Failures",
+  filters: [filter.search, filter.subscription, filter.class, filter.type, filter.since, filter.until],
+  load: (read, filters) => read("attempt errors", [], filters),
+  draw: (rows, filters) =>
+    section(filters.since ? "Grouped by error" : "The last hour, grouped by error",
+      table("failures", rows, failureColumns(filters), "No failed attempts match.")),
+};

@@ -1,0 +1,101 @@
+// Every change goes through this dialog. It shows the exact command lines before it runs them. An action has:
+//   label, says      the button's text, and a sentence about the effect
+//   command          the command, with fixed `args` and `options`
+//   fields, values   a form and its initial values; by default they become options
+//   calls(now, old)  optional: turns the present and initial values into { args, options } for each run of the command
+//   preview(output)  optional: describes a dry run, which must succeed before the real one
+//   result(outputs)  describes what was done
+import { isAllowed, run } from "./api.js";
+import { div, fill, make } from "./dom.js";
+import { field, formValues } from "./form.js";
+import { commandLine } from "./shell.js";
+
+// Returns null if this console may not run the command.
+export function actionButton(action, className) {
+  if (!isAllowed(action.command)) return null;
+  const onclick = () => new ActionDialog(action).open();
+  return make("button", { type: "button", className, data: { key: commandLine(action) }, onclick }, action.label);
+}
+
+const notice = (tone, text) => make("p", { className: `notice ${tone}` }, text);
+
+class ActionDialog {
+  constructor(action) {
+    this.action = action;
+    this.fields = div("fields", action.fields?.map((it) => field(it, action.values?.[it.name])));
+    this.initial = formValues(this.fields); // not action.values: an input drops line breaks, which would look like an edit
+    this.lines = make("pre", { id: "confirm-command", tabIndex: 0 });
+    this.result = make("div", { id: "confirm-result", role: "status" });
+    this.close = make("button", { id: "confirm-close", type: "button", onclick: () => this.dialog.close() }, "Close");
+    this.submit = make("button", { id: "confirm-run", className: "main" });
+    const form = make("form", { oninput: () => this.update(), onsubmit: (event) => this.onSubmit(event) },
+      make("h2", { id: "confirm-title" }, action.label),
+      make("p", { className: "soft" }, action.says),
+      this.fields, this.lines, this.result, div("actions", this.close, this.submit));
+    // The dialog is removed when it closes, together with any secret that it shows.
+    this.dialog = make("dialog", { "aria-labelledby": "confirm-title", onclose: () => this.dialog.remove() }, form);
+  }
+
+  open() {
+    this.update();
+    document.body.append(this.dialog);
+    this.dialog.showModal();
+    if (this.action.fields) return;
+    this.close.focus();
+    if (this.needsPreview) this.submit.click();
+  }
+
+  update() {
+    const { command, args, options, calls, preview, label } = this.action;
+    const values = formValues(this.fields);
+    this.calls = (calls?.(values, this.initial) ?? [{ args, options: { ...options, ...values } }]).map((call) => ({ command, ...call }));
+    this.needsPreview = Boolean(preview);
+    this.lines.textContent = this.calls.map(commandLine).join("\n");
+    this.submit.textContent = preview ? "Count" : label;
+    fill(this.result);
+  }
+
+  async onSubmit(event) {
+    event.preventDefault();
+    this.close.focus(); // a second Enter must not confirm what was only counted
+    this.submit.disabled = this.fields.inert = true;
+    fill(this.result, "Running…");
+    try {
+      await (this.needsPreview ? this.preview() : this.runAll());
+    } catch (error) {
+      fill(this.result, notice("bad", error.message));
+    }
+    this.submit.disabled = this.fields.inert = false;
+  }
+
+  async preview() {
+    const [call] = this.calls;
+    const { output } = await run({ ...call, options: { ...call.options, "dry-run": true } });
+    fill(this.result, this.action.preview(output));
+    this.needsPreview = false;
+    this.submit.textContent = this.action.label;
+  }
+
+  // Stops at the first failure. If nothing was done, the form stays so that it can be corrected.
+  async runAll() {
+    const outputs = [];
+    const notices = [];
+    for (const call of this.calls) {
+      const { exit, output, error } = await run(call).catch(({ message }) => ({ error: message }));
+      if (output) outputs.push(output);
+      if (error) notices.push(notice(exit === 0 ? "warn" : "bad", error));
+      if (exit !== 0 && call !== this.calls.at(-1)) {
+        notices.push(notice("bad", "The remaining commands were not run."));
+        break;
+      }
+    }
+    const done = outputs.length > 0;
+    fill(this.result, done && div("", this.action.result(outputs)), notices);
+    this.submit.hidden = this.fields.hidden = done;
+    if (!this.dialog.open && (notices.length > 0 || outputs[0].secret)) {
+      document.body.append(this.dialog); // it was closed early, but the user must see this
+      this.dialog.showModal();
+    }
+    dispatchEvent(new Event("action-done"));
+  }
+}

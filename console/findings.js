@@ -1,0 +1,52 @@
+// The findings of `rowbell doctor`, worst first. Each remedy has a button that runs it, shows its view, or copies it.
+import { testSteps } from "./actions.js";
+import { address } from "./address.js";
+import { allowedCommands } from "./api.js";
+import { actionButton } from "./dialog.js";
+import { div, make, section, small, snippet } from "./dom.js";
+import { code, plural, state } from "./format.js";
+import { parseWords } from "./shell.js";
+
+const SHOWN = 5;
+const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions" };
+
+function describe(output) {
+  if (output.steps) return testSteps(output.steps);
+  return make("p", {}, output.requeued === undefined ? "Done." : `${output.requeued} requeued.`);
+}
+
+// Returns null if the remedy needs a shell, SQL or a command that this console may not run.
+function remedyButton({ commands, problem, subject, advice }) {
+  const calls = commands?.map((words) => parseWords(words, allowedCommands()));
+  if (!calls?.length || calls.includes(null)) return null;
+  const [{ command, args, options }] = calls;
+  const view = calls.length === 1 && viewOfCommand[command];
+  if (view) return make("a", { className: "button", href: address([view, ...args], options) }, "Show");
+  return actionButton({
+    label: "Run remedy",
+    says: withCode(advice) ?? `${problem}: ${subject}`,
+    command,
+    args,
+    calls: () => calls,
+    result: (outputs) => outputs.map(describe),
+  });
+}
+
+const withCode = (text) => text?.split("`").map((part, i) => (i % 2 === 1 ? code(part) : part));
+
+const finding = (it) => make("li", { className: "finding" },
+  state(it.severity),
+  div("",
+    make("h3", {}, `${it.problem}: ${it.subject}`),
+    it.detail,
+    small(withCode(it.advice)),
+    it.remedy && snippet(it.remedy, remedyButton(it))));
+
+export function findings(all) {
+  if (all.length === 0) return make("p", { id: "problems", className: "notice good" }, "No problems found.");
+  const list = (some) => make("ol", { className: "plain" }, some.map(finding));
+  const rest = all.slice(SHOWN);
+  return section("Needs attention", make("div", { id: "problems" },
+    list(all.slice(0, SHOWN)),
+    rest.length > 0 && make("details", { id: "more-problems" }, make("summary", {}, plural(rest.length, "more finding")), list(rest))));
+}

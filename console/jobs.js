@@ -1,0 +1,52 @@
+// Undelivered jobs, and one job with its attempts.
+import { cancelJobs, requeue, sendNow } from "./actions.js";
+import { eventLink, exists, link, subscriptionLink } from "./address.js";
+import { attemptColumns, responseColumns, subscriptionColumn } from "./attempts.js";
+import { div, record, section, small, table } from "./dom.js";
+import { state, when } from "./format.js";
+import { filter, listView } from "./list.js";
+import { jobStates } from "./rules.js";
+
+export const jobButtons = (jobs) => [sendNow(jobs), cancelJobs(jobs)];
+export const jobColumns = [
+  ["State", (row) => state(row.state)],
+  ["Attempts", (row) => row.attempts, "number"],
+  ["Due", (row) => when(row.run_at)],
+  ["Last result", (row) => row.last_class && div("", state(row.last_class), row.error && small(row.error)), "text"],
+];
+
+export const jobList = listView("job", {
+  title: "Jobs",
+  filters: [{ name: "state", label: "State", choices: Object.keys(jobStates) }, filter.subscription, filter.class, filter.code],
+  columns: [
+    ["Event", (row) => (exists(row.subscription) ? link(row.seq, ["jobs", row.subscription, row.seq]) : eventLink(row))],
+    subscriptionColumn,
+    ["Type", (row) => row.type],
+    ["Subject", (row) => row.subject, "text"],
+    ...jobColumns,
+  ],
+  tools(filters) {
+    const only = filters.state ?? "poisoned";
+    return !["ready", "running"].includes(only) && requeue(`Requeue all ${only}`, "job", { ...filters, state: only });
+  },
+  name: (row) => `event ${row.seq} for ${row.subscription}`,
+  buttons: jobButtons,
+});
+
+export const jobDetail = {
+  title: ([subscription, seq]) => `Event ${seq} for ${subscription}`,
+  load: (read, _, ids) => read("job show", ids),
+  tools: (job) => job.kind !== "sse" && jobButtons([job]),
+  draw: (job) => [
+    section(null, record([
+      ["State", [state(job.state), small(job.detail)]],
+      ["Subscription", subscriptionLink(job.subscription)],
+      ["Event", eventLink(job)],
+      ["Type", job.type],
+      ["Subject", job.subject],
+      ["Due", when(job.run_at)],
+      ["Lease ends", when(job.lease_until)],
+    ])),
+    section("Attempts", table("attempts", job.history, [...attemptColumns, ...responseColumns], "No attempts are logged.")),
+  ],
+};

@@ -1,0 +1,41 @@
+// What the lists share: filters, which are the flags of the list commands, and pages.
+import { address } from "./address.js";
+import { div, make, section } from "./dom.js";
+import { attemptClasses } from "./rules.js";
+import { selectableTable } from "./selection.js";
+
+export const filter = {
+  search: { name: "search", label: "Search" },
+  subscription: { name: "subscription", label: "Subscription" },
+  class: { name: "class", label: "Result", choices: Object.keys(attemptClasses) },
+  code: { name: "code", label: "Error code" },
+  type: { name: "type", label: "Type", example: "posts.*" },
+  subject: { name: "subject", label: "Subject", example: "posts/42" },
+  scope: { name: "scope", label: "Scope" },
+  since: { name: "since", label: "Since", example: "1h" },
+  until: { name: "until", label: "Until", example: "10m" },
+  limit: { name: "limit", label: "Rows", example: "50", choices: ["10", "200"] },
+};
+
+// The filters without those that only affect the display. An action on all matching rows takes these.
+const criteria = ({ after, limit, ...others }) => others;
+
+// Returns a view. `noun` is "event", "job" or "attempt"; `name` and `buttons` are those of selectableTable.
+export function listView(noun, { title, filters: fields, columns, tools, name, buttons }) {
+  const id = `${noun}s`;
+  return {
+    title: () => title,
+    filters: [filter.search, ...fields, filter.type, filter.subject, filter.since, filter.until, filter.limit],
+    load: (read, filters) => read(`${noun} list`, [], { ...filters, page: true }),
+    tools: ({ rows }, filters) => rows.length > 0 && tools?.(criteria(filters)),
+    draw({ rows, next }, filters) {
+      // A search stops after a few seconds, so an empty page is not always the last one.
+      const empty = next ? "Nothing found yet. The next page continues the search." : `No ${id} match.`;
+      const page = (label, after) => make("a", { className: "button", href: address([id], { ...filters, after }) }, label);
+      return [
+        section(null, selectableTable(id, rows, columns, { empty, name, buttons })),
+        div("actions", filters.after && page("First page"), next && page("Next page", next)),
+      ];
+    },
+  };
+}

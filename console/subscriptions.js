@@ -1,0 +1,103 @@
+// All subscriptions, and one with its settings and latest attempts.
+import { pause, replay, requeue, resume, sendTest } from "./actions.js";
+import { eventLink, link, subscriptionLink } from "./address.js";
+import { attemptColumns } from "./attempts.js";
+import { div, make, record, section, small, table } from "./dom.js";
+import { code, count, duration, number, state, when } from "./format.js";
+import { filter } from "./list.js";
+import { addWebhook, changeWebhook, rotateSecret } from "./webhook.js";
+
+const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
+
+const outage = (it) => ["since ", when(it.failing_since), it.next_try_at && [", next try ", when(it.next_try_at)]];
+const health = (it) => div("", state(it.health), it.failing_since && [small(outage(it)), small(it.last_error)]);
+
+function jobCount(it, key) {
+  if (!it[key]) return make("span", { className: "soft none" }, count(it[key]));
+  return link(count(it[key]), ["jobs"], { subscription: it.name, state: key === "open" ? "ready,running" : key });
+}
+
+const countColumns = ["Open", "Waiting", "Held", "Poisoned"].map((name) => [name, (it) => jobCount(it, name.toLowerCase()), "number"]);
+const columns = [
+  ["Name", (it) => div("", make("b", {}, subscriptionLink(it.name)), small(it.url)), "text"],
+  ["Kind", (it) => it.kind],
+  ["Health", health, "text"],
+  ["Types", (it) => div("", it.types.join(", "), it.scope && small(`scope ${it.scope}`)), "text"],
+  ...countColumns,
+  ["Oldest", (it) => duration(it.oldest_seconds), "number"],
+];
+
+// Shows at most `most` subscriptions, those in trouble first.
+export function subscriptionTable(rows, most) {
+  const rank = (it) => WORST_FIRST.indexOf(it.health);
+  const sorted = [...rows].sort((a, b) => rank(a) - rank(b) || b.poisoned - a.poisoned);
+  return [
+    table("subscriptions", sorted.slice(0, most), columns, "No subscriptions match."),
+    rows.length > most && small(`${most} of ${number(rows.length)} are shown. `, link("Search", ["subscriptions"]), " to find others."),
+  ];
+}
+
+export const subscriptionList = {
+  title: () => "Subscriptions",
+  filters: [filter.search, { name: "health", label: "Health", choices: WORST_FIRST }],
+  load: (read) => read("subscription list"),
+  tools: addWebhook,
+  draw(rows, { search = "", health: only }) {
+    const text = (it) => [it.name, it.kind, it.url, it.scope, it.types].join(" ").toLowerCase();
+    const matches = (it) => (!only || it.health === only) && text(it).includes(search.toLowerCase());
+    return section(null, subscriptionTable(rows.filter(matches), 200));
+  },
+};
+
+const delivery = (it) => record([
+  ["Health", health(it)],
+  ["Last success", when(it.last_success_at)],
+  ["Last failure", when(it.last_failure_at)],
+  ...countColumns.map(([name, content]) => [`${name} jobs`, content(it)]),
+]);
+
+const settings = (it) => record([
+  ["Kind", it.kind],
+  ["Types", it.types.join(", ")],
+  ["Scope", it.scope ?? "all"],
+  ["Condition", code(it.condition)],
+  ["Ordered", it.ordered && "by subject"],
+  ["Secret", it.signs_with],
+  ["Owner", it.owner],
+  ["Created", when(it.created_at)],
+  ...Object.entries(it.settings).map(([key, value]) => [code(key), code(typeof value === "string" ? value : JSON.stringify(value))]),
+]);
+
+const walkColumns = [
+  ["Table", (walk) => walk.table],
+  ["Phase", (walk) => state(walk.phase)],
+  ["Rows done", (walk) => number(walk.rows_done), "number"],
+  ["Refused", (walk) => number(walk.refused), "number"],
+  ["Updated", (walk) => when(walk.updated_at)],
+];
+
+export const subscriptionDetail = {
+  title: ([name]) => name,
+  async load(read, _, [name]) {
+    const it = await read("subscription show", [name]);
+    // The stream logs no attempts. The time limit keeps the search short for a quiet subscription.
+    const log = it.kind !== "sse" && await read("attempt list", [], { subscription: name, since: "1d", limit: "10", page: true });
+    return { it, log, walks: it.kind === "index" && await read("index status", [name]) };
+  },
+  tools: ({ it }) => it.kind !== "sse" && [
+    it.poisoned > 0 && requeue("Requeue poisoned", "job", { subscription: it.name }),
+    it.kind === "webhook" && [sendTest(it.name), changeWebhook(it), rotateSecret(it.name)],
+    it.kind !== "index" && replay(it.name),
+    it.state === "active" ? pause(it.name) : resume(it.name),
+  ],
+  draw: ({ it, log, walks }) => [
+    div("columns", section("Delivery", delivery(it)), section("Settings", settings(it))),
+    walks && section("Rebuilds", table("walks", walks, walkColumns, "No table has been indexed yet.")),
+    log && [
+      section("Latest attempts", table("log", log.rows, [["Event", eventLink], ...attemptColumns], "No recent attempts.")),
+      div("actions",
+        link("All attempts", ["attempts"], { subscription: it.name }),
+        link("Failures by error", ["failures"], { subscription: it.name })),
+    ],
+  ],
+};

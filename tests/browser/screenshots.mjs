@@ -1,0 +1,87 @@
+// Run by dev/screenshots. A shop sends orders to its partners: one is down, and one rejects refunds. Real processes make the jobs,
+// attempts and findings. Only the charts' samples are invented, because real ones would take an hour.
+import { randomBytes } from 'node:crypto';
+import { createServer } from 'node:http';
+import { chromiumStart } from './chromium.mjs';
+import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql, psqlWait } from './harness.mjs';
+
+const [directory, all] = process.argv.slice(2);
+const bin = process.env.ROWBELL_TEST_BIN;
+const environment = { ROWBELL_SECRET_KEY: randomBytes(32).toString('base64'), ROWBELL_ALLOW_EGRESS: '127.0.0.1/32' };
+const rowbell = (...args) => programStart(`${bin}/cli/rowbell`, args, environment);
+
+const partners = createServer(async (request, response) => {
+    const body = Buffer.concat(await request.toArray()).toString();
+    if (request.url === '/warehouse') response.writeHead(503).end('upstream is unavailable');
+    else if (request.url === '/billing' && body.includes('order.refunded')) response.writeHead(422).end('unknown invoice');
+    else response.end();
+});
+
+const record = (type, count) => psql(`
+    select rowbell.record('${type}', 'order/' || 48200 + n, jsonb_build_object('amount', 1900 + n * 350, 'currency', 'EUR'))
+      from generate_series(1, ${count}) n`);
+
+async function runShop() {
+    await databaseMake();
+    await psql(`select rowbell.declare_type(t, t, true) from unnest('{order.paid,order.refunded}'::text[]) t;
+                select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}')`);
+    for (const [name, type] of [['warehouse', 'order.paid'], ['billing', 'order.*']]) {
+        const url = `http://127.0.0.1:${partners.address().port}/${name}`;
+        await rowbell('subscription', 'add', 'webhook', name, url, '--type', type, '--allow-http', '--status', '422=reject').ended;
+    }
+    daemonStart('relay');
+    daemonStart('gateway', '--listen', '127.0.0.1:0');
+    for (let i = 0; i < 2; i++) programStart(`${bin}/dispatcher/rowbell-dispatcher`, [], environment);
+    await record('order.refunded', 3);
+    await psqlWait('select jobs_poisoned = 3 from rowbell.status');
+    await record('order.paid', 110);
+    await psqlWait(`select count(*) >= 110 and exists (select from rowbell.history) from rowbell.attempts where status = 200`);
+    await psql(`
+        update rowbell.subscription_state set failing_since = now() - interval '11 minutes' where failing_since is not null;
+        delete from rowbell.history;
+        select setseed(0.4);
+        insert into rowbell.history
+        select now() - ago * interval '1 minute', random() * 0.8 + 4 * burst, (ago < 11)::int, greatest(110 - 10 * ago, random() * 4 + 30 * burst),
+               rate * 60, case when ago < 11 then 9 + random() * 6 else 0 end, 110 + random() * 40 + 160 * burst, rate, 0
+          from generate_series(0, 58) ago, exp((ago - 36) ^ 2 / -6) burst,
+               round((1.5 + sin(ago / 8.0) / 4 + random() / 4 + burst)::numeric, 1) rate;
+        analyze`);
+}
+
+async function takePictures(browser) {
+    const [, url, token] = await logMatch(rowbell('console', '--edit-webhooks', '--listen', '127.0.0.1:0'), /(http:\S+\/)(#token=\w+)\n/);
+    const page = await browser.newPage({ deviceScaleFactor: 1.25 });
+    page.on('pageerror', console.error);
+    await page.goto(url + token);
+    async function picture(name, path, { width = 1280, height = 760, colorScheme = 'light', fullPage = false, prepare } = {}) {
+        await page.setViewportSize({ width, height });
+        await page.emulateMedia({ colorScheme });
+        await page.goto(`${url}#/${path}`);
+        await page.evaluate(() => new Promise(requestAnimationFrame)); // after hashchange
+        await page.locator('.loading').waitFor({ state: 'detached' });
+        if (await page.locator('#problem').isVisible()) throw new Error(await page.locator('#problem').innerText());
+        await prepare?.();
+        await page.screenshot({ path: `${directory}/console-${name}.png`, fullPage });
+    }
+    async function selectRows() {
+        for (const row of [0, 1, 2]) await page.locator('tbody input').nth(row).check();
+    }
+    await picture('light', '', { fullPage: true });
+    await picture('dark', 'jobs', { colorScheme: 'dark', prepare: selectRows });
+    await picture('phone', 'subscriptions', { width: 380 });
+    if (!all) return;
+    await picture('phone-overview', '', { width: 380, height: 1500, colorScheme: 'dark' });
+    for (const path of ['subscriptions/warehouse', 'events', 'events/3', 'attempts', 'failures']) await picture(path.replace('/', '-'), path);
+    await picture('form', 'subscriptions/billing', { prepare: () => page.getByRole('button', { name: 'Change' }).click() });
+}
+
+await new Promise((resolve) => partners.listen(0, '127.0.0.1', resolve));
+const browser = await chromiumStart();
+try {
+    await runShop();
+    await takePictures(browser);
+} finally {
+    await browser.close();
+    await everythingStop();
+    partners.close();
+}
