@@ -43,7 +43,7 @@ START_TEST(a_whole_dump_in_a_new_cluster) {
     ck_assert_str_eq(remedies(conn, "column is gone"), publish_posts);
     sql_run(conn, "alter table app.posts rename org to tenant");
     expect_captured(conn);
-    ck_assert_str_eq(remedies(conn, "table is gone"), "delete from rowbell.published where id = 3, if it was dropped");
+    ck_assert_str_eq(remedies(conn, "table is gone"), "delete from rowbell.published where id = 3");
     sql_run(conn, remedies(conn, "captured as it was"));
     ck_assert_str_eq(remedies(conn, "captured as it was"), "none");
     expect_captured(conn);
