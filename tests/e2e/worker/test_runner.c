@@ -41,10 +41,9 @@ START_TEST(a_command_gets_the_event_and_none_of_our_secrets) {
     setenv("ROWBELL_SECRET_KEY", "hidden", 1);
     setenv("DATABASE_URL", "hidden", 1);
     setenv("OWN", "kept", 1);
-    struct daemon *runner =
-        START("tr -d x; echo \"[$PGPASSWORD$ROWBELL_SECRET_KEY$DATABASE_URL $OWN $ROWBELL_EVENT_TYPE "
-              "$ROWBELL_EVENT_SUBJECT $ROWBELL_EVENT_SCOPE $ROWBELL_ATTEMPT]\"",
-              "--poll", "1h");
+    const char *script = "tr -d x; echo \"[$PGPASSWORD$ROWBELL_SECRET_KEY$DATABASE_URL $OWN $ROWBELL_EVENT_TYPE "
+                         "$ROWBELL_EVENT_SUBJECT $ROWBELL_EVENT_SCOPE $ROWBELL_ATTEMPT]\"";
+    struct daemon *runner = START(script, "--poll", "1h");
     daemon_wait_log(runner, "worker_listening", HANG_MS);
     sql_run(one, "select rowbell.record('mail', '$(id)', to_jsonb(repeat('x', 200000) || 'end'), 't')");
     fan_out();
@@ -60,9 +59,9 @@ START_TEST(the_exit_status_decides_what_happens_to_the_job) {
     if (_i) {
         app_url = pgbouncer_start("transaction", 2);
     }
-    struct daemon *runner = START(
-        "case $ROWBELL_EVENT_SUBJECT in 2) kill -9 $$;; 3) printf 'first\\nlast\\377\\n\\n' >&2;; esac; exit $ROWBELL_EVENT_SUBJECT",
-        "--concurrency", "3", "--try-later", "2h");
+    const char *script =
+        "case $ROWBELL_EVENT_SUBJECT in 2) kill -9 $$;; 3) printf 'first\\nlast\\377\\n\\n' >&2;; esac; exit $ROWBELL_EVENT_SUBJECT";
+    struct daemon *runner = START(script, "--concurrency", "3", "--try-later", "2h");
     sql_wait(admin, HANG_MS, "select count(*) = 7 from rowbell.attempts");
     stop(runner);
     EXPECT(admin, "waiting waiting poisoned waiting waiting waiting", JOB_STATES);
@@ -92,7 +91,7 @@ END_TEST
 START_TEST(a_command_that_ignores_sigterm_is_killed_after_its_deadline) {
     set_up("{}");
     add_events(1, "n");
-    struct daemon *runner = START("trap '' TERM; " WAITS, "--deadline", "500ms", "--lease", "1h");
+    struct daemon *runner = START("trap '' TERM; sleep 600", "--deadline", "500ms", "--lease", "1h");
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.attempts where error like '%--deadline'");
     stop(runner);
 }
