@@ -10,7 +10,7 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when j.state = 'poisoned' and j.last_class = 'condition' then 'the condition could not be evaluated'
             when w.blocked then 'it waits for an earlier event of its subject'
             when j.state in ('ready', 'waiting', 'held') and s.state <> 'active' then 'the subscription is ' || s.state
-            when j.state = 'held' then 'it waits for a dispatcher to release it'
+            when j.state = 'held' then 'it waits to be released'
             when j.state is not null and a.delivered then 'it was delivered before, and then queued again' end as detail
   from rowbell.events e cross join unnest(e.fanout) as f (id)
   left join rowbell.subscriptions s on s.id = f.id
