@@ -22,7 +22,6 @@ export const RUNS = {
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
     slow_neighbours: { extra: true, command: 'slow_neighbours', smoke: '--rounds 1 --seconds 3' },
     sse_more: { extra: true, command: 'sse_fanout --only tenants,stopped', smoke: '--rounds 1 --seconds 1' },
-    sse_rows: { extra: true, command: 'sse_rows', smoke: '--rounds 1 --connections 100 --events 1000' },
 };
 
 // The ratios of the summary table. The target is `min` or `max`. `peer` is the label in the plot of other systems.
