@@ -141,9 +141,9 @@ static const struct {
     {"alter table t set schema app", "update app.t set v = 5", "update acme 1", false,
      COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
     {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1", false,
-     "add a unique constraint on these columns, or publish with another key", NULL},
+     "create unique index concurrently on public.t (id)", NULL},
     {"alter table t drop constraint t_pkey; alter table t add unique (id), alter id drop not null",
-     "update t set v = 5", "update acme 1", false, "set these columns not null, or publish with another key", NULL},
+     "update t set v = 5", "update acme 1", false, "alter table public.t alter id set not null", NULL},
     {"alter table t add x int, alter v set default 3, alter w set statistics 5; create index on t (v)",
      "update t set v = 5", "update acme 1", false, "none", NULL},
 };
