@@ -34,6 +34,7 @@ declare
   of_class constant text := arguments ->> 'class';
   most     int := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
   every    constant boolean := arguments ->> 'subscription' is null and rowbell.is_operator(caller);
+  give_up_at constant timestamptz := clock_timestamp() + interval '3 seconds';
   targets  int[];
   upper_at timestamptz := coalesce(arguments ->> 'until', 'infinity');
   lower_at timestamptz := least(upper_at, now()) - interval '1 minute';
@@ -46,7 +47,7 @@ begin
   elsif not every then
     targets := array(select s.id from rowbell.subscriptions s where rowbell.may_manage(caller, s.owner));
   end if;
-  while most > 0 and span < interval '128 days' and clock_timestamp() < statement_timestamp() + interval '3 seconds' loop
+  while most > 0 and span < interval '128 days' loop
     select coalesce(jsonb_agg(to_jsonb(f) order by f.started_at desc, f.seq desc, f.attempt desc), '[]') into found_rows
       from (select coalesce(s.name, '#' || a.subscription_id) as subscription, a.event_seq as seq, a.attempt, a.manual, a.started_at, a.class,
                    a.status, round(a.total_ms::numeric, 1) as total_ms, a.peer,
@@ -58,6 +59,7 @@ begin
              limit most) as f;
     answer := answer || found_rows;
     most := most - jsonb_array_length(found_rows);
+    exit when clock_timestamp() > give_up_at;
     upper_at := lower_at;
     span := span * 2;
     lower_at := lower_at - span;

@@ -109,6 +109,8 @@ START_TEST(a_role_does_not_reach_the_subscription_of_another) {
     // Its own it may use in every way.
     expect(ann, "select kind from rowbell.seal_place('anns')", "webhook");
     expect(ann, "select count(*) from rowbell.attempt_log('anns')", "1");
+    // The search has its own time limit, which the rest of the statement does not use up.
+    expect(ann, "select count(*) from rowbell.attempt_log('anns' || pg_sleep(3))", "1");
     expect(ann, "select class from rowbell.attempt_log()", "http_5xx");
     expect(ann, "select rowbell.requeue_jobs('anns', dry_run => true)", "1");
     expect(ann, "select rowbell.retry_job('anns', (select seq from rowbell.attempt_log()))", "poisoned");
