@@ -141,8 +141,17 @@ static void refuse_jobs_of(PGconn *conn, const char *condition) {
     sql_run(conn, sql);
 }
 
+// A failed event is not retried until the test makes it due, however slow the machine is.
+static void postpone_retries(PGconn *conn) {
+    sql_run(conn, "create function postpone() returns trigger language plpgsql as $$ begin "
+                  "new.retry_at := new.retry_at + interval '1 hour'; return new; end $$;"
+                  "create trigger postpone before update on rowbell.events for each row "
+                  "when (new.fanout_attempts > old.fanout_attempts) execute function postpone()");
+}
+
 START_TEST(one_bad_row_leaves_199_delivered_in_the_same_pass) {
     PGconn *conn = fresh();
+    postpone_retries(conn);
     refuse_jobs_of(conn, "(select key = '77' from rowbell.events where seq = new.event_seq)");
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 200) i");
     struct daemon *daemon = relay();
@@ -154,7 +163,8 @@ START_TEST(one_bad_row_leaves_199_delivered_in_the_same_pass) {
                      "77 1 true refused");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), 199);
     // Mended, it goes out by itself when its retry is due.
-    sql_run(conn, "drop trigger refuse on rowbell.jobs");
+    sql_run(conn, "drop trigger refuse on rowbell.jobs; update rowbell.events set retry_at = now() where key = '77';"
+                  "update rowbell.events_set_aside set retry_at = now()");
     sql_wait(conn, 10000, ALL_FANNED);
 }
 END_TEST
@@ -191,6 +201,7 @@ END_TEST
 START_TEST(four_relays_fan_out_once_and_count_a_failing_round_once) { // G3
     PGconn *conn = fresh();
     webhook(conn, "w", "{*}", "null");
+    postpone_retries(conn);
     refuse_jobs_of(conn, "(select key = '-7' from rowbell.events where seq = new.event_seq)");
     for (int i = 0; i < 4; i++) {
         relay();
@@ -279,9 +290,11 @@ START_TEST(a_locked_event_holds_back_no_other) {
     }
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     if (_i == ONE_BY_ONE) {
+        postpone_retries(conn);
         refuse_jobs_of(conn, "true");
         relay();
         sql_wait(conn, 10000, "select count(*) = 3 from rowbell.events where fanout_attempts = 1");
+        sql_run(conn, "update rowbell.events set retry_at = now()"); // relays go by events_set_aside
     }
     sql_run(other, "begin; select from rowbell.events where key = '2' for update");
     if (_i == ONE_BY_ONE) {
