@@ -66,9 +66,8 @@ part_bound() {
             speed=$(drain)
             [ "$(sql 'select count(*) from rowbell.jobs')" = $((events * k)) ] || die 'jobs are missing'
             sql 'truncate bound'
-            started=$(date +%s.%N)
-            sql "insert into bound (subscription_id, event_seq) select s, e from generate_series(1, $events) e, generate_series(1, $k) s"
-            bound=$(awk -v a="$started" -v b="$(date +%s.%N)" -v n=$((events * k)) 'BEGIN {print n / (b - a)}')
+            bound=$(sql "insert into bound (subscription_id, event_seq) select s, e from generate_series(1, $events) e, generate_series(1, $k) s;
+                         select $events * $k / extract(epoch from clock_timestamp() - now())")
             awk -v s="$speed" -v k=$k -v b="$bound" 'BEGIN {print s * k / b}' >>"$run/ratios"
             printf '%-34s %12.0f %14.0f %8.2f\n' "K=$k" "$speed" "$bound" "$(tail -n 1 "$run/ratios")"
         done
