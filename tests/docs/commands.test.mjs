@@ -2,34 +2,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync, readdirSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { test } from 'node:test';
-
-const root = new URL('../../', import.meta.url).pathname;
-const server = process.env.ROWBELL_TEST_PG;
-const bin = process.env.ROWBELL_TEST_BIN;
-const path = ['relay', 'dispatcher', 'gateway', 'cli'].map(part => `${bin}/${part}`).join(':') + ':' + process.env.PATH;
-
-const blocksOf = (text, language) =>
-  [...text.matchAll(/^```(\w*)\n(.*?)^```/gms)].filter(match => match[1] === language).map(match => match[2]);
-const shellBlocks = text => blocksOf(text, 'sh');
-const psql = (url, sql) =>
-  execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql], { encoding: 'utf8' }).trim();
-
-// Neither the kernel (port 0) nor other tests pick from this range, so the port stays free until it is used.
-const freePort = () => new Promise(resolve => {
-  const port = 10_100 + Math.floor(Math.random() * 1900);
-  const probe = createServer().on('error', () => resolve(freePort()));
-  probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(port)));
-});
-
-async function until(what, condition) {
-  const end = Date.now() + 60_000;
-  while (!(await condition())) {
-    assert.ok(Date.now() < end, `not within a minute: ${what}`);
-    await new Promise(resolve => setTimeout(resolve, 50));
-  }
-}
+import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
 
 test('README: use it with your database', { timeout: 300_000 }, async t => {
   const section = readFileSync(`${root}README.md`, 'utf8').split('\n## Use it with your database\n')[1];
@@ -97,31 +71,6 @@ test('every flag that a document gives to a program is one of its flags', () => 
   }
   assert.ok(seen > 0);
 });
-
-// A database of its own with programs on it; what a document prints is run with these in the environment, as a person
-// has them.
-async function world(t, schema, programs) {
-  const name = `t_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
-  const url = `${server}/${name}`;
-  psql(`${server}/postgres`, `create database ${name}`);
-  const { hostname, port, username, password } = new URL(url);
-  const env = { ...process.env, PATH: path, DATABASE_URL: url, PGHOST: hostname, PGPORT: port, PGUSER: username,
-    PGPASSWORD: decodeURIComponent(password), PGDATABASE: name };
-  execFileSync('rowbell', ['migrate'], { env, stdio: 'pipe' });
-  psql(url, schema);
-  const children = programs.map(([program, ...rest]) => spawn(program, rest, { env, stdio: 'ignore' }));
-  t.after(async () => {
-    for (const child of children) {
-      child.kill('SIGTERM');
-      if (child.exitCode === null) await new Promise(resolve => child.on('close', resolve));
-    }
-    psql(`${server}/postgres`, `drop database ${name} with (force)`);
-  });
-  const sh = script => execFileSync('bash', ['-e', '-c', script], { env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
-  return { url, env, sh, sql: statement => psql(url, statement) };
-}
-
-const blocks = (file, language) => blocksOf(readFileSync(root + file, 'utf8'), language);
 
 test('docs/indexing.md: a table is searchable, an engine is added, an index is rebuilt', { timeout: 300_000 }, async t => {
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);

@@ -33,3 +33,8 @@ test('every path that Markdown names exists', () => {
   expectAll(new RegExp(`(?<![\\w./-])(?:${folders})/[\\w./*<{-]*[\\w/*<{]`, 'g'), (file, path) =>
     /[*<{]|NAME|NNNN|node_modules/.test(path) || [path, `${path}.c`, join(dirname(file), path)].some(existsSync));
 });
+
+test('the index of docs/ links every page', () => {
+  const index = prose('docs/README.md');
+  assert.deepEqual(readdirSync('docs').filter(page => page.endsWith('.md') && page !== 'README.md' && !index.includes(`](${page}`)), []);
+});

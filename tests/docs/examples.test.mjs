@@ -1,0 +1,123 @@
+// Runs every sh and sql block of docs/*.md, page by page and in order. A new page is included by itself.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { blocks, freePort, psql, root, server, until, world } from './world.mjs';
+
+const HANG = { timeout: 600_000 };
+
+// Pages, and blocks, that need more than a database: the test that covers each.
+const OTHER_PAGES = {
+  'start.md': 'tests/docs/examples.test.mjs',
+  'indexing.md': 'tests/docs/commands.test.mjs',
+  'receipts.md': 'tests/docs/commands.test.mjs',
+  'workers.md': 'tests/docs/commands.test.mjs',
+  'portal.md': 'tests/hostile/test_portal.c',
+  'runbook.md': 'tests/night',
+};
+const OTHER_BLOCKS = {
+  'systemctl ': 'tests/package/release',
+  'docker compose ': 'tests/compose',
+};
+
+const serveUntil = text => `exec 3< <(exec env $& --listen 127.0.0.1:0 2>&1); grep -q ${text} <&3; kill $!`;
+// Placeholders, servers, and a test of an endpoint that does not exist.
+const REPLACEMENTS = [
+  [/event show ID/, 'event show 1'],
+  [/JWT_SECRET=\.\.\./, `JWT_SECRET=${'0123456789abcdef'.repeat(4)}`],
+  [/^.*rowbell-gateway .*/gm, serveUntil('gateway_started')],
+  [/^rowbell console.*/gm, serveUntil('http://')],
+  [/rowbell subscription test partner/, '{ $& || true; } 2>&1 | grep partner.example'],
+];
+
+const APPLICATION = `
+  create table posts (id int primary key, tenant text, title text);
+  create table suppliers (id int primary key, state text);
+  select rowbell.publish('posts', scope => 'tenant');
+  alter table rowbell.events alter seq restart with 1;
+  insert into posts select i, 'tenant-1', 'title' from generate_series(1, 42) i`;
+
+test('docs: every example runs, as a login that is no superuser', HANG, async t => {
+  for (const other of Object.values({ ...OTHER_PAGES, ...OTHER_BLOCKS })) assert.ok(existsSync(root + other), other);
+  for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${server}/postgres`, `create role ${role}`);
+
+  const failures = [];
+  for (const page of readdirSync(`${root}docs`).filter(file => file.endsWith('.md') && !OTHER_PAGES[file])) {
+    const text = readFileSync(`${root}docs/${page}`, 'utf8');
+    const examples = [...text.matchAll(/^```(sh|sql)\n(.*?)^```/gms)]
+      .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)));
+    if (examples.length === 0) continue;
+
+    const { sh, url, superuserUrl } = await world(t, APPLICATION);
+    if (!text.includes('add webhook partner')) sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
+    sh('rowbell-relay --once');
+    for (const [, language, printed] of examples) {
+      const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
+      const login = input.includes('follow_ddl(') ? superuserUrl : url; // the documented exception
+      try {
+        if (language === 'sh') sh(input);
+        else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', login], { input, stdio: 'pipe' });
+      } catch (error) {
+        failures.push(`docs/${page}:\n${printed}${error.stdout}${error.stderr}`);
+      }
+    }
+  }
+  assert.ok(failures.length === 0, failures.join('\n'));
+});
+
+test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
+  const terminals = [];
+  t.after(() => Promise.all(terminals.map(close => close())));
+  const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false });
+  const terminal = command => {
+    const child = spawn('bash', ['-c', `exec ${command}`], { env: { ...env, no_proxy: '*' }, stdio: ['ignore', 'pipe', 'pipe'] });
+    const ended = once(child, 'exit');
+    terminals.push(() => child.kill() && ended);
+    let output = '';
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', bytes => { output += bytes; });
+    return text => until(text, () => output.includes(text)).catch(() => assert.fail(`no ${text} in:\n${output}`));
+  };
+  const port = await freePort();
+  const [publish, insert, dev, curl, update, search] = blocks('docs/start.md', 'sh')
+    .map(block => block.replace('postgres://you@host/app', url).replace(':8080', `:${port}`));
+
+  sh(publish);
+  assert.deepEqual(sh(insert).match(/notes\/\d/g), ['notes/1']);
+  await terminal(dev)('"subject":"notes/1"');
+  await until('the gateway serves', () => fetch(`http://127.0.0.1:${port}/events`, { method: 'HEAD' }).then(({ ok }) => ok, () => false));
+  const curlPrints = terminal(curl);
+  await curlPrints('retry:');
+  sh(update);
+  await curlPrints('data: {"table":"notes","key":"1","op":"update"}');
+  assert.match(sh(search), /bell <mark>rings<\/mark>/);
+  assert.equal(sql('show is_superuser'), 'off');
+});
+
+// ROWBELL_TEST_WRITE_DOCS=1 updates the signatures.
+test('docs/sql.md: the generated signatures are current, and no function of applications is missing', HANG, () => {
+  const functions = JSON.parse(psql(`${server}/migrated`, `
+    select json_agg(f order by f.arguments) from (
+      select proname as name, pg_get_function_arguments(oid) as arguments, pg_get_function_result(oid) as result,
+             has_function_privilege('rowbell_app', oid, 'execute') and not has_function_privilege('public', oid, 'execute') as granted
+        from pg_proc where pronamespace = 'rowbell'::regnamespace) f`));
+  const signature = ({ name, arguments: list, result }) => `rowbell.${name}(${list})\n  returns ${result}\n`
+    .replace(/, (kept|ticket) \w+ DEFAULT rowbell\.\w+\(\)/g, '')
+    .replaceAll('timestamp with time zone', 'timestamptz')
+    .replace(/::[\w ]+(\[\])?/g, '')
+    .replaceAll(' DEFAULT ', ' = ')
+    .replace(/(?=.{101})(.{1,100},) /g, '$1\n    ');
+
+  const file = `${root}docs/sql.md`;
+  const text = readFileSync(file, 'utf8');
+  const current = text.replace(/^### (\w+)\n\n(```text\n.*?```\n\n)?/gms, (_, name) => {
+    const overloads = functions.filter(f => f.name === name);
+    assert.ok(overloads.length > 0, `there is no function ${name}`);
+    return `### ${name}\n\n\`\`\`text\n${overloads.map(signature).join('')}\`\`\`\n\n`;
+  });
+  if (process.env.ROWBELL_TEST_WRITE_DOCS) writeFileSync(file, current);
+  else assert.equal(text, current, 'run this test with ROWBELL_TEST_WRITE_DOCS=1');
+  const missing = functions.filter(f => f.granted && !text.includes(`### ${f.name}\n`) && !text.includes(`\`${f.name}\``));
+  assert.deepEqual(missing.map(f => f.name), []);
+});

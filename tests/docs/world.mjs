@@ -1,0 +1,79 @@
+// The reader's situation: a PostgreSQL server with a login that can create databases and roles, but is no superuser.
+// The server is private, because the examples create roles.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { createInterface } from 'node:readline';
+import { after } from 'node:test';
+
+export const root = new URL('../../', import.meta.url).pathname;
+export const bin = process.env.ROWBELL_TEST_BIN;
+export const path = ['relay', 'dispatcher', 'gateway', 'cli'].map(part => `${bin}/${part}`).join(':') + ':' + process.env.PATH;
+
+const blocksOf = (text, language) =>
+  [...text.matchAll(/^```(\w*)\n(.*?)^```/gms)].filter(match => match[1] === language).map(match => match[2]);
+export const shellBlocks = text => blocksOf(text, 'sh');
+export const psql = (url, sql) =>
+  execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql], { encoding: 'utf8' }).trim();
+
+// Neither the kernel (port 0) nor other tests pick from this range, so the port stays free until it is used.
+export const freePort = () => new Promise(resolve => {
+  const port = 10_100 + Math.floor(Math.random() * 1900);
+  const probe = createServer().on('error', () => resolve(freePort()));
+  probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(port)));
+});
+
+export async function until(what, condition) {
+  const end = Date.now() + 60_000;
+  while (!(await condition())) {
+    assert.ok(Date.now() < end, `not within a minute: ${what}`);
+    await new Promise(resolve => setTimeout(resolve, 50));
+  }
+}
+
+// The server stops when the script's input closes, so it also stops if this process is killed.
+const cluster = spawn('bash', ['-euc', `. dev/lib.sh
+  run=$(mktemp -d)
+  trap 'pg_stop "$run" immediate; pg_remove "$run"; rm -rf "$run"' EXIT
+  pg_make "$run" "$ROWBELL_TEST_PLACE" </dev/null
+  pg_start "$run" fsync=off autovacuum=off </dev/null
+  echo "$pg_url"
+  cat`], { cwd: root, detached: true, stdio: ['pipe', 'pipe', 'inherit'] });
+const stopped = once(cluster, 'exit');
+after(async () => {
+  cluster.stdin.end();
+  await stopped;
+});
+const [superuser] = await Promise.race([once(createInterface(cluster.stdout), 'line'), stopped]);
+assert.equal(cluster.exitCode, null, 'PostgreSQL has started');
+
+export const server = superuser.replace('//postgres:', '//you:');
+psql(`${superuser}/postgres`, `create role you login createdb createrole password '${new URL(server).password}'`);
+psql(`${server}/postgres`, 'create database migrated');
+execFileSync(`${bin}/cli/rowbell`, ['migrate', '--database-url', `${server}/migrated`], { stdio: 'pipe' });
+
+// A database of its own with programs on it; what a document prints is run with these in the environment, as a person
+// has them.
+export async function world(t, schema, programs = [], { migrated = true } = {}) {
+  const name = `t_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
+  const url = `${server}/${name}`;
+  psql(`${server}/postgres`, `create database ${name} template ${migrated ? 'migrated' : 'template1'}`);
+  const { hostname, port, username, password } = new URL(url);
+  const env = { ...process.env, PATH: path, DATABASE_URL: url, PGHOST: hostname, PGPORT: port, PGUSER: username,
+    PGPASSWORD: decodeURIComponent(password), PGDATABASE: name };
+  psql(url, schema);
+  const children = programs.map(([program, ...rest]) => spawn(program, rest, { env, stdio: 'ignore' }));
+  t.after(async () => {
+    for (const child of children) {
+      child.kill('SIGTERM');
+      if (child.exitCode === null) await new Promise(resolve => child.on('close', resolve));
+    }
+    psql(`${superuser}/postgres`, `drop database ${name} with (force)`);
+  });
+  const sh = script => execFileSync('bash', ['-e', '-c', script], { env, encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
+  return { url, superuserUrl: `${superuser}/${name}`, env, sh, sql: statement => psql(url, statement) };
+}
+
+export const blocks = (file, language) => blocksOf(readFileSync(root + file, 'utf8'), language);
