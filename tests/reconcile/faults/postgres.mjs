@@ -5,7 +5,7 @@ import { sleep } from '../clock.mjs';
 import { recordMany } from '../load.mjs';
 import { changeOf } from '../report.mjs';
 import { withSession } from '../servers.mjs';
-import { evidence, expectLog, Missed } from './evidence.mjs';
+import { evidence, expectLog, Missed, whoLogged } from './evidence.mjs';
 
 const BURST_EVENTS = 1000;
 const FULL_MS = 3000;
@@ -28,11 +28,13 @@ function resize(disk, bytes) {
 }
 
 // The server's private tmpfs shrinks to what it holds. Then a burst commits, so that our processes have to write.
-export async function diskFull({ servers, fleet, logins, options: { disk } }) {
+// Half of the time, and whenever the tables have room left, the spare WAL files are used up too.
+export async function diskFull({ servers, fleet, logins, options: { disk } }, random) {
     const { blocks, bsize } = statfsSync(disk);
     // If a table cannot grow, a statement fails. If the WAL cannot, the server stops.
-    const noticed = expectLog(fleet, 'could not extend file|No space left|database_lost');
-    const panicked = fleet.watch(/database_lost/);
+    const logged = fleet.watch(/could not extend file|No space left/);
+    const sentinel = await servers.pool.connect(); // its session ends if the server stops
+    sentinel.on('error', () => {});
     try {
         await withSession(logins.app, async (client) => {
             await client.query('begin');
@@ -40,13 +42,20 @@ export async function diskFull({ servers, fleet, logins, options: { disk } }) {
             await evidence('a full disk', () => resize(disk, (blocks - statfsSync(disk).bfree + 1) * bsize), 0);
             await client.query('commit').catch(() => {}); // the ledger says whether it did
         });
-        const sign = await noticed();
         await sleep(FULL_MS);
-        return sign;
+        const found = await logged();
+        const sign = found.length > 0 ? whoLogged(found) : 'no table had to grow';
+        if (random.below(2) === 0 && found.length > 0) return sign;
+        const switchWal = () => servers.query(`select pg_logical_emit_message(false, 'reconcile', ''), pg_switch_wal()`);
+        const panic = await evidence('a full WAL', () => switchWal().then(() => null, (error) => error.message), 0);
+        await sleep(FULL_MS);
+        return `${sign}; then: ${panic}`;
     } finally {
         resize(disk, blocks * bsize);
         await sleep(500);
-        if ((await panicked()).length > 0) {
+        const survived = await sentinel.query('select').then(() => true, () => false);
+        sentinel.release(true);
+        if (!survived) {
             await servers.crashPostgres();
             await servers.startPostgres();
         }
