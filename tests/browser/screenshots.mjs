@@ -1,5 +1,5 @@
 // Run by dev/screenshots. A shop sends orders to its partners: one is down, and one rejects refunds. Real processes make the jobs,
-// attempts and findings. Only the charts' samples are invented, because real ones would take an hour.
+// attempts and findings. The charts' samples and the outage's start are invented, because real ones would take an hour.
 import { randomBytes } from 'node:crypto';
 import { createServer } from 'node:http';
 import { chromiumStart } from './chromium.mjs';
@@ -32,6 +32,7 @@ async function runShop() {
     daemonStart('relay');
     daemonStart('gateway', '--listen', '127.0.0.1:0');
     for (let i = 0; i < 2; i++) programStart(`${bin}/dispatcher/rowbell-dispatcher`, [], environment);
+    await psqlWait(`select count(*) = 2 from rowbell.processes where shards ->> 'webhook' = '32'`);
     await record('order.refunded', 3);
     await psqlWait('select jobs_poisoned = 3 from rowbell.status');
     await record('order.paid', 110);
