@@ -1,4 +1,4 @@
--- What keeps three statements from reading more as the tables grow (docs/decisions/0006).
+-- What keeps some statements from reading more as the tables grow (docs/decisions/0006).
 -- compatible_from: 6
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
@@ -15,6 +15,16 @@ begin
       hint = format('Run "create index concurrently %s", then migrate again.', definition);
   end if;
   execute 'create index ' || definition;
+end $$;
+
+-- With statistics of an empty table, the planner scans all of this index to find one seq. It cannot do that with a partial index.
+-- A large table keeps the old index.
+do $$
+begin
+  if pg_relation_size('rowbell.events_set_aside') <= pg_size_bytes('16 MB') then
+    drop index rowbell.events_set_aside_subject;
+    create index events_set_aside_subject on rowbell.events_set_aside (subject, event_seq) where subject is not null;
+  end if;
 end $$;
 
 -- See functions/ordering.sql.

@@ -248,8 +248,8 @@ begin atomic
     union all
     select 'subscription/' || s.name, extract(epoch from now() - o.occurred_at)::int
       from ids i
-      join rowbell.subscriptions s on s.id = i.id and s.state = 'active'
-      left join rowbell.subscription_state h on h.subscription_id = s.id
+     cross join lateral (select k.id, k.name from rowbell.subscriptions k where k.id = i.id and k.state = 'active' limit 1) s
+      left join lateral (select t.failing_since from rowbell.subscription_state t where t.subscription_id = s.id limit 1) h on true
      cross join lateral (
        select (select e.occurred_at from rowbell.events e where e.seq = j.event_seq limit 1) as occurred_at
          from rowbell.jobs j where j.subscription_id = s.id order by j.event_seq limit 1) o

@@ -5,7 +5,7 @@
 --   reads       the rows and index entries that it may read at most. The limit on blocks follows from this
 --   arguments   for EXECUTE
 --
--- The limits are the same at every size, except for commented cases and two terms:
+-- The limits are the same at every size, except for two terms:
 --   dead()            the statement starts at the front of a queue, where vacuum cannot remove rows under a held snapshot
 --   subscriptions()   it looks at each subscription
 create function dead() returns bigint return unit(1);
@@ -112,9 +112,8 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
-  -- With statistics of empty tables, these two sort all set-aside events below their cursor.
-  ('cli/sql/requeue_events.sql', 40, 1000 + 2 * unit(1), step(null, 'poisoned', 'array[unit(8)]', false)),
-  ('cli/sql/requeue_events.sql', 1, 1000 + 2 * unit(1), step(null, 'poisoned', 'array[unit(8)]', true)),
+  ('cli/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
+  ('cli/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
   ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
 
   ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),

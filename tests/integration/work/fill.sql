@@ -54,3 +54,5 @@ insert into rowbell.search (subscription_id, name, key, document, content, event
   select 7, 'posts', i, '{}', '', unit(10) from units(1, 1) i;
 insert into rowbell.index_walks (subscription_id, name, phase, mark, mark_xact, after_key)
   values (7, 'posts', 'rows', unit(10), '1', unit(2));
+-- Most backlogs have had their alert. Thousands of alerts that a case rolls back would be in the way of later cases.
+insert into rowbell.backlog_alerts select 'subscription/' || name from rowbell.subscriptions where id > 100;
