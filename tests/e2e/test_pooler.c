@@ -76,6 +76,7 @@ static const struct {
     {{"subscription", "add", "webhook", "w", "http://127.0.0.1:1/", "--type", "*", "--allow-http"}, -1},
     {{"subscription", "add", "index", "i", "--target", "postgres", "--type", "posts.*"}, 0},
     {{"subscription", "add", "index", "i", "--target", "postgres", "--type", "posts.*"}, -1},
+    {{"subscription", "add", "worker", "mail", "--type", "posts.*"}, 0},
     {{"subscription", "list"}, 0},
     {{"subscription", "show", "w"}, 0},
     {{"subscription", "pause", "w"}, 0},
@@ -94,7 +95,9 @@ static const struct {
     {{"job", "list"}, 0},
     {{"job", "retry", "b", "1"}, 0},
     {{"job", "cancel", "b", "1"}, 0},
+    {{"job", "show", "b", "1"}, 0},
     {{"attempt", "list"}, 0},
+    {{"attempt", "errors"}, 0},
     {{"requeue", "events", "--all"}, 0},
     {{"requeue", "jobs", "--all"}, 0},
     {{"replay", "w", "--since", "1h"}, 0},
@@ -111,7 +114,7 @@ static const struct {
     {{"subscription", "remove", "w"}, 0},
 };
 // They run until they are ended: further down.
-static const char *const lasting[] = {"tail", "console", "dev"};
+static const char *const lasting[] = {"tail", "console", "dev", "worker"};
 
 static const char *line_text(const char *const *words) {
     static char text[300];
@@ -212,6 +215,19 @@ static void post(int i) {
     snprintf(sql, sizeof sql, "insert into posts values ('new-%d', 't1', 'x'); select count(*) from posts", i);
     sql_run(application, sql);
 }
+
+START_TEST(a_worker_leaves_nothing) {
+    pooled_world();
+    expect_status(RUN("subscription", "add", "worker", "mail", "--type", "posts.*"), 0);
+    post(1);
+    daemon_start("rowbell-relay", NULL);
+    struct daemon *worker = daemon_start("rowbell", WITH("worker", "mail", "--database-url", pooled, "--", "true"));
+    sql_wait(conn, SOON_MS, "select count(*) > 0 from rowbell.attempt_log('mail', 'delivered')");
+    expect_nothing_left("worker");
+    end(worker);
+    expect_nothing_left("worker");
+}
+END_TEST
 
 // The application writes and looks, while all that we have is at work beside it on the same server connection.
 static void work(struct receiver *receiver, const struct gateway *gateway) {
