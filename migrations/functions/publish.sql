@@ -534,6 +534,11 @@ begin
   end if;
 end $$;
 
+-- Before version 17, a table's types belonged to the schema's owner, so the workers of the table's owner could not get private ones.
+update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
+  from rowbell.published_tables() p join pg_class c on c.oid = p.relation
+ where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
+
 -- Regenerates the capture functions of this installation, and drops the objects that publish used before version 7.
 do $$
 begin

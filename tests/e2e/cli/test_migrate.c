@@ -174,6 +174,20 @@ START_TEST(test_migrate_replaces_changed_functions) {
 }
 END_TEST
 
+START_TEST(test_migrate_gives_a_table_its_own_types) {
+    fixture_database();
+    PGconn *admin = fixture_admin();
+    sql_run(admin, "create table posts (id int primary key); select rowbell.publish('posts', webhook => false);"
+                   "alter table posts owner to pg_database_owner");
+    // As version 16 left them.
+    sql_run(admin, "update rowbell.event_types set owner = pg_get_userbyid(p.proowner)"
+                   "  from pg_proc p where p.oid = 'rowbell.publish_as'::regproc and type like 'posts.%';"
+                   "update rowbell.migrations set checksum = 'other' where name = 'functions/publish'");
+    expect_status(RUN("migrate"), 0);
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.event_types where owner = 'pg_database_owner'"), 3);
+}
+END_TEST
+
 START_TEST(test_migrate_prints_the_same_schema) {
     const char *migrated = fixture_empty_database();
     expect_status(RUN("migrate"), 0);
@@ -342,6 +356,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, test_migrate_stops_nobody_while_it_waits);
     tcase_add_test(tcase, test_migrate_refuses_a_changed_file);
     tcase_add_test(tcase, test_migrate_replaces_changed_functions);
+    tcase_add_test(tcase, test_migrate_gives_a_table_its_own_types);
     tcase_add_test(tcase, test_migrate_prints_the_same_schema);
     tcase_add_test(tcase, test_migrate_without_roles_as_the_database_owner);
     tcase_add_test(tcase, test_migrate_with_roles_refuses_no_roles);
