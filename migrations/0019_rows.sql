@@ -13,6 +13,17 @@ begin
   end if;
 end $$;
 
+-- A name that looks like a digest is now digested too. A stored scope does not tell whether it is such a name or a real digest.
+do $$
+declare
+  names constant text := (select string_agg(s.name, ', ' order by s.name) from rowbell.subscriptions s
+                           where octet_length(s.scope) = 71 and starts_with(s.scope, 'sha256:'));
+begin
+  if names is not null then
+    raise warning 'if the tenant of one of these subscriptions is really named sha256:..., it gets no events until you set its scope again (docs/upgrading.md): %', names;
+  end if;
+end $$;
+
 -- chr(31) now separates the parts of a scope, so a value that contains it is stored as its digest (rowbell.scope_of).
 update rowbell.subscriptions set scope = 'sha256:' || encode(sha256(convert_to(scope, 'UTF8')), 'hex') where strpos(scope, chr(31)) > 0;
 

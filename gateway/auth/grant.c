@@ -11,15 +11,22 @@ const char *const grant_rule_names[] = {
 
 // ---- scopes ----
 
+static const char digest_prefix[] = "sha256:";
+
+static bool looks_like_digest(const char *part) {
+    size_t length = strlen(digest_prefix);
+    return strncmp(part, digest_prefix, length) == 0 && strlen(part + length) == (size_t)2 * SHA256_DIGEST_LENGTH;
+}
+
 // Appends the stored form of one column's value, as rowbell.scope_of does.
 static void append_part(struct buffer *scope, const char *part) {
-    if (strlen(part) <= SCOPE_BYTES_MAX && !strchr(part, SCOPE_SEPARATOR)) {
+    if (strlen(part) <= SCOPE_BYTES_MAX && !strchr(part, SCOPE_SEPARATOR) && !looks_like_digest(part)) {
         buffer_text(scope, part);
         return;
     }
     unsigned char digest[SHA256_DIGEST_LENGTH];
     SHA256((const unsigned char *)part, strlen(part), digest);
-    buffer_text(scope, "sha256:");
+    buffer_text(scope, digest_prefix);
     for (size_t i = 0; i < sizeof digest; i++) {
         buffer_format(scope, "%02x", digest[i]);
     }

@@ -36,9 +36,9 @@ struct grant {
     unsigned char subject[GRANT_SUBJECT_BYTES]; // a digest of the user, by which streams are counted
 };
 
-// Adds a UTF-8 scope as capture stores it (rowbell.scope_of): '' is ignored, and a scope that is over 256 bytes or
-// contains SCOPE_SEPARATOR is replaced by its digest. `*` means every scope with allow_every, and is ignored without
-// it.
+// Adds a UTF-8 scope as capture stores it (rowbell.scope_of): '' is ignored, and a scope that is over 256 bytes,
+// contains SCOPE_SEPARATOR or looks like a digest is replaced by its digest. `*` means every scope with allow_every,
+// and is ignored without it.
 void grant_add_scope(struct grant *grant, const char *scope, bool allow_every);
 // Adds one scope (a string or an integer), or a list of the entries that docs/rows.md describes. NULL and null add
 // nothing. Returns false if any entry is invalid; the caller must then refuse the credential.

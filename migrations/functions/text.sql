@@ -25,6 +25,7 @@ return case when position('%' in value) = 0 then value
 --
 -- A scope of several columns is their stored forms joined by chr(31). A value that contains this character also becomes its digest, so no
 -- tenant's name can imitate such a scope. Subscriptions match the first part: split_part(scope, chr(31), 1).
+-- A value that looks like a digest is digested too, or it would be another tenant's stored form. So apply scope_of only once.
 create or replace function rowbell.scope_digest(value text) returns text
 language sql immutable strict parallel safe
 return 'sha256:' || encode(sha256(convert_to(value, 'UTF8')), 'hex');
@@ -33,4 +34,5 @@ create or replace function rowbell.scope_of(value text) returns text
 language sql immutable parallel safe
 return case when value in ('', '*') then null
             when octet_length(value) > 256 or strpos(value collate "C", chr(31)) > 0 then rowbell.scope_digest(value)
+            when octet_length(value) = 71 and starts_with(value collate "C", 'sha256:') then rowbell.scope_digest(value)
             else value end;

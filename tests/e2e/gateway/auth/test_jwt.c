@@ -191,6 +191,18 @@ START_TEST(a_long_scope_is_known_by_its_digest_everywhere) {
 }
 END_TEST
 
+START_TEST(a_tenant_named_like_a_digest_has_its_own_scope) {
+    struct gateway gateway = jwt_gateway(NULL);
+    const char *json = sql_text(db, "select to_json(rowbell.scope_of(repeat('s', 300)))");
+    struct sse_client *client = open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token_hs256(json, 600));
+    sse_wait(client, ": rowbell\n\n", SOON_MS);
+    append("rowbell.scope_of(repeat('s', 300))", "posts", "foreign-", 1);
+    append("rowbell.scope_of(rowbell.scope_of(repeat('s', 300)))", "posts", "own-", 1);
+    sse_wait(client, "own-0", SOON_MS);
+    ck_assert(!has(client, "foreign-"));
+}
+END_TEST
+
 // Field failure 7.
 START_TEST(an_expired_credential_ends_the_stream_and_is_401_afterwards) {
     struct gateway gateway = jwt_gateway(WITH("--jwt-leeway", "0s", "--retry", "100ms"));
@@ -330,6 +342,7 @@ void jwt_tests(Suite *suite) {
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);
     tcase_add_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);
+    tcase_add_test(jwt, a_tenant_named_like_a_digest_has_its_own_scope);
     tcase_add_test(jwt, an_expired_credential_ends_the_stream_and_is_401_afterwards);
     tcase_add_test(jwt, a_stream_has_a_greatest_age);
     tcase_add_test(jwt, rotated_keys_are_followed);
