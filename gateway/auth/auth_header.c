@@ -73,6 +73,7 @@ static bool read_scopes(const char *text, bool every_scope, struct grant *grant)
 }
 
 // --grants-header has the JSON form. It is a separate header, so that no tenant's name can be read as a rule.
+// It replaces the scopes header, which a proxy that sets only this one would pass on from the client.
 static bool read_grants(const char *text, bool every_scope, struct grant *grant) {
     struct error error;
     struct json_document *document = json_read(text, strlen(text), &error);
@@ -85,11 +86,11 @@ static bool read_grants(const char *text, bool every_scope, struct grant *grant)
 static void check(void *state, struct auth_request *request) {
     const struct header_method *method = state;
     const struct gateway_config *config = method->config;
-    const char *scopes, *subject = NULL, *grants = NULL;
+    const char *scopes = NULL, *subject = NULL, *grants = NULL;
     struct grant grant = {0};
     if (!egress_policy_lists(&method->peers, http_exchange_peer(request->exchange))) {
         auth_refuse(request, 403, "only the proxy may connect here");
-    } else if (!auth_header_once(request->http, config->scopes_header, &scopes)) {
+    } else if (!config->grants_header && !auth_header_once(request->http, config->scopes_header, &scopes)) {
         auth_refuse(request, 403, "the scopes header is given twice"); // one may come from the client
     } else if (config->subject_header && !auth_header_once(request->http, config->subject_header, &subject)) {
         auth_refuse(request, 403, "the subject header is given twice");

@@ -153,6 +153,7 @@ START_TEST(one_invalid_entry_refuses_the_grant) {
     ck_assert_int_eq(status_of(open_with(&gateway, "['a']\r\nX-Grants: ['b']", "", 0)), 403);
     ck_assert_int_eq(status_of(sse_open(gateway.port, "/events", NULL)), 401);
     // A proxy that does not know the header would pass on the client's.
+    ck_assert_int_eq(status_of(sse_open(gateway.port, "/events", "X-Rowbell-Scopes: acme\r\n")), 401);
     struct gateway without_flag = gateway_start(WITH("--auth", "header", "--trusted-peer", "127.0.0.1"));
     ck_assert_int_eq(status_of(open_with(&without_flag, "['acme']", "", 0)), 401);
 }
