@@ -197,8 +197,8 @@ begin
     return to_jsonb('open'::text);
   end if;
   perform rowbell.lower_order_mark(target, seq);
-  -- The lock on the event's row makes concurrent retries create one job.
-  perform from rowbell.events e where e.seq = seq and target.id = any (e.fanout) for no key update;
+  -- Writing the event's row makes concurrent retries create one job, as in replay_seqs.
+  update rowbell.events e set fanout = e.fanout where e.seq = seq and target.id = any (e.fanout);
   if not found then
     return null;
   end if;
@@ -399,6 +399,7 @@ declare
   again     constant boolean     := (arguments ->> 'again')::boolean is true;
   types     constant text[]      := rowbell.call_texts(arguments, 'types');
   rate      constant float8      := arguments ->> 'rate';
+  start_at  constant timestamptz := greatest((arguments ->> 'start_at')::timestamptz, now());
   -- Times rise with seq only roughly, so the end has a margin.
   end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
   first_seq bigint;
@@ -419,6 +420,9 @@ begin
   end if;
   if rate not between 0.0001 and 100000 then
     raise exception 'rowbell.replay: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
+  end if;
+  if start_at > now() + interval '100 years' then   -- dispatchers compute the time until the next due job
+    raise exception 'rowbell.replay: start_at must be within 100 years' using errcode = 'invalid_parameter_value';
   end if;
   first_seq := after_seq + 1;
   if after_seq = 0 then
@@ -445,7 +449,7 @@ begin
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);
   if queued > 0 and (arguments ->> 'dry_run')::boolean is not true then
-    queued := rowbell.replay_seqs(target, wanted, again, rate, greatest((arguments ->> 'start_at')::timestamptz, now()));
+    queued := rowbell.replay_seqs(target, wanted, again, rate, start_at);
   end if;
   return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
 end $$;
@@ -468,8 +472,9 @@ begin
      cross join lateral (
        select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts t where t.event_seq = e.seq and t.subscription_id = target.id) a
      where not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq)),
+  -- Unchanged rows are written too. A REPEATABLE READ transaction that cannot see our jobs then fails when it locks their events.
   marked as (
-    update rowbell.events e set fanout = e.fanout || target.id where e.seq = any (seqs) and not target.id = any (e.fanout)),
+    update rowbell.events e set fanout = array_remove(e.fanout, target.id) || target.id where e.seq = any (seqs)),
   ready as (
     insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
       select target.id, c.seq, c.attempts, c.uncounted from chosen c where target.state = 'active' and rate is null

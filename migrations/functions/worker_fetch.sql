@@ -105,6 +105,7 @@ declare
   -- A job that crashes its worker also loses the rest of its batch. So it is fetched alone before it is poisoned.
   lost_before_alone  constant int := 3;
   lost_before_poison constant int := 6;
+  last_attempt       constant int := 32000;   -- as in dispatcher/store/sql/job_claim_found.sql
   max_bytes constant int := 1048576;
   stamp     constant bigint := date_part('epoch', clock_timestamp()) * 1e6;
   bytes     bigint := 0;
@@ -114,7 +115,8 @@ declare
   lost      int;
 begin
   for at, expired, lost, token, attempt, lease_until, id, type, subject, scope, data, occurred_at in
-      select j.at, j.expired, j.lost + j.expired::int, rowbell.worker_token(j.subscription_id, j.event_seq, stamp), j.attempts + 1, until, e.*
+      select j.at, j.expired, j.lost + j.expired::int, rowbell.worker_token(j.subscription_id, j.event_seq, stamp),
+             least(j.attempts + 1, last_attempt), until, e.*
         from (select k.ctid as at, k.lease_until is not null as expired, k.*
                 from rowbell.jobs k where k.ctid = any (locked) order by k.event_seq + 0) j
         left join lateral (
@@ -142,8 +144,9 @@ begin
      where s.ctid = any (slots[:cardinality(taken)]);
   end if;
   update rowbell.jobs j
-     set lease_until = until, lease_token = stamp, attempts = j.attempts + 1,
-         uncounted = j.uncounted + (j.lease_until is not null)::int, lost = j.lost + (j.lease_until is not null)::int
+     set lease_until = until, lease_token = stamp, attempts = least(j.attempts + 1, last_attempt),
+         uncounted = greatest(j.uncounted + (j.lease_until is not null)::int - greatest(j.attempts + 1 - last_attempt, 0), 0),
+         lost = j.lost + (j.lease_until is not null)::int
    where j.ctid = any (taken);
 end $$;
 

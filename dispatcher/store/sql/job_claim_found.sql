@@ -28,8 +28,9 @@ claimed as (
   update rowbell.jobs j
      set lease_until = now() + ($3::bigint[])[array_position($1::int[], j.subscription_id)] * interval '1 millisecond',
          lease_token = $6::bigint,
-         attempts = j.attempts + 1,
-         uncounted = j.uncounted + (j.lease_until is not null)::int,
+         -- The number stops before smallint overflows. The retry schedule uses attempts - uncounted, which still rises.
+         attempts = least(j.attempts + 1, 32000),
+         uncounted = greatest(j.uncounted + (j.lease_until is not null)::int - greatest(j.attempts + 1 - 32000, 0), 0),
          lost = j.lost + (j.lease_until is not null)::int,
          lost_alone = j.lost_alone + (j.lease_until is not null and j.lease_token % 2 = 1)::int
    where j.ctid = any(array(select f.at from fitting f))

@@ -133,6 +133,50 @@ START_TEST(doctor_names_a_long_transaction_of_a_worker) {
 }
 END_TEST
 
+static void complete_one_event(void) {
+    set_up("{}");
+    add_events(1, "n");
+    fetch(one, 1);
+    COMPLETE(one, tokens);
+}
+
+// One statement promotes the retries of all subscriptions, and it computes the time until the next one.
+START_TEST(a_repeat_cannot_be_due_at_infinity) {
+    complete_one_event();
+    EXPECT_ERROR(one, "22023",
+                 "select rowbell.replay('w', '-infinity', again => true, rate => 1, start_at => 'infinity')");
+    EXPECT(admin, "t", NO_JOBS);
+}
+END_TEST
+
+// A dispatcher that moves the first job would wait for the transaction that inserted the second (G3, G8).
+START_TEST(a_repeat_in_an_old_snapshot_makes_no_second_job) {
+    static const char *const repeats[] = {"select rowbell.retry_job('w', 1)",
+                                          "select rowbell.replay('w', '-infinity', again => true, rate => 1)"};
+    complete_one_event();
+    sql_run(one, "begin isolation level repeatable read; select 1");
+    sql_run(two, repeats[_i]);
+    EXPECT_ERROR(one, "40001", "select rowbell.replay('w', '-infinity', again => true)");
+}
+END_TEST
+
+// The number is a smallint, and one statement claims the jobs of many webhooks.
+START_TEST(a_repeat_cannot_overflow_the_attempt_number) {
+    set_up("{\"retry\": [0, 0]}");
+    sql_run(one, "select rowbell.declare_type('mail', webhook => true);"
+                 "select rowbell.add_webhook('hook', 'https://127.0.0.1:1/', '{mail}', scope => 't')");
+    add_events(1, "n");
+    sql_run(admin, "update rowbell.jobs set attempts = 32767, uncounted = 32767");
+    daemon_start("rowbell-dispatcher", NULL);
+    sql_wait(admin, HANG_MS, "select count(*) from rowbell.attempts");
+    for (int failures = 1; failures <= 3; failures++) {
+        sql_wait(one, HANG_MS, "select count(rowbell.worker_fail(token, 'no')) from rowbell.worker_fetch('w')");
+    }
+    EXPECT(one, "1", "select rowbell.requeue_jobs('w')");
+    EXPECT(admin, "32000", "select string_agg(distinct attempt::text, ' ') from rowbell.attempts");
+}
+END_TEST
+
 void isolation_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "isolation", 600);
     tcase_add_test(tcase, another_role_cannot_use_the_subscription_or_its_tokens);
@@ -142,4 +186,7 @@ void isolation_tests(Suite *suite) {
     tcase_add_test(tcase, an_open_transaction_of_a_worker_delays_nobody);
     tcase_add_test(tcase, housekeeping_skips_the_locked_jobs_of_a_removed_subscription);
     tcase_add_test(tcase, doctor_names_a_long_transaction_of_a_worker);
+    tcase_add_test(tcase, a_repeat_cannot_be_due_at_infinity);
+    tcase_add_loop_test(tcase, a_repeat_in_an_old_snapshot_makes_no_second_job, 0, 2);
+    tcase_add_test(tcase, a_repeat_cannot_overflow_the_attempt_number);
 }
