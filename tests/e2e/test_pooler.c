@@ -391,6 +391,7 @@ static void add_tests(Suite *suite) {
         every_command_is_among_them,
         the_first_migration_goes_through_a_pooler_too,
         the_console_leaves_nothing,
+        a_worker_leaves_nothing,
         no_process_leaves_anything_on_a_pooled_connection,
         dev_and_tail_leave_nothing,
         a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it,
