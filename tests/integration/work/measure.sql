@@ -8,12 +8,13 @@ begin atomic
 end;
 
 -- Describes how a case broke its limits, or returns NULL. A read may descend an index and visit the table: 5 blocks. A change may do so
--- for each index: 20 blocks.
+-- for each index: 20 blocks. Planning a custom plan may also read the ends of indexes, depending on ANALYZE's random sample.
 create function violation(before counter[], returned bigint, least_work bigint, most_reads bigint) returns text
 begin atomic
   select format('work %s (at least %s), reads %s (at most %s), blocks %s; most on %s', returned + sum(changed), least_work,
                 sum(reads), most_reads, sum(blocks), (array_agg(relname order by reads + blocks desc))[1:2])
     from (select relname, a.reads - b.reads as reads, a.blocks - b.blocks as blocks, a.changed - b.changed as changed
             from counters() a join unnest(before) b using (relname)) used
-  having returned + sum(changed) < least_work or sum(reads) > most_reads or sum(blocks) > 5 * most_reads + 20 * sum(changed);
+  having returned + sum(changed) < least_work or sum(reads) > most_reads
+      or sum(blocks) > 5 * most_reads + 20 * sum(changed) + case current_setting('plan_cache_mode') when 'force_custom_plan' then 500 else 0 end;
 end;
