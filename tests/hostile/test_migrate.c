@@ -228,11 +228,15 @@ START_TEST(settings_of_the_database_do_not_reach_the_migration) {
         "check_function_bodies = off",
         "plpgsql.extra_errors = 'all'",
         "default_transaction_read_only = on",
-        "statement_timeout = '1ms'",
+        "statement_timeout = '77s'",
         "row_security = off",
         "rowbell.no_roles = 'on'",
         "transaction_timeout = '30s'", // of PostgreSQL 17
     };
+    // A short timeout could cancel the statement that turns it off, so a trigger looks at its value instead.
+    sql_run(admin, "create function public.check_timeout() returns event_trigger language plpgsql as $$ begin "
+                   "assert pg_catalog.current_setting('statement_timeout') <> '77s'; end $$;"
+                   "create event trigger check_timeout on ddl_command_start execute function public.check_timeout()");
     size_t count = sizeof settings / sizeof *settings - (PQserverVersion(admin) < 170000);
     for (size_t i = 0; i < count; i++) {
         run_as_admin("alter database %s set %s", PQdb(admin), settings[i]);

@@ -137,7 +137,7 @@ test('install: the man pages have every command and flag, and bash completes the
     for (const [, usage] of help.matchAll(/^Usage: (.*)/gm)) assert.ok(page.includes(usage), usage);
   }
   for (const [line, expected] of [
-    ['rowbell subscription add w', 'webhook'],
+    ['rowbell subscription add w', 'webhook worker'],
     ['rowbell --database-url status pub', 'publish'],
     ['rowbell publish posts --scope t --ca', '--capture'],
     ['rowbell check d', 'dispatcher'],
