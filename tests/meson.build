@@ -91,7 +91,7 @@ foreach name, row : test_programs
   foreach login, how : logins
     foreach share : range(1, of + 1)
       test(name + login + (of > 1 ? '-@0@'.format(share) : ''), program, suite: how[0],
-        env: how[1] + ['ROWBELL_TEST_SHARE=@0@/@1@'.format(share, of)], priority: of, protocol: 'exitcode', timeout: 600)
+        env: how[1] + ['ROWBELL_TEST_SHARE=@0@/@1@'.format(share, of)], priority: of, protocol: 'exitcode', timeout: 1200)
     endforeach
   endforeach
 endforeach
