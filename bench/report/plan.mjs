@@ -28,6 +28,8 @@ export const RUNS = {
 export const RATIOS = {
     write_path_4: { min: 0.85, meaning: 'commits/s with capture ÷ without, 4 writers' },
     write_path_16: { min: 0.7, meaning: 'the same, 16 writers' },
+    write_no_lastval_4: { meaning: 'the same for a table that need not preserve `lastval()`, 4 writers' },
+    write_no_lastval_16: { meaning: 'the same, 16 writers' },
     write_bulk_100000: { meaning: 'time of a 100,000-row INSERT with capture ÷ without' },
     fanout_vs_bound_3: { min: 0.5, meaning: 'jobs/s of the relay ÷ a plain INSERT of the same rows, 3 subscriptions' },
     fanout_held: { min: 0.9, meaning: 'fan-out rate under a held snapshot ÷ without' },
