@@ -232,9 +232,10 @@ START_TEST(a_login_that_is_read_only_is_told_where_that_was_set) {
     sql_run(conn, "insert into posts values ('6')");
     const char *url = fixture_login("rowbell_operator");
     PGconn *login = PQconnectdb(url);
+    // Not rowbell_owner: while it has a member, the first migration of any other test is refused.
     filled(
         sql,
-        "grant rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_owner to %1$s; grant all on posts to %1$s;"
+        "grant rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_publish to %1$s; grant all on posts to %1$s;"
         "alter table posts owner to %1$s",
         PQuser(login));
     sql_run(conn, sql);
