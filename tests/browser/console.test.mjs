@@ -326,8 +326,7 @@ test('a worker subscription has no webhook buttons', async () => {
 });
 
 test('axe finds no violation, and nothing is wider than a phone', async () => {
-    const long = process.env.ROWBELL_TEST_LONG;
-    const paths = long ? ['', 'events', 'events/1', 'jobs', 'attempts?limit=10', 'failures', 'subscriptions/shop'] : [''];
+    const paths = ['', 'events', 'events/1', 'jobs', 'attempts?limit=10', 'failures', 'subscriptions/shop'];
     async function check(what) {
         const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }));
         assert.deepEqual(violations.map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`), [], what);

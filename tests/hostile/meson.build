@@ -60,6 +60,7 @@ test_programs += {'hostile_locks-e2e': {
 test_programs += {'hostile_migrate-e2e': {
   'sources': files('test_migrate.c'),
   'suites': ['hostile', 'migrate'],
+  'shares': 2,
 }}
 
 test_programs += {'hostile_notify-e2e': {

@@ -110,7 +110,7 @@ test_programs += {'partitions-integration': {
 test_programs += {'publish-integration': {
   'sources': files('migrations/test_publish.c'),
   'suites': ['guest', 'capture'],
-  'logins': 'short',
+  'logins': 'long',
 }}
 
 test_programs += {'status-integration': {
@@ -133,7 +133,7 @@ test_programs += {'settings-integration': {
 
 test_programs += {'webhook-integration': {
   'sources': files('migrations/test_webhook_sql.c'),
-  'logins': 'short',
+  'logins': 'long',
 }}
 
 test_programs += {'fixture-integration': {

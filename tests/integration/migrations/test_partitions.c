@@ -365,7 +365,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "partitions", 120);
-    tcase_add_test(tcase, partitions_that_come_and_go_are_told);
+    tcase_add_test(suite_long_case(suite, "changes", 600), partitions_that_come_and_go_are_told);
     tcase_add_test(tcase, what_is_not_followed_doctor_names);
     tcase_add_loop_test(tcase, what_was_detached_rings_no_more, 0, 2);
     tcase_add_test(tcase, a_detachment_that_is_broken_off);

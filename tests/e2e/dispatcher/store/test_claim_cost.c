@@ -114,6 +114,6 @@ START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
 END_TEST
 
 void claim_cost_tests(Suite *suite) {
-    TCase *tcase = suite_case(suite, "claim_cost", 60);
+    TCase *tcase = suite_long_case(suite, "claim_cost", 60);
     tcase_add_loop_test(tcase, field_15_delivered_rows_cost_the_claim_no_block, 0, 2);
 }
