@@ -17,7 +17,7 @@ while [ $# -gt 0 ]; do
 done
 bench_start
 sql "create table posts (id int primary key, title text); select rowbell.publish('posts');
-     create table bound (like rowbell.jobs including all) with (fillfactor = 60)" >/dev/null
+     create table bound (like rowbell.jobs including all) with (fillfactor = 40)" >/dev/null
 relay() { "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn "$@"; }
 
 # subscriptions K [OTHERS]: K that want every event, and others that want none of them; the stream's own is paused away.

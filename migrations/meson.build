@@ -24,6 +24,7 @@ migration_files = files(
   '0020_processes.sql',
   '0021_bounded_work.sql',
   '0022_history.sql',
+  '0023_cheaper_jobs.sql',
 )
 function_files = files(
   'functions/replace.sql',

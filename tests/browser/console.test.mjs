@@ -1,5 +1,6 @@
 // The console in a real browser, beside a relay and a dispatcher: what is poisoned is seen, looked into, and sent again.
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { after, afterEach, before, test } from 'node:test';
 import axe from 'axe-core';
@@ -169,10 +170,10 @@ test('all that is poisoned is counted before it is put back', async () => {
     await has('#jobs', 'No jobs match.');
     await open('attempts?subscription=partner');
     await page.waitForFunction(() => document.querySelectorAll('#attempts tbody tr').length === 2, null, TIME);
-    const known = await psql(`select string_agg(m[1], ' ' order by m[1] collate "C") from pg_constraint,
-                              regexp_matches(pg_get_constraintdef(oid), $$'(\\w+)'$$, 'g') m where conname = 'attempts_class_check'`);
+    const table = readFileSync(new URL('../../common/rules/attempt_classes.def', import.meta.url), 'utf8');
+    const known = [...table.matchAll(/^ROW\(\w+, "(\w+)"/gm)].map(([, name]) => name);
     const offered = await page.locator('#filters select[name=class] option').evaluateAll((all) => all.map((it) => it.value));
-    assert.equal(offered.filter((name) => name !== '').sort().join(' '), known.trim());
+    assert.deepEqual(offered.filter((name) => name !== ''), known);
     assert.equal(new Set(received).size, 2);
 });
 

@@ -13,7 +13,7 @@ with wanted as materialized (
     from unnest($1::int[], $2::int[], $4::bigint[], $5::bigint[]) with ordinality w(id, slots, lowest, highest, place)
    where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)
 ),
-found as materialized (
+found as (
   select w.id as subscription_id, w.place, l.event_seq, l.at, l.lease_token, l.expired
     from wanted w
    cross join lateral (

@@ -4,61 +4,61 @@
 -- The very first job always fits, so a large event is delivered when its subscription is first. Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 sized as materialized (
-  select f.*, row_number() over (partition by f.subscription_id order by f.event_seq) as nth, e.*
+  select f.*, e.*
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0) + coalesce(pg_column_size(v.key), 0) as bytes,
-             (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.type_id, v.subject, v.op, v.key, v.data
+             (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.type_id, v.subject, v.op, v.key,
+             -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
+             pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
 ),
-placed as (
-  select s.*, row_number() over (order by s.nth, s.place) as turn from sized s
-),
-judged_bytes as materialized (
-  select p.*, p.turn = 1 or p.bytes is null or (p.bytes <= $7::bigint and
-         sum(p.bytes) filter (where p.turn = 1 or p.bytes <= $7::bigint) over (order by p.turn) <= $7::bigint) as fits
-    from placed p
-),
-fitting as materialized (
-  select b.* from judged_bytes b where b.fits
+-- Usually everything fits, and nothing is sorted.
+left_over as materialized (
+  select b.subscription_id, b.event_seq, b.at
+    from (select p.*, sum(p.bytes) filter (where p.turn = 1 or p.bytes <= $7::bigint) over (order by p.turn) as total
+            from (select n.*, row_number() over (order by n.nth, n.place) as turn
+                    from (select s.subscription_id, s.event_seq, s.at, s.place, s.bytes,
+                                 row_number() over (partition by s.subscription_id order by s.event_seq) as nth
+                            from sized s) n) p) b
+   where (select sum(s.bytes) from sized s) > $7::bigint
+     and b.turn > 1 and b.bytes is not null and greatest(b.bytes, b.total) > $7::bigint
 ),
 -- A row that changed between the snapshot and its lock is in found and not here: what follows reads this one only.
 -- An application's open transaction may have removed, held or cancelled a job. Such a row has an xmax, and is skipped if it is locked.
 claimed as (
   update rowbell.jobs j
-     set lease_until = now() + ($3::bigint[])[array_position($1::int[], j.subscription_id)] * interval '1 millisecond',
+     set lease_until = now() + ($3::bigint[])[f.place] * interval '1 millisecond',
          lease_token = $6::bigint,
          -- The number stops before smallint overflows. The retry schedule uses attempts - uncounted, which still rises.
          attempts = least(j.attempts + 1, 32000),
          uncounted = greatest(j.uncounted + (j.lease_until is not null)::int - greatest(j.attempts + 1 - 32000, 0), 0),
          lost = j.lost + (j.lease_until is not null)::int,
          lost_alone = j.lost_alone + (j.lease_until is not null and j.lease_token % 2 = 1)::int
-   where j.ctid = any(array(select f.at from fitting f))
+    from sized f
+   where j.ctid = f.at and f.at <> all(array(select o.at from left_over o))
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
-  returning j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone
+  returning j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
+            f.expired, f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data
 ),
 noted as (
   insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, class, alone)
-  select c.subscription_id, c.event_seq, c.attempts - 1, c.uncounted >= c.attempts, now(), 'lost', f.lease_token % 2 = 1
-    from fitting f
-    join claimed c on c.subscription_id = f.subscription_id and c.event_seq = f.event_seq
-   where f.expired
+  select c.subscription_id, c.event_seq, c.attempts - 1, c.uncounted >= c.attempts, now(), 'lost', c.lease_token % 2 = 1
+    from claimed c
+   where c.expired
 )
 select c.subscription_id, c.event_seq, c.attempts, c.uncounted, c.lost, c.lost_alone,
-       f.occurred_us, (select t.type from rowbell.event_types t where t.id = f.type_id) as type, f.subject, f.op, f.key,
+       c.occurred_us, (select t.type from rowbell.event_types t where t.id = c.type_id) as type, c.subject, c.op, c.key,
        case when octet_length(d.text) <= 33554432 then d.text end as data,
-       case when d.stored > 33554432 then d.stored when octet_length(d.text) > 33554432 then octet_length(d.text) end as too_large,
+       case when c.stored > 33554432 then c.stored when octet_length(d.text) > 33554432 then octet_length(d.text) end as too_large,
        c.attempts > 1 and exists (
          select from rowbell.attempts a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long
   from claimed c
-  join fitting f on f.subscription_id = c.subscription_id and f.event_seq = c.event_seq
- cross join lateral (
-    select pg_column_size(f.data) as stored, case when pg_column_size(f.data) <= 33554432 then f.data::text end as text offset 0) d
+ cross join lateral (select c.data::text as text offset 0) d
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint, 0::smallint, 0::smallint, 0::smallint, null, null, null, null, null, null, null, false
-  from judged_bytes b
- where not b.fits
+  from left_over b
  group by b.subscription_id;

@@ -42,7 +42,7 @@ judged as materialized (
                        where a.subject = s.subject and a.event_seq < s.event_seq)) as behind
     from seen s
 ),
-found as materialized (
+found as (
   select x.subscription_id, x.place, x.event_seq, x.at, x.lease_token, x.lease_until is not null as expired
     from (select g.*, row_number() over (partition by g.subscription_id order by g.event_seq) as slot
             from judged g where g.free and not g.behind) x

@@ -1,26 +1,13 @@
 -- The second half of job_finish and job_finish_delivered. For the rows of `ended`, it deletes delivered jobs, moves the others to
 -- jobs_waiting, records the attempts, and updates each subscription's health. A job with another lease token is left alone
--- and is not returned. $1 to $3 are the arrays of keys and tokens, as in `ended`.
-gone as (
+-- and is not returned.
+done as (
   delete from rowbell.jobs j
-   where j.ctid = any(array(
-           select l.at
-             from unnest($1::int[], $2::bigint[], $3::bigint[]) e(subscription_id, event_seq, lease_token)
-            cross join lateral (
-              select k.ctid as at
-                from rowbell.jobs k
-               where k.subscription_id = e.subscription_id
-                 and k.event_seq = e.event_seq
-                 and k.lease_token = e.lease_token
-               limit 1) l))
-     and j.lease_token = any($3::bigint[])   -- looked at again when the row changed meanwhile
-  returning j.subscription_id, j.event_seq, j.lease_token, j.uncounted
-),
-done as materialized (
-  select e.*, g.uncounted
-    from gone g
-    join ended e on e.subscription_id = g.subscription_id and e.event_seq = g.event_seq
-                and e.lease_token = g.lease_token
+   using ended e
+   where j.ctid = (select k.ctid from rowbell.jobs k
+                    where k.subscription_id = e.subscription_id and k.event_seq = e.event_seq)
+     and j.lease_token = e.lease_token   -- checked again if the row changed meanwhile
+  returning e.*, j.uncounted
 ),
 moved as (
   insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)

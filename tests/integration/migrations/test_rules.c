@@ -26,9 +26,8 @@ static void expect_names(PGconn *conn, const char *source, const char *pattern, 
 
 #define CONSTRAINT(name) "select pg_get_constraintdef(oid) from pg_constraint where conname = '" name "'"
 
-START_TEST(sql_has_the_same_classes_and_states) {
+START_TEST(sql_has_the_same_states) {
     PGconn *conn = fixture_connect();
-    expect_names(conn, CONSTRAINT("attempts_class_check"), "'(\\w+)'", attempt_class_names);
     expect_names(conn, CONSTRAINT("jobs_waiting_state_check"), "'(\\w+)'", JOB_WAITING_STATE_NAMES);
     expect_names(conn, "pg_get_viewdef('rowbell.job_states') || (" CONSTRAINT("jobs_waiting_state_check") ")",
                  "'(\\w+)'", job_state_names);
@@ -94,7 +93,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "rules", 30);
-    tcase_add_test(tcase, sql_has_the_same_classes_and_states);
+    tcase_add_test(tcase, sql_has_the_same_states);
     tcase_add_test(tcase, migrations_declare_our_event_types);
     tcase_add_test(tcase, sql_and_c_accept_the_same_numbers);
     tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
