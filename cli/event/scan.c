@@ -180,7 +180,7 @@ bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_err
         PQclear(result);
         scan_progress(cli, scan, count);
         if (cursor.length > 0 && !option_given(cli, "dry-run")) {
-            poll(NULL, 0, (int)(clock_ms() - began_ms) / 2); // leaves time for other subscriptions' deliveries
+            poll(NULL, 0, (int)(clock_ms() - began_ms)); // leaves time for other subscriptions' deliveries
         }
     }
     buffer_free(&cursor);

@@ -114,7 +114,7 @@ void lane_on_down(struct lane *lane) {
 void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t now_ms) {
     begin_input(lane, now_ms);
     queue_table_wake(&lane->queues, shards, lowest);
-    if (shards == ALL_SHARDS) { // requeued jobs wait in jobs_waiting, and the operator wants to see them tried
+    if (shards == ALL_SHARDS) { // the operator has requeued or retried jobs, and wants to see them tried
         lane_schedule(lane, STORE_PROMOTE, 0);
         QUEUE_FOREACH (&lane->queues, queue) {
             health_probe_now(&queue->health, now_ms);

@@ -123,6 +123,7 @@ declare
   states  constant text[]      := rowbell.call_texts(arguments, 'states');
   dry_run constant boolean     := (arguments ->> 'dry_run')::boolean is true;
   found_count bigint;
+  lowest      bigint;
 begin
   with selected as materialized (
     select w.at
@@ -150,12 +151,24 @@ begin
     delete from rowbell.jobs_waiting w where w.ctid = any (array(select c.at from chosen c where c.unwanted)) returning w.event_seq),
   forgotten as (
     update rowbell.events e set fanout = array_remove(e.fanout, target.id) where e.seq = any (array(select n.event_seq from ended n))),
-  requeued as (
+  -- The jobs become ready here. A dispatcher would have to move them between the rounds of other subscriptions.
+  moved as (
+    delete from rowbell.jobs_waiting w
+     where target.state = 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
+    returning w.event_seq, w.attempts),
+  ready as (
+    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+    select target.id, m.event_seq, m.attempts, m.attempts + 1 from moved m on conflict do nothing),
+  due as (   -- a dispatcher will hold them
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
-     where w.ctid = any (array(select c.at from chosen c where not c.unwanted))
+     where target.state <> 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
     returning 1)
-  select case when dry_run then (select count(*) from selected) else (select count(*) from requeued) + (select count(*) from ended) end
-    into found_count;
+  select case when dry_run then (select count(*) from selected) else count(*) + (select count(*) from due) + (select count(*) from ended) end,
+         min(m.event_seq)
+    into found_count, lowest from moved m;
+  if lowest is not null then
+    perform rowbell.notify('rowbell_jobs', concat_ws(' ', target.kind, target.id % 64, lowest));
+  end if;
   return found_count;
 end $$;
 

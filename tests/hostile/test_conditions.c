@@ -248,10 +248,11 @@ START_TEST(a_slow_condition_holds_its_own_subscription_alone) {
     sql_run(app, "select rowbell.set_webhook('evil', '{\"condition\": \"$.wanted == 1\"}');"
                  "select rowbell.set_subscription_state('evil', 'active')");
     ck_assert_int_eq(sql_int(admin, "select rowbell.requeue_jobs(subscription => 'evil')"), 16);
-    ck_assert_str_eq(
-        sql_text(admin, "select string_agg(w.state || (e.data ->> 'wanted'), ' ') from rowbell.jobs_waiting w join "
-                        "rowbell.events e on e.seq = w.event_seq"),
-        "waiting1");
+    ck_assert_str_eq(sql_text(admin,
+                              "select string_agg(w.state || (e.data ->> 'wanted'), ' ') from rowbell.job_states w join "
+                              "rowbell.events e on e.seq = w.event_seq join rowbell.subscriptions s "
+                              "on s.id = w.subscription_id where s.name = 'evil'"),
+                     "ready1");
     ck_assert_int_eq(
         sql_int(admin, "select count(*) from rowbell.events e join rowbell.subscriptions s on s.id = any (e.fanout) "
                        "where s.name = 'evil'"),

@@ -1,4 +1,5 @@
 // Events and jobs: looked at, sent again, given up, pruned.
+#include "common/rules/states.h"
 #include "tests/e2e/cli/world.h"
 #include <stdio.h>
 #include <string.h>
@@ -92,16 +93,8 @@ START_TEST(test_attempt_list) {
     expect_status(RUN("attempt", "list", "--subscription", "a", "--class", "delivered"), 0);
     expect_text(out, "a               1        1  no");
     expect_text(out, "204      12.3  192.0.2.1:443");
-    // Every class that there is.
-    for (int i = 0; i < 12; i++) {
-        char sql[200];
-        snprintf(sql, sizeof sql,
-                 "select m[1] from pg_constraint, regexp_matches(pg_get_constraintdef(oid), $$'(\\w+)'$$, 'g') m "
-                 "where conname = 'attempts_class_check' offset %d",
-                 i);
-        const char *class = sql_text(conn, sql);
-        ck_assert_msg(*class != 0, "there are not 12 classes");
-        expect_status(RUN("attempt", "list", "--class", class), 0);
+    for (const char *const *name = attempt_class_names; *name; name++) {
+        expect_status(RUN("attempt", "list", "--class", *name), 0);
     }
     expect_status(RUN("attempt", "list", "--class", "good"), 2);
     expect_text(err, "--class good: expected one of delivered, dns");
@@ -274,10 +267,8 @@ START_TEST(test_requeue_goes_in_steps) {
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--json"), 0);
     expect_json("j -> 'requeued' = '2499'");
     sql_run(other, "rollback");
-    ck_assert_int_eq(sql_int(conn,
-                             "select count(distinct xmin::text) from rowbell.jobs_waiting where state = 'waiting' and "
-                             "event_seq between 1001 and 3500"),
-                     3);
+    ck_assert_int_eq(
+        sql_int(conn, "select count(distinct xmin::text) from rowbell.jobs where event_seq between 1001 and 3500"), 3);
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--json"), 0);
     expect_json("j -> 'requeued' = '1'");
     expect_status(RUN("requeue", "jobs", "--subscription", "a", "--state", "waiting", "--json"), 0);

@@ -62,14 +62,15 @@ START_TEST(filters_select_the_same_rows_in_lists_and_changes) {
         {"--search=old 2", "2", false},
     };
     make_failures();
+    sql_run(conn, "create table saved as table rowbell.jobs_waiting");
     for (size_t i = 0; i < sizeof filters / sizeof *filters; i++) {
         for (const char *const *noun = WITH("event", "job", "attempt") + !filters[i].of_events; *noun; noun++) {
             OPERATE(*noun, "list", filters[i].flag);
             expect_seqs(filters[i].seqs);
         }
         OPERATE("requeue", "jobs", filters[i].flag);
-        expect_jobs("waiting", filters[i].seqs);
-        sql_run(conn, "update rowbell.jobs_waiting set state = 'poisoned'");
+        expect_jobs("ready", filters[i].seqs);
+        sql_run(conn, "delete from rowbell.jobs; insert into rowbell.jobs_waiting table saved on conflict do nothing");
     }
 }
 END_TEST
@@ -110,13 +111,13 @@ START_TEST(cancelled_jobs_are_requeued_only_on_request) {
     expect_jobs("cancelled", "");
     OPERATE("job", "cancel", "a", "1,2");
     OPERATE("job", "retry", "a", "--scope=t1");
-    expect_jobs("waiting", "3,5");
+    expect_jobs("ready", "3,5");
     OPERATE("requeue", "jobs", "--all");
     expect_jobs("cancelled", "1,2");
     OPERATE("requeue", "jobs", "--state=cancelled");
     expect_jobs("cancelled", "");
 
-    sql_run(conn, "delete from rowbell.jobs_waiting"); // delivered
+    sql_run(conn, "delete from rowbell.jobs"); // delivered
     OPERATE("job", "retry", "a", "3,4,99", "--dry-run");
     expect_jobs("waiting", "");
     OPERATE("job", "retry", "a", "3,4,99");

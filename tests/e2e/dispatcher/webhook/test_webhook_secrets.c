@@ -235,20 +235,15 @@ START_TEST(field_10_a_requeue_by_time_survives_its_own_death_and_misses_none) {
     for (int round = 0; round < 5 && left > 100; round++) {
         struct daemon *command = daemon_start("rowbell", arguments);
         char changed[200];
-        snprintf(changed, sizeof changed, "select count(*) < %lld from rowbell.jobs_waiting where state <> 'waiting'",
-                 (long long)left);
+        snprintf(changed, sizeof changed, "select count(*) < %lld from rowbell.jobs_waiting", (long long)left);
         sql_wait(conn, WAIT_MS, changed);
         kill(command->pid, SIGKILL);
         daemon_wait_exit(command, WAIT_MS);
-        left = sql_int(conn, "select count(*) from rowbell.jobs_waiting where state <> 'waiting'");
+        left = sql_int(conn, "select count(*) from rowbell.jobs_waiting");
     }
     program_run("rowbell", arguments, &out, &err);
-    ck_assert_int_eq(
-        sql_int(conn,
-                "select count(*) from rowbell.jobs_waiting where state = 'waiting' and attempts = 3 and uncounted = 4 "
-                "and run_at <= now()"),
-        40000);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state <> 'waiting'"), 100);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs where attempts = 3 and uncounted = 4"), 40000);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting"), 100);
 }
 END_TEST
 
