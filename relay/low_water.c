@@ -3,7 +3,7 @@
 #include <string.h>
 
 enum {
-    CHEAP_SWEEP_MS = 2, // while a sweep is faster than this, every pass is a sweep
+    CHEAP_SWEEP_MS = 2, // while a sweep is faster than this, and there is no backlog, every pass is a sweep
     SAMPLE_EVERY_MS = 200,
     SWEEP_PAUSE_MS = 3000,   // the pause between two sweeps is this long,
     SWEEP_PAUSE_FACTOR = 20, // or this multiple of a sweep's duration if that is longer
@@ -107,10 +107,12 @@ void low_water_on_pass(struct low_water *water, const struct low_water_claim *cl
     if (window->top == 0) {
         water->sweep_ms = claim->duration_ms;
         water->swept_at_ms = now_ms;
-        water->needed = claim->duration_ms >= CHEAP_SWEEP_MS;
     }
+    // In a backlog, each sweep would walk over all the batches before it.
+    water->needed = water->sweep_ms >= CHEAP_SWEEP_MS || claim->full;
     if (!water->needed) {
-        water->sample_count = 0;
+        water->sample_count = window->writer_count = 0;
+        window->top = 0;
         return;
     }
     // Transactions at or above xmax may be running too, but the snapshot does not list them.

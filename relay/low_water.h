@@ -52,7 +52,7 @@ struct low_water_claim {
 
 struct low_water {
     struct low_water_window window;
-    bool needed;     // a sweep is expensive
+    bool needed;     // a sweep is expensive, or there is a backlog
     double sweep_ms; // duration of the last sweep's claim
     uint64_t swept_at_ms, sampled_at_ms;
     struct low_water_sample samples[LOW_WATER_SAMPLES]; // oldest first

@@ -300,6 +300,7 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         if (done->sample.xid != 0) {
             low_water_on_sample(&relay->water, &done->sample, now(relay));
         }
+        bool swept = relay->water.window.top == 0;
         low_water_on_pass(&relay->water, &done->claim, now(relay));
         metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)low_water_mark(&relay->water));
         metric_set(METRIC_WINDOW_TOP, NULL, NULL, (double)relay->water.window.top);
@@ -313,6 +314,9 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         }
         if (done->claim.full || done->deferred) {
             work(relay);
+        } else if (relay->options.once && !swept) { // only a sweep shows that nothing is left
+            low_water_init(&relay->water);
+            pass(relay);
         } else {
             rest(relay);
         }

@@ -603,6 +603,9 @@ START_TEST(once_ends_when_drained) {
     start(true);
     pass_ends(200, NULL);
     ck_assert(!fake.drained);
+    relay.water.window.top = 200; // a pass with a window may have left events below it
+    pass_ends(0, NULL);
+    ck_assert(!fake.drained);
     pass_ends(0, NULL);
     ck_assert(fake.drained);
     ck_assert_int_eq(fake.in_flight, NOTHING);
@@ -639,6 +642,18 @@ START_TEST(no_mark_while_claims_are_cheap) {
     water_pass(1.9, "100:100:", 10000);
     ck_assert_int_eq(top_at(10001), 0);
     ck_assert(!low_water_wants_sample(&water, 1000000));
+}
+END_TEST
+
+START_TEST(a_backlog_has_a_window_until_it_ends) {
+    low_water_init(&water);
+    water_claim((struct low_water_claim){.full = true, .highest = 200}, "100:100:", 10000);
+    ck_assert(low_water_wants_sample(&water, 10001));
+    water_sample(500, 101, 10001);
+    water_claim((struct low_water_claim){.full = true, .highest = 400}, "102:102:", 10002);
+    ck_assert_int_eq(top_at(10003), 400);
+    water_pass(0.1, "103:103:", 10003);
+    ck_assert_int_eq(top_at(10004), 0);
 }
 END_TEST
 
