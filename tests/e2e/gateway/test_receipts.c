@@ -401,17 +401,19 @@ START_TEST(open_jobs_of_other_lanes_do_not_hide_an_index_job) {
 }
 END_TEST
 
-// After migrate --no-roles, the gateway's login has only such a grant.
-START_TEST(an_upgrade_keeps_the_grants_on_receipt_status) {
+// After migrate --no-roles, the logins of our processes have only such grants.
+START_TEST(an_upgrade_keeps_the_grants_on_functions) {
     PGconn *conn = fresh();
     const char *out, *err;
-    sql_run(conn, "grant execute on function rowbell.receipt_status to pg_monitor;"
+    sql_run(conn, "grant execute on all functions in schema rowbell to pg_monitor;"
                   "update rowbell.migrations set checksum = 'other' where name = 'functions/receipt'");
     const char *const arguments[] = {"migrate", fixture_has_roles() ? NULL : "--no-roles", NULL};
     ck_assert_int_eq(program_run("rowbell", arguments, &out, &err), 0);
     HAS(out, "applied functions/receipt");
-    ck_assert_str_eq(
-        sql_text(conn, "select has_function_privilege('pg_monitor', 'rowbell.receipt_status(text)', 'execute')"), "t");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(proname, ' ') from pg_proc "
+                                    "where pronamespace = 'rowbell'::regnamespace "
+                                    "and not has_function_privilege('pg_monitor', oid, 'execute')"),
+                     "");
 }
 END_TEST
 
@@ -431,7 +433,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(receipts, a_wait_that_cannot_succeed_says_so);
     tcase_add_test(receipts, a_commit_after_the_snapshot_is_not_reported_as_fanned_out);
     tcase_add_test(receipts, open_jobs_of_other_lanes_do_not_hide_an_index_job);
-    tcase_add_test(receipts, an_upgrade_keeps_the_grants_on_receipt_status);
+    tcase_add_test(receipts, an_upgrade_keeps_the_grants_on_functions);
 }
 
 int main(void) {
