@@ -6,8 +6,8 @@
 -- miss the fetches that are not committed yet.
 create or replace function rowbell.worker_lock_slots(worker_id int, max_in_flight int, qty int, clock timestamptz) returns tid[]
 language plpgsql as $$
-begin
-  return array(
+declare
+  locked constant tid[] := array(
     select l.at
       from (select s.ctid as at, s.lease_token from rowbell.worker_slots s
              where s.subscription_id = worker_id and s.slot <= max_in_flight
@@ -17,6 +17,12 @@ begin
        select k.ctid as at from rowbell.worker_slots k where k.ctid = free.at and k.lease_token = free.lease_token for update skip locked) l
      limit (select count(*) from (select from rowbell.jobs j
                                    where j.subscription_id = worker_id and (j.lease_until is null or j.lease_until < clock) limit qty) ready));
+begin
+  -- A lease may have been extended between that snapshot and the lock.
+  return array(select s.ctid from rowbell.worker_slots s
+                where s.ctid = any (locked)
+                  and (select j.lease_token = s.lease_token and j.lease_until >= clock from rowbell.jobs j
+                        where j.subscription_id = worker_id and j.event_seq = s.event_seq) is not true);
 end $$;
 
 -- Makes the oldest jobs that a pause has held ready again.
@@ -52,14 +58,14 @@ begin
   perform rowbell.worker_unblock(worker_id, seqs);
 end $$;
 
--- Locks the first open job of up to qty subjects, and returns their rows. The order is that of dispatcher/store/sql/job_claim_ordered.sql.
+-- Locks the first open job of up to qty subjects, and returns their seqs. The order is that of dispatcher/store/sql/job_claim_ordered.sql.
 -- One snapshot decides which jobs are first, so a job that moves between the tables is seen in one of them.
-create or replace function rowbell.worker_lock_heads(worker_id int, qty int, clock timestamptz) returns tid[]
+create or replace function rowbell.worker_lock_first(worker_id int, qty int, clock timestamptz) returns bigint[]
 language plpgsql as $$
 declare
   job       record;
   subjects  text[] := '{}';   -- whose first job was seen
-  heads     tid[] := '{}';
+  heads     bigint[] := '{}';
   followers tid[] := '{}';
   long_wait boolean := false;
 begin
@@ -84,7 +90,7 @@ begin
     else
       subjects := subjects || job.subject;
       continue when not job.free or job.follows_event;
-      heads := heads || array(select k.ctid from rowbell.jobs k
+      heads := heads || array(select k.event_seq from rowbell.jobs k
                                where k.ctid = job.at and (k.lease_until is null or k.lease_until < clock) for update skip locked);
       exit when cardinality(heads) >= qty;
     end if;
@@ -96,48 +102,101 @@ begin
   return heads;
 end $$;
 
--- Leases the oldest of the locked jobs, as many as fit in one batch, and assigns the locked slots to them.
-create or replace function rowbell.worker_lease(locked tid[], slots tid[], until timestamptz, kept bigint)
+-- worker_complete(done, strict => false) and then worker_fetch, at the cost of one call. Stale tokens are ignored.
+create or replace function rowbell.worker_next(subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
+                                              ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int, lease_until timestamptz,
                occurred_at timestamptz)
-language plpgsql as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   -- A job that crashes its worker also loses the rest of its batch. So it is fetched alone before it is poisoned.
   lost_before_alone  constant int := 3;
   lost_before_poison constant int := 6;
   last_attempt       constant int := 32000;   -- as in dispatcher/store/sql/job_claim_found.sql
   max_bytes constant int := 1048576;
-  stamp     constant bigint := date_part('epoch', clock_timestamp()) * 1e6;
-  bytes     bigint := 0;
+  caller    constant name := rowbell.caller_of(ticket);
+  clock     timestamptz;
+  until     timestamptz;
+  stamp     bigint;
+  worker    record;
+  slots     tid[];
+  heads     bigint[];
   taken     tid[] := '{}';
+  bytes     bigint := 0;
   at        tid;
+  lost      int;   -- attempts that were lost in a row
   expired   boolean;
-  lost      int;
+  type_id   int;
+  named_id  int;   -- the id of `type`
 begin
-  for at, expired, lost, token, attempt, lease_until, id, type, subject, scope, data, occurred_at in
-      select j.at, j.expired, j.lost + j.expired::int, rowbell.worker_token(j.subscription_id, j.event_seq, stamp),
-             least(j.attempts + 1, last_attempt), until, e.*
-        from (select k.ctid as at, k.lease_until is not null as expired, k.*
-                from rowbell.jobs k where k.ctid = any (locked) order by k.event_seq + 0) j
+  if (qty between 1 and 1000) is not true then
+    raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
+  elsif done <> '{}' then
+    done := rowbell.worker_end(caller, done);
+  end if;
+  clock := clock_timestamp();
+  until := rowbell.worker_lease_end(lease);
+  stamp := date_part('epoch', clock) * 1e6;
+  select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight,
+         (select true from rowbell.jobs_waiting w
+           where w.subscription_id = s.id and w.state = 'held' and not w.blocked order by w.event_seq limit 1) as has_held
+    into worker from rowbell.subscriptions s
+   where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
+  if not found then
+    raise exception 'rowbell: role % has no worker subscription named %', quote_ident(caller), quote_nullable(subscription)
+      using errcode = 'undefined_object', hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
+  elsif worker.state <> 'active' then
+    return;
+  end if;
+  if worker.has_held then
+    perform rowbell.worker_release_held(worker.id, case when worker.ordered then 1000 else qty end);
+  end if;
+  if worker.max_in_flight is not null then
+    slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
+    qty := cardinality(slots);
+  end if;
+  if worker.ordered and qty > 0 then
+    heads := rowbell.worker_lock_first(worker.id, qty, clock);
+    qty := cardinality(heads);
+  end if;
+
+  lease_until := until;
+  for at, expired, lost, token, attempt, id, type_id, subject, scope, data, occurred_at in
+      select j.ctid, j.lease_until is not null, j.lost, rowbell.worker_token(j.subscription_id, j.event_seq, stamp),
+             least(j.attempts + 1, last_attempt), rowbell.event_id(e.occurred_at, j.event_seq), e.type_id, e.subject, e.scope, e.data,
+             e.occurred_at
+        from (select k.ctid, k.subscription_id, k.event_seq, k.lease_until, k.lost::int, k.attempts from rowbell.jobs k
+               where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
+                 and (heads is null or k.event_seq = any (heads))
+               order by k.event_seq limit qty for update skip locked) j
         left join lateral (
-          select rowbell.event_id(v.occurred_at, v.seq), (select t.type from rowbell.event_types t where t.id = v.type_id), v.subject, v.scope,
+          select v.type_id, v.subject, v.scope, v.occurred_at,
                  coalesce(v.data, jsonb_build_object('table', coalesce(left(v.subject, -1 - length(v.key)), v.subject),
-                                                     'key', coalesce(v.key, ''), 'op', v.op)), v.occurred_at
-            from rowbell.events v where v.seq = j.event_seq limit 1) e on true loop
-    bytes := bytes + case when lost >= lost_before_poison then 0
-                          when lost >= lost_before_alone then max_bytes
-                          else octet_length(concat(data, subject)) end;
-    exit when bytes > max_bytes and taken <> '{}';
+                                                     'key', coalesce(v.key, ''), 'op', v.op)) as data
+            from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
+    if expired then
+      lost := lost + 1;
+    end if;
+    if qty > 1 then
+      bytes := bytes + case when lost >= lost_before_poison then 0
+                            when lost >= lost_before_alone then max_bytes
+                            else octet_length(concat(data, subject)) end;
+      exit when bytes > max_bytes and taken <> '{}';
+    end if;
     if expired then
       perform rowbell.worker_note_failure(j, 'lost', 'the lease expired') from rowbell.jobs j where j.ctid = at;
     end if;
     if lost >= lost_before_poison or id is null then   -- id is NULL if the event was deleted by hand
       perform rowbell.worker_set_aside(j, case when id is null then 'rejected' else 'lost' end, null, kept) from rowbell.jobs j where j.ctid = at;
-    else
-      taken := taken || at;
-      return next;
+      continue;
+    elsif type_id is distinct from named_id then
+      select t.id, t.type into named_id, type from rowbell.event_types t where t.id = type_id;
     end if;
+    taken := taken || at;
+    return next;
   end loop;
+
   if slots is not null then
     update rowbell.worker_slots s
        set lease_token = stamp, event_seq = (select j.event_seq from rowbell.jobs j where j.ctid = taken[array_position(slots, s.ctid)])
@@ -157,45 +216,9 @@ create or replace function rowbell.worker_fetch(subscription text, qty int defau
                                                ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
 returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int, lease_until timestamptz,
                occurred_at timestamptz)
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
-declare
-  caller constant name := rowbell.caller_of(ticket);
-  clock  constant timestamptz := clock_timestamp();
-  until  constant timestamptz := rowbell.worker_lease_end(lease);
-  worker record;
-  slots  tid[];
-  locked tid[];
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  if (qty between 1 and 1000) is not true then
-    raise exception 'rowbell.worker_fetch: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
-  end if;
-  select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight,
-         (select true from rowbell.jobs_waiting w
-           where w.subscription_id = s.id and w.state = 'held' and not w.blocked order by w.event_seq limit 1) as has_held
-    into worker from rowbell.subscriptions s
-   where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
-  if not found then
-    raise exception 'rowbell.worker_fetch: role % has no worker subscription named %', quote_ident(caller), quote_nullable(subscription)
-      using errcode = 'undefined_object', hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
-  elsif worker.state <> 'active' then
-    return;
-  end if;
-  if worker.has_held then
-    perform rowbell.worker_release_held(worker.id, case when worker.ordered then 1000 else qty end);
-  end if;
-  if worker.max_in_flight is not null then
-    slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
-    qty := cardinality(slots);
-  end if;
-  if worker.ordered and qty > 0 then
-    locked := rowbell.worker_lock_heads(worker.id, qty, clock);
-  else
-    locked := array(select j.ctid from rowbell.jobs j
-                     where j.subscription_id = worker.id and (j.lease_until is null or j.lease_until < clock)
-                     order by j.event_seq limit qty for update skip locked);
-  end if;
-  if locked <> '{}' then
-    return query select * from rowbell.worker_lease(locked, slots, until, kept);
-  end if;
+  return query select * from rowbell.worker_next(subscription, '{}', qty, lease, ticket, kept);
 end $$;
+
+drop function if exists rowbell.worker_lease, rowbell.worker_lock_heads;   -- until version 22

@@ -117,6 +117,46 @@ begin
   return state;
 end $$;
 
+-- Ends the caller's jobs as done, and returns the stale tokens.
+create or replace function rowbell.worker_end(caller name, tokens uuid[]) returns uuid[]
+language plpgsql as $$
+declare
+  now_ms   constant float8 := date_part('epoch', clock_timestamp()) * 1000;
+  leases   record;
+  ended    bigint[];
+  noted    boolean;   -- a success is noted at most once a second, because that row is hot
+  accepted uuid[] := '{}';
+begin
+  for leases in select * from rowbell.worker_leases(caller, tokens) loop
+    with done as (
+      delete from rowbell.jobs j
+       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
+         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
+      returning j.event_seq, j.attempts, j.uncounted >= j.attempts as manual, j.lease_token::float8 as started_us),
+    logged as (
+      insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
+      select leases.subscription_id, d.event_seq, d.attempts, d.manual, to_timestamp(d.started_us / 1e6), now_ms - d.started_us / 1e3,
+             'delivered'
+        from done d)
+    select array(select d.event_seq from done d),
+           (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
+              from rowbell.subscription_state h where h.subscription_id = leases.subscription_id)
+      into ended, noted;
+    continue when ended = '{}';
+    if leases.ordered then
+      perform rowbell.worker_unblock(leases.subscription_id, leases.seqs);
+    end if;
+    if noted is not true then
+      perform rowbell.worker_note_health(leases.subscription_id, null);
+    end if;
+    if cardinality(ended) = cardinality(tokens) then   -- the usual case: all are of one fetch, and none is stale
+      return '{}';
+    end if;
+    accepted := accepted || array(select rowbell.worker_token(leases.subscription_id, unnest(ended), leases.stamp::bigint));
+  end loop;
+  return rowbell.worker_refused(tokens, accepted);
+end $$;
+
 -- Ends jobs as done. A token is stale once its job has ended or was fetched again. A stale token raises SQLSTATE 55000, which also
 -- undoes the effects in the caller's transaction. With strict => false, the other jobs are ended and the stale tokens are returned.
 create or replace function rowbell.worker_complete(tokens uuid[], "strict" boolean default true,
@@ -124,39 +164,8 @@ create or replace function rowbell.worker_complete(tokens uuid[], "strict" boole
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  caller   constant name := rowbell.caller_of(ticket);
-  now_ms   constant float8 := date_part('epoch', clock_timestamp()) * 1000;
-  leases   record;
-  ended    uuid[];
-  noted    boolean;   -- a success is noted at most once a second, because that row is hot
-  accepted uuid[] := '{}';
-  refused  uuid[];
+  refused constant uuid[] := rowbell.worker_end(rowbell.caller_of(ticket), tokens);
 begin
-  for leases in select * from rowbell.worker_leases(caller, tokens) loop
-    with done as (
-      delete from rowbell.jobs j
-       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
-         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
-      returning j.subscription_id, j.event_seq, j.lease_token, j.attempts, j.uncounted),
-    logged as (
-      insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
-      select d.subscription_id, d.event_seq, d.attempts, d.uncounted >= d.attempts, to_timestamp(d.lease_token::float8 / 1e6),
-             now_ms - d.lease_token::float8 / 1e3, 'delivered'
-        from done d)
-    select array(select rowbell.worker_token(d.subscription_id, d.event_seq, d.lease_token) from done d),
-           (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
-              from rowbell.subscription_state h where h.subscription_id = leases.subscription_id)
-      into ended, noted;
-    continue when ended = '{}';
-    accepted := accepted || ended;
-    if leases.ordered then
-      perform rowbell.worker_unblock(leases.subscription_id, leases.seqs);
-    end if;
-    if noted is not true then
-      perform rowbell.worker_note_health(leases.subscription_id, null);
-    end if;
-  end loop;
-  refused := rowbell.worker_refused(tokens, accepted);
   if refused <> '{}' and "strict" is not false then
     raise exception 'rowbell.worker_complete: the token % is stale', refused[1] using errcode = 'object_not_in_prerequisite_state',
       hint = 'Its job has ended, was fetched again after the lease expired, or belongs to another role. Roll back, and fetch again.';
@@ -226,6 +235,10 @@ declare
   accepted uuid[] := '{}';
 begin
   for leases in select * from rowbell.worker_leases(caller, tokens) loop
+    -- Until we commit, others see the old lease. If it expires meanwhile, they must not take its slot.
+    perform from rowbell.worker_slots s
+      where s.subscription_id = leases.subscription_id and s.event_seq = any (leases.seqs) and s.lease_token::bit(32) = leases.stamp
+        for update skip locked;
     with extended as (
       update rowbell.jobs j set lease_until = until
        where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)

@@ -13,6 +13,8 @@ START_TEST(another_role_cannot_use_the_subscription_or_its_tokens) {
                  sql_text(one, "select rowbell.caller_ticket()"));
     EXPECT_ERROR(other, "42501", "select rowbell.worker_fetch('w', ticket => null)");
     EXPECT_ERROR(other, "55000", "select rowbell.worker_complete(%s)", tokens);
+    sql_run(other, "select rowbell.add_worker('own', '{*}', 't')");
+    EXPECT(other, "0", "select count(*) from rowbell.worker_next('own', %s)", tokens);
     sql_run(other, "begin");
     EXPECT(
         other, "(t,t,,f)",

@@ -37,6 +37,46 @@ START_TEST(a_stale_token_cannot_touch_the_next_attempt) { // G4
 }
 END_TEST
 
+START_TEST(worker_next_completes_the_last_batch_first) {
+    set_up("{\"ordered\": true, \"max_in_flight\": 1}");
+    add_events(3, "'same'");
+    fetch(one, 1);
+    const char *stale = tokens;
+    expire_leases();
+    fetch(two, 1);
+    EXPECT(one, "0", "select count(*) from rowbell.worker_next('w', %s)", stale);
+    EXPECT(one, "0", "select count(*) from rowbell.worker_next('w', null)");
+    const char *token = sql_text(two, text("select token from rowbell.worker_next('w', %s)", tokens));
+    EXPECT(admin, "lost delivered", ATTEMPTS);
+    sql_run(one, "select rowbell.set_subscription_state('w', 'paused')");
+    EXPECT(two, "0", "select count(*) from rowbell.worker_next('w', '{%s}')", token);
+    EXPECT(admin, "lost delivered delivered", ATTEMPTS);
+}
+END_TEST
+
+START_TEST(a_batch_names_the_type_of_each_event) {
+    set_up("{}");
+    sql_run(one, "select rowbell.declare_type('fax'), rowbell.set_worker('w', '{\"types\": [\"mail\", \"fax\"]}');"
+                 "select rowbell.record(unnest('{mail,fax,fax,mail}'::text[]), 's', '{}', 't')");
+    fan_out();
+    EXPECT(one, "mail fax fax mail", "select string_agg(type, ' ') from rowbell.worker_fetch('w', 4)");
+}
+END_TEST
+
+START_TEST(an_uncommitted_extension_keeps_its_slot) {
+    set_up("{\"max_in_flight\": 1}");
+    add_events(2, "n");
+    fetch(one, 1);
+    for (bool extended = false; !extended;) { // on a slow machine, the lease may end too soon
+        sql_run(one, "begin; rollback");
+        sql_run(admin, "update rowbell.jobs set lease_until = now() + interval '1 s' where lease_until is not null");
+        extended = sql_int(one, text("begin; select cardinality(rowbell.worker_extend(%s, '1 hour'))", tokens)) == 0;
+    }
+    sql_wait(admin, HANG_MS, "select count(*) from rowbell.jobs where lease_until < now()");
+    ck_assert_str_eq(fetch(two, 1), "");
+}
+END_TEST
+
 static void fail_when_ready(const char *arguments, const char *state) {
     sql_wait(admin, HANG_MS, "select count(*) from rowbell.jobs");
     EXPECT(one, state, "select rowbell.worker_fail(token, %s) from rowbell.worker_fetch('w')", arguments);
@@ -221,6 +261,9 @@ void job_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "jobs", 600), *large = suite_long_case(suite, "backlog", 600);
     tcase_add_test(tcase, a_job_is_leased_to_one_worker_and_completed_once);
     tcase_add_test(tcase, a_stale_token_cannot_touch_the_next_attempt);
+    tcase_add_test(tcase, worker_next_completes_the_last_batch_first);
+    tcase_add_test(tcase, a_batch_names_the_type_of_each_event);
+    tcase_add_test(tcase, an_uncommitted_extension_keeps_its_slot);
     tcase_add_test(tcase, failures_follow_the_schedule_until_poison_and_requeue);
     tcase_add_test(tcase, retry_delays_vary_around_the_schedule);
     tcase_add_test(tcase, a_job_that_crashes_workers_is_poisoned_without_its_batch);
