@@ -15,7 +15,6 @@ while [ $# -gt 0 ]; do
 done
 bench_npm
 bench_start
-for queue in graphile pgboss; do pg_psql -c "create database $queue"; done
 subscriptions=16
 sql "create table posts (id int primary key); select rowbell.publish('posts');
      select count(a.*) from generate_series(1, $subscriptions) i,
@@ -42,11 +41,13 @@ work() {
     [ "$(sql 'select count(*) from rowbell.jobs')" = 0 ] || die 'jobs are left'
     sql "select count(*) / extract(epoch from max(started_at) - min(started_at)) from rowbell.attempts where started_at >= '$since'"
 }
-# peer QUEUE: prints that queue's jobs/s.
+# peer QUEUE [OPTION...]: prints that queue's jobs/s.
 peer() {
     local url=$pg_url/$1
-    "$node" "$root/bench/queues.mjs" "$1" fill "$url" --jobs "$jobs" && pg_psql -c checkpoint
+    pg_psql -c "create database $1"
+    "$node" "$root/bench/queues.mjs" "$1" fill "$url" --jobs "$jobs" "${@:2}" && pg_psql -c checkpoint
     "$node" "$root/bench/queues.mjs" "$1" run "$url" --jobs "$jobs" | tail -n 1 | cut -d' ' -f1
+    pg_psql -c "drop database $1 with (force)"
 }
 
 printf '%-26s %12s\n' queue jobs/s
@@ -54,9 +55,11 @@ for name in graphile pgboss held decay; do : >"$run/$name"; done
 for ((round = 0; round < rounds; round++)); do
     fill "$jobs" && ours=$(work)
     graphile=$(peer graphile)
+    unanalyzed=$(peer graphile --statistics no)
     pgboss=$(peer pgboss)
-    printf '%-26s %12.0f\n' rowbell "$ours" graphile-worker "$graphile" pg-boss "$pgboss"
+    printf '%-26s %12.0f\n' rowbell "$ours" graphile-worker "$graphile" 'the same, no statistics' "$unanalyzed" pg-boss "$pgboss"
     divide "$ours" "$graphile" >>"$run/graphile"
+    divide "$ours" "$unanalyzed" >>"$run/unanalyzed"
     divide "$ours" "$pgboss" >>"$run/pgboss"
     # Vacuum cannot remove delivered jobs. Run twice as many, and measure the second half.
     fill "$jobs" && session 'begin isolation level repeatable read; select 1 from rowbell.installation'
@@ -67,7 +70,7 @@ for ((round = 0; round < rounds; round++)); do
     divide "$held" "$free" >>"$run/held"
 done
 results=("$(ratio jobs_vs_graphile "$(median <"$run/graphile")")" "$(ratio jobs_vs_pgboss "$(median <"$run/pgboss")")"
-    "$(ratio jobs_held "$(median <"$run/held")")")
+    "$(ratio jobs_vs_graphile_no_statistics "$(median <"$run/unanalyzed")")" "$(ratio jobs_held "$(median <"$run/held")")")
 fill "$jobs" && before=$(work)
 more "$decay" && work >/dev/null
 more "$jobs" && sql checkpoint && after=$(work)

@@ -1,5 +1,6 @@
 // The other queues, for jobs.sh and webhook.sh: node queues.mjs QUEUE ACTION DATABASE_URL [--jobs N] [--urls FILE] [--concurrency N]
 //   fill: N jobs; run: works until all are done. The last line is jobs/s from the first to the last, then CPU seconds.
+// fill ends with VACUUM ANALYZE, as for Rowbell. Without it (--statistics no), graphile-worker is much slower.
 // Each at its fastest documented settings: graphile-worker with a local queue and completion in batches, pg-boss with batches
 // of 500 and no polling wait. With --urls the task POSTs a signed body with undici, else it does nothing.
 // For worker.sh, QUEUE can be rowbell, and --batch 1 makes every queue fetch and complete single jobs in four loops.
@@ -58,13 +59,18 @@ const queues = {
     async run() {
       const { default: pg } = await import("pg");
       const pool = new pg.Pool({ connectionString: url });
+      const call = (name, list, values) => pool.query({ name, text: `select * from rowbell.${name}(${list})`, values });
+      const next = async (done) => {
+        if (options["--calls"] !== "2") return call("worker_next", "'task', $1, $2", [done, batchSize]);
+        if (done.length) await call("worker_complete", "$1", [done]);
+        return call("worker_fetch", "'task', $1", [batchSize]);
+      };
       const loop = async () => {
-        for (;;) {
-          const { rows } = await pool.query({ name: "fetch", text: "select * from rowbell.worker_fetch('task', $1)" }, [batchSize]);
+        for (let tokens = []; ; ) {
+          const { rows } = await next(tokens);
+          count(tokens.length);
           if (!rows.length) return;
-          first ||= performance.now();
-          await pool.query({ name: "complete", text: "select rowbell.worker_complete($1)" }, [rows.map((job) => job.token)]);
-          count(rows.length);
+          tokens = rows.map((job) => job.token);
         }
       };
       await Promise.all([loop(), loop(), loop(), loop()]);
@@ -83,6 +89,7 @@ const queues = {
            json_build_object('identifier', 'task', 'payload', json_build_object('n', i))) from generate_series(1, $1::int) i))`,
         [jobs],
       );
+      if (options["--statistics"] !== "no") await client.query("vacuum analyze");
       await client.end();
     },
     async run() {

@@ -17,22 +17,21 @@ bench_start
 sql "create role app login password 'app' in role rowbell_app; set role app;
      select rowbell.declare_type('task'), rowbell.add_worker('task', '{task}', 't')" >/dev/null
 
-# work QUEUE URL: prints the jobs/s of `count` jobs in batches of `batch`.
-work() { "$node" "$root/bench/queues.mjs" "$1" run "$2" --jobs "$count" --batch "$batch" | tail -n 1 | cut -d' ' -f1; }
-# ours MAX_IN_FLIGHT
+# work QUEUE URL [OPTION...]: prints the jobs/s of `count` jobs in batches of `batch`.
+work() { "$node" "$root/bench/queues.mjs" "$1" run "$2" --jobs "$count" --batch "$batch" "${@:3}" | tail -n 1 | cut -d' ' -f1; }
+# ours MAX_IN_FLIGHT [OPTION...]
 ours() {
     sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts; select rowbell.set_worker('task', '{\"max_in_flight\": $1}');
          select count(rowbell.record('task', n::text, jsonb_build_object('n', n), 't')) from generate_series(1, $count) n" >/dev/null
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --once --log-level error
     sql 'vacuum analyze rowbell.events, rowbell.jobs'
-    work rowbell "postgres://app:app@${database_url#*@}"
+    work rowbell "postgres://app:app@${database_url#*@}" "${@:2}"
     [ "$(sql 'select count(*) from rowbell.jobs')" = 0 ] || die 'jobs are left'
 }
 # peer QUEUE
 peer() {
     pg_psql -c "create database $1"
     "$node" "$root/bench/queues.mjs" "$1" fill "$pg_url/$1" --jobs "$count"
-    psql -qX "$pg_url/$1" -c 'vacuum analyze'
     work "$1" "$pg_url/$1"
     pg_psql -c "drop database $1 with (force)"
 }
@@ -55,6 +54,9 @@ for ((round = 0; round < rounds; round++)); do
     compare _batched
     batch=1 count=$((jobs / 10))
     compare ''
+    apart=$(ours null --calls 2)
+    row 'rowbell, two calls a job' "$apart"
+    divide "$apart" "$rate" >>"$run/worker_with_two_calls"
     limited=$(ours 8)
     row 'rowbell, max_in_flight 8' "$limited"
     divide "$limited" "$rate" >>"$run/worker_with_slots"
