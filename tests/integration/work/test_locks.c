@@ -59,7 +59,7 @@ START_TEST(a_removal_and_a_round_do_not_deadlock) {
 }
 END_TEST
 
-START_TEST(a_relay_does_not_wait_to_count_a_failure) {
+START_TEST(a_relay_counts_a_failure_once_and_does_not_wait) {
     PGconn *conn = fixture_connect(), *other = fixture_connect();
     sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
                   "insert into posts values (1); set lock_timeout = '10s'");
@@ -68,6 +68,7 @@ START_TEST(a_relay_does_not_wait_to_count_a_failure) {
     ck_assert_str_eq(sql_text(conn, "execute fail(1, 0, 'error')"), "");
     sql_run(other, "commit");
     ck_assert_str_eq(sql_text(conn, "execute fail(1, 0, 'error')"), "f");
+    ck_assert_str_eq(sql_text(conn, "execute fail(1, 0, 'error')"), ""); // from another relay, in the same round
 }
 END_TEST
 
@@ -75,5 +76,5 @@ void locks_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "locks", 120);
     tcase_add_loop_test(tcase, a_round_does_not_wait_for_an_open_change, 0, sizeof changes / sizeof *changes);
     tcase_add_test(tcase, a_removal_and_a_round_do_not_deadlock);
-    tcase_add_test(tcase, a_relay_does_not_wait_to_count_a_failure);
+    tcase_add_test(tcase, a_relay_counts_a_failure_once_and_does_not_wait);
 }

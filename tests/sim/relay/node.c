@@ -240,7 +240,7 @@ static void port_examine(void *arg, int64_t seq, int after_subscription, const s
     operation->skips_slow = conditions->skip_count > 0;
 }
 
-// relay/sql/fail.sql. It is the only statement that waits for a row lock.
+// relay/sql/fail.sql. The model waits for the row lock; the statement skips it.
 static void count_failure(struct node *node) {
     struct node_operation *operation = &node->operation;
     struct event *event = &outbox.events[operation->suspects[0].seq];

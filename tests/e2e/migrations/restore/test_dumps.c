@@ -111,6 +111,15 @@ END_TEST
 
 // Into the database of another installation, where publications have other numbers: triggers of one table call the
 // function of another.
+START_TEST(a_table_that_takes_the_name_is_not_published) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
+                  "drop table posts; create table posts (id int primary key)");
+    ck_assert_str_eq(sql_text(conn, "select (name, relation) from rowbell.published_tables()"), "(posts,)");
+}
+END_TEST
+
 START_TEST(tables_restored_into_another_installation) {
     furnished();
     const char *dump = dump_file();
@@ -244,6 +253,7 @@ void add_dumps(Suite *suite) {
     tcase_add_loop_test(tcase, a_whole_dump_in_a_new_cluster, 0, 2);
     tcase_add_test(tcase, a_dispatcher_follows_a_restore);
     tcase_add_test(tcase, tables_restored_into_their_own_database);
+    tcase_add_test(tcase, a_table_that_takes_the_name_is_not_published);
     tcase_add_test(tcase, tables_restored_into_another_installation);
     tcase_add_loop_test(tcase, data_of_the_application_alone, 0, 3);
     tcase_add_test(tcase, structure_and_data_apart);
