@@ -52,6 +52,8 @@ static const char *const keys_next = "select string_agg(k, ' ') from rowbell.pub
                                      "rowbell.subscriptions s, unnest(rowbell.index_next_keys(s, p, "
                                      "null, 10)) k where s.kind = 'index'";
 
+#define INDEX "(select id from rowbell.subscriptions where kind = 'index')"
+
 static const char *const add_posts =
     "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}', true)";
 
@@ -239,6 +241,7 @@ static const struct {
      "function"},
     {"create table posts (id int primary key, v text); create index on posts (id) where 1 operator(own.~~~) 2",
      "operator"},
+    {"create table posts (id int primary key, v text); create index on posts ((id::own.number))", "type"},
     {"create table posts (id int primary key, v text); create table child (check (own.spring(1))) inherits (posts)",
      NULL},
 };
@@ -249,6 +252,7 @@ START_TEST(a_stranger_s_function_does_not_run_while_a_trusted_table_is_read) {
     PGconn *dispatcher = login("rowbell_dispatcher");
     sql_run(hostile,
             "create function own.compare(int, int) returns boolean language sql immutable return own.spring(1);"
+            "create domain own.number as int check (own.spring(1));"
             "create operator own.~~~ (leftarg = int, rightarg = int, function = own.compare)");
     sql_run(admin, traps[_i].make);
     sql_run(admin, "select rowbell.publish('posts') where not exists (select from pg_class where relname = 'posts' and "
@@ -269,6 +273,7 @@ START_TEST(a_stranger_s_function_does_not_run_while_a_trusted_table_is_read) {
         ck_assert_msg(strncmp(said, expected, strlen(expected)) == 0, "%s", said);
     } else {
         ck_assert_str_eq(said, "");
+        sql_run(dispatcher, "select rowbell.index_walk_rows(" INDEX ", 'posts', '0', 10)");
     }
     assert_no_loot(admin);
     PQfinish(hostile);
@@ -465,6 +470,95 @@ START_TEST(one_reading_has_a_bound_in_bytes) {
 }
 END_TEST
 
+// The table app.posts with two rows, and an index of its column v. No document is written yet.
+static PGconn *indexed_posts(void) {
+    fixture_database();
+    PGconn *admin = fixture_admin();
+    sql_run(admin,
+            "create schema app; grant usage on schema app to rowbell_dispatcher;"
+            "create table app.posts (id int primary key, tenant text, v json);"
+            "grant select on app.posts to rowbell_dispatcher;"
+            "select rowbell.publish('app.posts', scope => 'tenant');"
+            "insert into app.posts values (1, 't', '1'), (2, 't', '2');"
+            "select rowbell.add_index('i', '{posts.*}', 't', '{\"target\": \"postgres\", \"columns\": [\"v\"]}')");
+    return admin;
+}
+
+// Each change is stopped by one guard alone. %s is the index's owner.
+static const struct {
+    const char *change, *problem;
+} refusals[] = {
+    {"revoke usage on schema app from %s", "has no right to schema app"},
+    {"revoke select (id) on app.posts from %s", "may not read column id"},
+    {"revoke select (tenant) on app.posts from %s", "may not read column tenant"},
+    {"alter schema app owner to %s", "the owner of schema app is not trusted"},
+    {"alter role %s bypassrls; alter table app.posts enable row level security;"
+     "create policy p on app.posts using (own.note())",
+     "row-level security"},
+    {"create foreign data wrapper w; create server s foreign data wrapper w;"
+     "create foreign table app.far () inherits (app.posts) server s; grant select on app.far to %s",
+     "app.far is not a table"},
+};
+
+START_TEST(each_guard_refuses_a_read_alone) {
+    PGconn *admin = indexed_posts(), *owner = hostile_connect(admin, "rowbell_index");
+    PGconn *dispatcher = login("rowbell_dispatcher");
+    give(admin, "update rowbell.subscriptions set owner = '%s' where kind = 'index'", owner);
+    give(admin, "grant usage on schema app to %s", owner);
+    give(admin, "grant select (id, tenant, v) on app.posts to %s", owner);
+    ck_assert_str_eq(index_all(dispatcher), "");
+    give(admin, refusals[_i].change, owner);
+    const char *written = index_all(dispatcher);
+    const char *read = sql_text(dispatcher, "select problem from rowbell.index_read(" INDEX ", '{1}')");
+    ck_assert_msg(strstr(written, refusals[_i].problem) && strstr(read, refusals[_i].problem), "%s; %s", written, read);
+    assert_no_loot(admin);
+    PQfinish(owner);
+    PQfinish(dispatcher);
+}
+END_TEST
+
+START_TEST(a_checked_table_cannot_change_before_it_is_read) {
+    PGconn *admin = indexed_posts(), *dispatcher = login("rowbell_dispatcher");
+    sql_run(dispatcher, "begin; select rowbell.index_lock(s, p) "
+                        "from rowbell.subscriptions s, rowbell.published_tables() p where s.kind = 'index'");
+    ck_assert_str_eq(sql_error(admin, "begin; lock app.posts nowait"), "55P03");
+    PQfinish(dispatcher);
+}
+END_TEST
+
+START_TEST(a_document_is_never_older_than_its_row) {
+    PGconn *admin = indexed_posts();
+    sql_run(admin, "update app.posts set v = '3' where id = 1");
+    ck_assert_str_eq(index_all(admin), "");
+    sql_run(admin, "select rowbell.index_write(" INDEX ", '{1}')"); // a late job
+    ck_assert_int_gt(sql_int(admin, "select event_seq from rowbell.search where key = '1'"), 1);
+    sql_run(admin, "update app.posts set v = '\"\\u0000\"' where id = 1"); // jsonb cannot hold it
+    ck_assert_str_ne(index_all(admin), "");
+    ck_assert_str_eq(sql_text(admin, "select string_agg(key, ' ') from rowbell.search"), "2");
+}
+END_TEST
+
+#define WALK_STEP "rowbell.index_walk_step(" INDEX ", 3, 'posts', 500)"
+
+START_TEST(a_walk_waits_for_writers_and_writes_each_row_once) {
+    PGconn *admin = indexed_posts(), *writer = fixture_admin();
+    sql_run(writer, "begin; insert into app.posts values (3, 't', '3')");
+    for (int i = 0; i < 2; i++) {
+        ck_assert_str_eq(sql_text(admin, "select phase from " WALK_STEP), "waiting");
+    }
+    // The last step of an earlier walk does not end this one.
+    sql_run(
+        admin,
+        "select rowbell.index_walk_save(subscription_id, name, mark - 1, 'done', null, 0) from rowbell.index_walks");
+    ck_assert_str_eq(sql_text(admin, "select phase from rowbell.index_walks"), "waiting");
+    sql_run(writer, "commit");
+    sql_wait(admin, HANG_MS, "select phase = 'sweep' from " WALK_STEP);
+    sql_run(admin, "update rowbell.search set indexed_at = 'epoch'");
+    ck_assert_str_eq(sql_text(admin, "select phase from " WALK_STEP), "done");
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.search where indexed_at = 'epoch'"), 3);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_index", 60);
     tcase_add_test(tcase, a_table_that_its_owner_may_not_read_becomes_no_document);
@@ -477,6 +571,10 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_type_that_changes_after_publish_runs_no_code);
     tcase_add_test(tcase, rows_that_cannot_be_documents_are_given_up_alone);
     tcase_add_test(tcase, one_reading_has_a_bound_in_bytes);
+    tcase_add_loop_test(tcase, each_guard_refuses_a_read_alone, 0, (int)(sizeof refusals / sizeof *refusals));
+    tcase_add_test(tcase, a_checked_table_cannot_change_before_it_is_read);
+    tcase_add_test(tcase, a_document_is_never_older_than_its_row);
+    tcase_add_test(tcase, a_walk_waits_for_writers_and_writes_each_row_once);
 }
 
 int main(void) {

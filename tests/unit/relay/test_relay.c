@@ -780,6 +780,7 @@ static void add_tests(Suite *suite) {
         once_ends_when_drained,
         a_notify_wakes_at_once_and_is_not_forgotten_while_busy,
         no_mark_while_claims_are_cheap,
+        a_backlog_has_a_window_until_it_ends,
         the_mark_never_passes_a_seq_whose_writer_may_still_run,
         the_mark_never_passes_a_row_that_was_not_looked_at,
         looks_below_the_mark_every_few_seconds_but_not_more_than_a_twentieth_of_the_time,

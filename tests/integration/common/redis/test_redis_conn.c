@@ -461,6 +461,8 @@ static const struct {
     {true, "*3\r\n$9\r\nsubscribe\r\n$7\r\nanother\r\n:1\r\n", false},
     {true, "*1\r\n$7\r\nmessage\r\n", false},
     {true, "*2\r\n*0\r\n*0\r\n", false},
+    {true, "*3\r\n$7\r\nmessage\r\n$3\r\nown\r\n*0\r\n", false},
+    {true, "*3\r\n$5\r\nother\r\n$3\r\nown\r\n$1\r\na\r\n", false},
     {true, "$2000000000\r\n", true},
     {false, "+", true}, // a line that never ends
 };
