@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # A no-op worker in Node on a worker subscription, beside graphile-worker and pg-boss, at batch sizes 1 and 500.
-# [--jobs N] per run in batches (20000), and a tenth of that one at a time; [--rounds N] (3).
+# [--jobs N] per run in batches (100000), and a twentieth of that one at a time; [--rounds N] (3).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-jobs=20000 rounds=3
+jobs=100000 rounds=3
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) jobs=$2 ;;
@@ -52,7 +52,7 @@ batch=batch row queue jobs/s
 for ((round = 0; round < rounds; round++)); do
     batch=500 count=$jobs
     compare _batched
-    batch=1 count=$((jobs / 10))
+    batch=1 count=$((jobs / 20))
     compare ''
     apart=$(ours null --calls 2)
     row 'rowbell, two calls a job' "$apart"
