@@ -116,6 +116,9 @@ declare
   last_attempt       constant int := 32000;   -- as in dispatcher/store/sql/job_claim_found.sql
   max_bytes constant int := 1048576;
   caller    constant name := rowbell.caller_of(ticket);
+  bits      constant varbit := ('x' || encode(uuid_send(done[1]), 'hex'))::varbit;   -- see worker_token
+  done_seq  bigint;
+  ended     bigint[];
   clock     timestamptz;
   until     timestamptz;
   stamp     bigint;
@@ -132,12 +135,7 @@ declare
 begin
   if (qty between 1 and 1000) is not true then
     raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
-  elsif done <> '{}' then
-    done := rowbell.worker_end(caller, done);
   end if;
-  clock := clock_timestamp();
-  until := rowbell.worker_lease_end(lease);
-  stamp := date_part('epoch', clock) * 1e6;
   select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight,
          (select true from rowbell.jobs_waiting w
            where w.subscription_id = s.id and w.state = 'held' and not w.blocked order by w.event_seq limit 1) as has_held
@@ -146,7 +144,20 @@ begin
   if not found then
     raise exception 'rowbell: role % has no worker subscription named %', quote_ident(caller), quote_nullable(subscription)
       using errcode = 'undefined_object', hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
-  elsif worker.state <> 'active' then
+  end if;
+
+  -- A single token of this subscription needs no grouping, and no second check of the caller's rights.
+  if cardinality(done) = 1 and bits::bit(32)::int = worker.id then
+    done_seq := (bits << 32)::bit(64)::bigint;
+    ended := rowbell.worker_end_jobs(worker.id, worker.ordered, (bits << 96)::bit(32), array[done_seq], done_seq, done_seq);
+  elsif done <> '{}' then
+    done := rowbell.worker_end(caller, done);
+  end if;
+
+  clock := clock_timestamp();
+  until := rowbell.worker_lease_end(lease);
+  stamp := date_part('epoch', clock) * 1e6;
+  if worker.state <> 'active' then
     return;
   end if;
   if worker.has_held then

@@ -117,38 +117,46 @@ begin
   return state;
 end $$;
 
+-- Ends jobs of one fetch as done, and returns their seqs. The arguments are the columns of worker_leases.
+create or replace function rowbell.worker_end_jobs(worker_id int, ordered boolean, stamp bit, seqs bigint[], lowest bigint, highest bigint)
+returns bigint[] language plpgsql as $$
+declare
+  now_ms constant float8 := date_part('epoch', clock_timestamp()) * 1000;
+  ended  bigint[];
+  noted  boolean;   -- a success is noted at most once a second, because that row is hot
+begin
+  with done as (
+    delete from rowbell.jobs j
+     where j.subscription_id = worker_id and j.event_seq = any (seqs)
+       and j.event_seq between lowest and highest and j.lease_token::bit(32) = stamp
+    returning j.event_seq, j.attempts, j.uncounted >= j.attempts as manual, j.lease_token::float8 as started_us),
+  logged as (
+    insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
+    select worker_id, d.event_seq, d.attempts, d.manual, to_timestamp(d.started_us / 1e6), now_ms - d.started_us / 1e3, 'delivered'
+      from done d)
+  select array(select d.event_seq from done d),
+         (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
+            from rowbell.subscription_state h where h.subscription_id = worker_id)
+    into ended, noted;
+  if ordered and ended <> '{}' then
+    perform rowbell.worker_unblock(worker_id, seqs);
+  end if;
+  if noted is not true and ended <> '{}' then
+    perform rowbell.worker_note_health(worker_id, null);
+  end if;
+  return ended;
+end $$;
+
 -- Ends the caller's jobs as done, and returns the stale tokens.
 create or replace function rowbell.worker_end(caller name, tokens uuid[]) returns uuid[]
 language plpgsql as $$
 declare
-  now_ms   constant float8 := date_part('epoch', clock_timestamp()) * 1000;
   leases   record;
   ended    bigint[];
-  noted    boolean;   -- a success is noted at most once a second, because that row is hot
   accepted uuid[] := '{}';
 begin
   for leases in select * from rowbell.worker_leases(caller, tokens) loop
-    with done as (
-      delete from rowbell.jobs j
-       where j.subscription_id = leases.subscription_id and j.event_seq = any (leases.seqs)
-         and j.event_seq between leases.lowest and leases.highest and j.lease_token::bit(32) = leases.stamp
-      returning j.event_seq, j.attempts, j.uncounted >= j.attempts as manual, j.lease_token::float8 as started_us),
-    logged as (
-      insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
-      select leases.subscription_id, d.event_seq, d.attempts, d.manual, to_timestamp(d.started_us / 1e6), now_ms - d.started_us / 1e3,
-             'delivered'
-        from done d)
-    select array(select d.event_seq from done d),
-           (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
-              from rowbell.subscription_state h where h.subscription_id = leases.subscription_id)
-      into ended, noted;
-    continue when ended = '{}';
-    if leases.ordered then
-      perform rowbell.worker_unblock(leases.subscription_id, leases.seqs);
-    end if;
-    if noted is not true then
-      perform rowbell.worker_note_health(leases.subscription_id, null);
-    end if;
+    ended := rowbell.worker_end_jobs(leases.subscription_id, leases.ordered, leases.stamp, leases.seqs, leases.lowest, leases.highest);
     if cardinality(ended) = cardinality(tokens) then   -- the usual case: all are of one fetch, and none is stale
       return '{}';
     end if;

@@ -54,6 +54,15 @@ START_TEST(worker_next_completes_the_last_batch_first) {
 }
 END_TEST
 
+START_TEST(worker_next_completes_a_whole_batch) {
+    set_up("{}");
+    add_events(3, "n");
+    fetch(one, 2);
+    EXPECT(one, "3", "select data ->> 'n' from rowbell.worker_next('w', %s)", tokens);
+    EXPECT(admin, "delivered delivered", ATTEMPTS);
+}
+END_TEST
+
 START_TEST(a_batch_names_the_type_of_each_event) {
     set_up("{}");
     sql_run(one, "select rowbell.declare_type('fax'), rowbell.set_worker('w', '{\"types\": [\"mail\", \"fax\"]}');"
@@ -262,6 +271,7 @@ void job_tests(Suite *suite) {
     tcase_add_test(tcase, a_job_is_leased_to_one_worker_and_completed_once);
     tcase_add_test(tcase, a_stale_token_cannot_touch_the_next_attempt);
     tcase_add_test(tcase, worker_next_completes_the_last_batch_first);
+    tcase_add_test(tcase, worker_next_completes_a_whole_batch);
     tcase_add_test(tcase, a_batch_names_the_type_of_each_event);
     tcase_add_test(tcase, an_uncommitted_extension_keeps_its_slot);
     tcase_add_test(tcase, failures_follow_the_schedule_until_poison_and_requeue);
