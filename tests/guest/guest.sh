@@ -4,13 +4,11 @@
 # transaction mode, to Debian's PostgreSQL with its own settings, as a login that owns the database and is nothing more: once with
 # roles that an administrator made before, once with --no-roles. The application (application.c) logs in as that owner, and as a login
 # that may only read and write. No statement of it may fail, wait for a lock for longer than 1 s, or take longer than 1 s
-# (--any-speed, for a machine under load: 10 s for a lock, and no other limit).
-# Prints what was counted; exit status 1: something was in the way.
+# (--any-speed: however long it takes; for a machine under load). Prints what was counted; exit status 1: something was in the way.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/../../dev/lib.sh"
 build_directory=$1
 any_speed=${2:-}
-lock_timeout=$([ -z "$any_speed" ] && echo 1s || echo 10s)
 clients=4
 
 run=$(mktemp -d /tmp/rowbell-guest.XXXXXX)
@@ -66,7 +64,7 @@ fi
 started
 
 pg_psql -c "create role owner login password 'x'" -c "create role writer login password 'x'" \
-    -c "alter role owner set lock_timeout = '$lock_timeout'" -c "alter role writer set lock_timeout = '$lock_timeout'"
+    -c "alter role owner set lock_timeout = '1s'" -c "alter role writer set lock_timeout = '1s'"
 
 step() { printf '  %6d ms  %s\n' $((($(date +%s%N) - began) / 1000000)) "$*"; }
 # must COMMAND...: its output only when it fails.
