@@ -52,7 +52,7 @@ dispatcher_sql = custom_target('dispatcher-sql',
     'stream/sql/stream_lock.sql',
     'stream/sql/stream_suspects.sql',
   ),
-  depend_files: files('store/sql/job_claim_found.sql', 'store/sql/job_finish_ended.sql'),
+  depend_files: files('store/sql/job_claim_found.sql', 'store/sql/job_finish_health.sql'),
   output: ['sql.c', 'sql.h'], command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 
 dispatcher_library = static_library('dispatcher',

@@ -141,7 +141,9 @@ static void write_address(struct buffer *text, const char *type, const char *op,
     buffer_json_string(text, type, strlen(type) - strlen(op) - 1);
     buffer_text(text, ",\"key\":");
     buffer_json_string(text, key, strlen(key));
-    buffer_format(text, ",\"op\":\"%s\"}", op);
+    buffer_text(text, ",\"op\":\"");
+    buffer_text(text, op);
+    buffer_text(text, "\"}");
 }
 
 // A job whose event exists adds three strings to pg->texts: id, time, and data for the case that the row has none.

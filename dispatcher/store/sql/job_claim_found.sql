@@ -4,11 +4,11 @@
 -- The very first job always fits, so a large event is delivered when its subscription is first. Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 sized as materialized (
-  select f.*, e.*
+  select e.*, f.*   -- the columns that are read alone come first
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0) + coalesce(pg_column_size(v.key), 0) as bytes,
-             (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.type_id, v.subject, v.op, v.key,
+             v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
@@ -39,25 +39,29 @@ claimed as (
    where j.ctid = f.at and f.at <> all(array(select o.at from left_over o))
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
-  returning j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
-            f.expired, f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data
+  returning f.expired, j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
+            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data
 ),
 noted as (
   insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, class, alone)
   select c.subscription_id, c.event_seq, c.attempts - 1, c.uncounted >= c.attempts, now(), 'lost', c.lease_token % 2 = 1
     from claimed c
    where c.expired
+),
+-- One lookup for each type, not for each job.
+type_names as (
+  select jsonb_object_agg(k.type_id::text, (select t.type from rowbell.event_types t where t.id = k.type_id)) as by_id
+    from (select distinct s.type_id from sized s where s.type_id is not null) k
 )
 select c.subscription_id, c.event_seq, c.attempts, c.uncounted, c.lost, c.lost_alone,
-       c.occurred_us, (select t.type from rowbell.event_types t where t.id = c.type_id) as type, c.subject, c.op, c.key,
-       case when octet_length(d.text) <= 33554432 then d.text end as data,
-       case when c.stored > 33554432 then c.stored when octet_length(d.text) > 33554432 then octet_length(d.text) end as too_large,
+       c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type, c.subject, c.op, c.key,
+       case when octet_length(c.text) <= 33554432 then c.text end as data,
+       case when c.stored > 33554432 then c.stored when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
        c.attempts > 1 and exists (
          select from rowbell.attempts a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long
-  from claimed c
- cross join lateral (select c.data::text as text offset 0) d
+  from (select k.*, k.data::text as text from claimed k offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint, 0::smallint, 0::smallint, 0::smallint, null, null, null, null, null, null, null, false
   from left_over b

@@ -1,4 +1,5 @@
--- Ends attempts, however they ended (job_finish_delivered has the usual case, with fewer columns to carry).
+-- Ends attempts, however they ended (job_finish_delivered has the usual case). It deletes delivered jobs, moves the others to
+-- jobs_waiting, and records the attempts. A job with another lease token is left alone and is not returned.
 -- Parameters, arrays of equal length: $1 int[] subscription, $2 bigint[] seq, $3 bigint[] token, $4 smallint[] attempt,
 -- $5 bigint[] milliseconds since the attempt began, $6 to $10 real[] dns, connect, tls, first byte, total in milliseconds,
 -- $11 smallint[] status, $12 text[] peer, $13 text[] response head, $14 text[] fate (delivered, waiting, held, poisoned,
@@ -15,4 +16,40 @@ with ended as (
       as e(subscription_id, event_seq, lease_token, attempt, age_ms, dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
            status, peer, response_head, fate, delay_ms, class, error, pause_ms, subject, uncounts, code)
 ),
-\ir job_finish_ended.sql
+done as (
+  delete from rowbell.jobs j
+   using ended e
+   where j.ctid = (select k.ctid from rowbell.jobs k
+                    where k.subscription_id = e.subscription_id and k.event_seq = e.event_seq)
+     and j.lease_token = e.lease_token   -- checked again if the row changed meanwhile
+  returning e.*, j.uncounted
+),
+moved as (
+  insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
+  select d.subscription_id, d.event_seq, d.fate,
+         case when d.fate = 'waiting' then now() + d.delay_ms * interval '1 millisecond' end,
+         d.attempt, d.uncounted + d.uncounts, d.class, d.subject
+    from done d
+   where d.fate <> 'delivered'
+  on conflict (subscription_id, event_seq) do update
+     set state = excluded.state, run_at = excluded.run_at, attempts = excluded.attempts,
+         uncounted = excluded.uncounted, last_class = excluded.last_class, subject = excluded.subject, blocked = false
+),
+logged as (
+  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms,
+                                first_byte_ms, total_ms, status, class, peer, response_head, error, code)
+  select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt, statement_timestamp() - d.age_ms * interval '1 millisecond',
+         d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms, d.status, d.class, d.peer, d.response_head, d.error, d.code
+    from done d
+),
+outcomes as materialized (
+  select d.subscription_id,
+         case when max(d.pause_ms) > 0 then now() + max(d.pause_ms) * interval '1 millisecond' end as not_before,
+         case when not bool_or(d.fate = 'delivered') then now() end as failing_since,
+         case when bool_or(d.fate = 'delivered') then now() end as last_success_at,
+         case when not bool_and(d.fate = 'delivered') then now() end as last_failure_at,
+         max(d.error) as last_error
+    from done d
+   group by d.subscription_id
+),
+\ir job_finish_health.sql
