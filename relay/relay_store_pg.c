@@ -67,7 +67,7 @@ static void keep_conditions(struct relay_store_pg *store, const struct relay_con
 // ---- passes
 
 // The columns of enqueue.sql. waiting.sql has the first three.
-enum { CLAIM_MS, SNAPSHOT, CLAIMED, LOWEST, HIGHEST, EVENTS, JOBS, OLDEST_AGE, POISONED, SPECIAL, DEFERRED, PUT_ASIDE };
+enum { CLAIM_MS, SNAPSHOT, CLAIMED, LOWEST, HIGHEST, EVENTS, JOBS, OLDEST_AGE, POISONED, SPECIAL, PUT_ASIDE };
 
 static struct relay_pass read_empty_pass(const PGresult *row) {
     return (struct relay_pass){.claim = {.duration_ms = db_double(row, 0, CLAIM_MS),
@@ -81,11 +81,11 @@ static struct relay_pass read_pass(const PGresult *row) {
     pass.poisoned = db_int64(row, 0, POISONED);
     pass.put_aside = db_int64(row, 0, PUT_ASIDE);
     pass.oldest_age_s = db_double(row, 0, OLDEST_AGE);
-    pass.deferred = db_int(row, 0, DEFERRED) > 0;
     pass.claim.lowest = db_int64(row, 0, LOWEST);
     pass.claim.highest = db_int64(row, 0, HIGHEST);
     pass.claim.full = db_int(row, 0, CLAIMED) == RELAY_BATCH_SIZE;
     pass.claim.unfinished = db_int(row, 0, CLAIMED) > pass.events;
+    pass.deferred = pass.claim.unfinished && db_bool(row, 0, SPECIAL);
     return pass;
 }
 
@@ -101,7 +101,7 @@ static void on_pass(void *arg, const struct db_reply *reply, const struct error 
         pass.sample.seq = db_int64(reply->results[0], 0, 0);
         pass.sample.xid = (uint64_t)db_int64(reply->results[1], 0, 0);
     }
-    if (db_int(row, 0, SPECIAL) > 0) {
+    if (db_bool(row, 0, SPECIAL)) {
         store->special_passes = SPECIAL_PASSES;
     } else if (db_int(row, 0, CLAIMED) > 0 && store->special_passes > 0) {
         store->special_passes--;

@@ -109,7 +109,7 @@ wanted as (
 ),
 special_counts as (
   select count(*) filter (where s.outcome = 'ready') as jobs, count(*) filter (where s.outcome = 'poisoned') as poisoned,
-         (select count(l.done) from alerted l) as alerts, (select count(*) from examined x) as examined,
+         (select count(l.done) from alerted l) as alerts,
          (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
     from fanned_special s
 ),

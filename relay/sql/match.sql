@@ -4,22 +4,17 @@
 --
 -- A simple subscription is active, has no condition and does not coalesce, so it gets a job for every matching event. All others are
 -- special: the event must be examined for them. `lanes` are the lanes of the simple ones.
-kinds as materialized (
-  select c.type_id, c.scope, count(*) as claimed, min(c.seq) as lowest, max(c.seq) as highest,
-         clock_timestamp() as claimed_at, array[c.type_id] as once
-    from claimed c group by c.type_id, c.scope
-),
 matched as materialized (
-  select d.type_id, coalesce(d.scope, '') as scope, d.claimed, d.lowest, d.highest, d.claimed_at, s.simple, s.lanes, s.special, s.all_simple,
+  select d.type_id, coalesce(d.scope, '') as scope, d.claimed_at, s.simple, s.lanes, s.special, s.special is null as all_simple,
          -- This adds no row, but the planner estimates ten, so the UPDATE of the events hashes the kinds. With an estimate of one it
          -- reads the batch once for each kind (a batch of 200 tenants took five times as long).
          unnest(d.once)
-    from kinds d
+    from (select c.type_id, c.scope, clock_timestamp() as claimed_at, array[c.type_id] as once
+            from claimed c group by c.type_id, c.scope) d
    cross join lateral (
      select coalesce(array_agg(b.id order by b.id) filter (where b.simple), '{}') as simple,
             array_agg(b.lane) filter (where b.simple) as lanes,
-            array_agg(b.id) filter (where not b.simple) as special,
-            coalesce(bool_and(b.simple), true) as all_simple
+            array_agg(b.id) filter (where not b.simple) as special
        from (select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope is null
              union all   -- with OR, the scan would read the routes of all tenants
              select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope = split_part(d.scope, chr(31), 1)
