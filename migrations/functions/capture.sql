@@ -129,6 +129,13 @@ begin
   return exists (select from rowbell.published_tables() p where p.id = published_id and p.relation = any (above));
 end $$;
 
+-- The OID if that relation has this name, else NULL. After a restore, the OID may belong to another table. It is declared immutable so
+-- that the planner computes it once for each trigger and session. That is safe, because a trigger never moves to another table.
+create or replace function rowbell.oid_if_named(relation oid, table_name text, schema_name text) returns oid
+language sql immutable
+return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names = array[schema_name, table_name]
+            then relation end;
+
 -- The body of the function for one kind of statement.
 create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -288,10 +295,9 @@ end $body$, p.id) else ' begin return null; end ' end;
   -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
   return format($body$
 declare
-  kept   bigint;
-  holder regclass;%s
+  kept bigint;%s
 begin
-  if tg_relid = %s and tg_table_name = %L and tg_table_schema = %L%s then%s
+  if tg_relid = rowbell.oid_if_named(%s, %L, %L)%s then%s
   elsif rowbell.capture_covers(%s, tg_relid) then%s
   end if;
   if found then%s%s
@@ -311,8 +317,7 @@ end $body$,
     end if;$if$, each, whole) else whole end,
     case when rowbell.keeps_lastval(p.relation, p.lastval) then format($put$
     kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
-    holder := rowbell.lastval_sequence();
-    kept := rowbell.lastval_put(kept, holder);$put$, p.id) else '' end,
+    kept := rowbell.lastval_put(kept);$put$, p.id) else '' end,
     case when (select i.wake from rowbell.installation i) = 'notify' then $wake$
     if rowbell.relays_sleep() then
       perform rowbell.wake_relay();

@@ -15,9 +15,10 @@ exception when others then
   return null;
 end $$;
 
--- The sequence that this session uses. It is found by name, because a dump keeps names.
+-- The sequence that this session uses. It is found by name, because a dump keeps names. It is declared immutable so that the planner
+-- computes it once. That is safe, because a plan belongs to one session.
 create or replace function rowbell.lastval_sequence() returns regclass
-language sql stable
+language sql immutable
 return (array[
   'rowbell.lastval_0'::regclass, 'rowbell.lastval_1'::regclass, 'rowbell.lastval_2'::regclass, 'rowbell.lastval_3'::regclass,
   'rowbell.lastval_4'::regclass, 'rowbell.lastval_5'::regclass, 'rowbell.lastval_6'::regclass, 'rowbell.lastval_7'::regclass,
@@ -26,7 +27,6 @@ return (array[
 
 -- Sets the session's lastval(); does nothing for NULL. The value stays private: other sessions see the sequence at 1. This is one
 -- expression so that PostgreSQL inlines it. The nesting of the calls fixes their order.
--- `holder` is lastval_sequence(). Capture passes it in a variable, because an inlined argument is evaluated at each use.
 create or replace function rowbell.lastval_put(kept bigint, holder regclass) returns bigint
 language sql volatile
 return case when kept is not null then
