@@ -91,19 +91,26 @@ void stream_keys_clear(struct stream_keys *keys) {
     OPENSSL_cleanse(keys, sizeof *keys);
 }
 
-static void signature_of(const struct stream_key *key, const char *channel, const char *bytes, size_t length,
-                         unsigned char ret_signature[SIGNATURE_BYTES]) {
-    static EVP_MAC_CTX *mac; // created once, because fetching the algorithm is slow
-    unsigned char digest[EVP_MAX_MD_SIZE];
-    size_t size = 0;
-    if (!mac) {
-        EVP_MAC *algorithm = EVP_MAC_fetch(NULL, "HMAC", NULL);
-        mac = EVP_MAC_CTX_new(algorithm);
-        EVP_MAC_free(algorithm);
+// Created once, because fetching the algorithm and its digest takes longer than a signature. NULL if that fails.
+static EVP_MAC_CTX *hmac_sha256(void) {
+    static EVP_MAC_CTX *mac;
+    if (mac) {
+        return mac;
     }
+    EVP_MAC *algorithm = EVP_MAC_fetch(NULL, "HMAC", NULL);
+    mac = algorithm ? EVP_MAC_CTX_new(algorithm) : NULL;
+    EVP_MAC_free(algorithm);
     OSSL_PARAM parameters[] = {OSSL_PARAM_construct_utf8_string(OSSL_MAC_PARAM_DIGEST, (char[]){"SHA256"}, 0),
                                OSSL_PARAM_construct_end()};
-    bool signed_ = mac && EVP_MAC_init(mac, key->bytes, sizeof key->bytes, parameters) &&
+    return mac && EVP_MAC_CTX_set_params(mac, parameters) ? mac : NULL;
+}
+
+static void signature_of(const struct stream_key *key, const char *channel, const char *bytes, size_t length,
+                         unsigned char ret_signature[SIGNATURE_BYTES]) {
+    EVP_MAC_CTX *mac = hmac_sha256();
+    unsigned char digest[EVP_MAX_MD_SIZE];
+    size_t size = 0;
+    bool signed_ = mac && EVP_MAC_init(mac, key->bytes, sizeof key->bytes, NULL) &&
                    EVP_MAC_update(mac, (const unsigned char *)"rowbell-stream 2\n", sizeof "rowbell-stream 2\n" - 1) &&
                    EVP_MAC_update(mac, (const unsigned char *)channel, strlen(channel)) &&
                    EVP_MAC_update(mac, (const unsigned char *)"\n", 1) &&
