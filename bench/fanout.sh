@@ -16,8 +16,9 @@ while [ $# -gt 0 ]; do
     shift 2
 done
 bench_start
-sql "create table posts (id int primary key, title text); select rowbell.publish('posts');
-     create table bound (like rowbell.jobs including all) with (fillfactor = 40)" >/dev/null
+publish_posts() { sql "create table posts (id int primary key, title text); select rowbell.publish('posts')" >/dev/null; }
+publish_posts
+sql 'create table bound (like rowbell.jobs including all) with (fillfactor = 40)'
 relay() { "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn "$@"; }
 
 # subscriptions K [OTHERS]: K that want every event, and others that want none of them; the stream's own is paused away.
@@ -129,36 +130,52 @@ part_backlog() {
     results+=("$(ratio fanout_backlog "$(median <"$run/ratios")")")
 }
 
-# One writer takes the first seq and stays open. Then the same with 50 more writers, each open for about a second at a time.
-# The rate of the second half of the events counts.
+# Three servers: a free one, one where a writer takes the first seq and stays open, and one with 50 more writers, each open for about
+# a second at a time. A machine's speed drifts by more than the difference between them, so they run at once and share one core.
+# The rates count from when the free one is half done until the first one is done.
 part_long_writer() {
-    second_half() {
-        relay --once
-        rate_of_all "$(sql "select fanned_out_at from rowbell.events order by seq offset $((backlog / 2)) limit 1")"
-    }
+    local database_url pg_url pg_port pg_socket side core from to pids
+    local -A url rate
+    core=$(sed -n 's/^Cpus_allowed_list:\s*\([0-9]*\).*/\1/p' /proc/self/status)
+    on() { database_url=${url[$1]} "${@:2}"; }
+    on_all() { for side in free long many; do on $side "$@"; done; }
+    for side in free long many; do
+        bench_server "$run/$side" && publish_posts && subscriptions 3
+        url[$side]=$database_url
+        taskset -cp "$core" "$(head -n 1 "$run/$side/pg/postmaster.pid")" >/dev/null
+    done
     open_writer() {
         session "begin; insert into posts values (-1, 'open')"
         until [ "$(sql "select count(*) from pg_stat_activity where wait_event = 'PgSleep'")" = 1 ]; do sleep 0.1; done
+    }
+    start_relay() {
+        "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level warn --once &
+        pids+=("$!") background+=("$!")
     }
     printf '%s\n' '\set open_ms random(500, 1500)' 'begin;' "insert into posts values (txid_current(), 'short');" \
         '\sleep :open_ms ms' 'commit;' >"$run/writer.sql"
     : >"$run/ratios"
     : >"$run/ratios_50"
-    subscriptions 3
     for ((round = 0; round < rounds; round++)); do
-        empty && waiting "$backlog" && free=$(second_half)
-        empty && open_writer && waiting "$backlog" && long=$(second_half)
-        session_end
-        empty && open_writer
-        pgbench -n -f "$run/writer.sql" -c 50 -T 3600 "$database_url" >"$run/pgbench.log" 2>&1 &
-        background+=("$!")
-        waiting "$backlog" && many=$(second_half)
-        kill "${background[-1]}" || die "pgbench ended early: $(tail -n 1 "$run/pgbench.log")"
-        session_end
-        divide "$long" "$free" >>"$run/ratios"
-        divide "$many" "$free" >>"$run/ratios_50"
-        printf '%-34s %12.0f  (free: %.0f, with 50 short writers: %.0f)\n' 'long writer' "$long" "$free" "$many"
+        on_all empty && on long open_writer && on many open_writer
+        pgbench -n -f "$run/writer.sql" -c 50 -T 3600 "${url[many]}" >"$run/pgbench.log" 2>&1 &
+        background+=("$!") writers=$! pids=()
+        on_all waiting "$backlog"
+        on_all start_relay
+        for pid in "${pids[@]}"; do wait "$pid"; done
+        kill "$writers" || die "pgbench ended early: $(tail -n 1 "$run/pgbench.log")"
+        on many session_end && on long session_end
+        from=$(on free sql "select extract(epoch from fanned_out_at) from rowbell.events order by seq offset $((backlog / 2)) limit 1")
+        to=$(on_all sql 'select extract(epoch from max(fanned_out_at)) from rowbell.events' | sort -g | sed -n 1p)
+        for side in free long many; do
+            rate[$side]=$(on $side sql "select count(*) / ($to - $from) from rowbell.events
+                                         where fanned_out_at > to_timestamp($from) and fanned_out_at <= to_timestamp($to)")
+        done
+        divide "${rate[long]}" "${rate[free]}" >>"$run/ratios"
+        divide "${rate[many]}" "${rate[free]}" >>"$run/ratios_50"
+        printf '%-34s %12.0f  (free: %.0f, with 50 short writers: %.0f)\n' 'long writer, a third of a core' "${rate[long]}" "${rate[free]}" "${rate[many]}"
     done
+    for side in free long many; do pg_stop "$run/$side" immediate; done
     results+=("$(ratio fanout_long_writer "$(median <"$run/ratios")")" "$(ratio fanout_long_writer_50 "$(median <"$run/ratios_50")")")
 }
 

@@ -41,6 +41,15 @@ work() {
     [ "$(sql 'select count(*) from rowbell.jobs')" = 0 ] || die 'jobs are left'
     sql "select count(*) / extract(epoch from max(started_at) - min(started_at)) from rowbell.attempts where started_at >= '$since'"
 }
+# bound: jobs/s if one backend only writes the same rows, all at once: a lease, a delete and an attempt. It reads no event, looks up
+# nothing, and sends nothing to a client. No dispatcher can be faster with these tables and one connection.
+bound() {
+    sql "update rowbell.jobs set lease_until = now(), lease_token = 2, attempts = 1;
+         with done as (delete from rowbell.jobs returning subscription_id, event_seq)
+         insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, total_ms, class)
+           select subscription_id, event_seq, 1, now(), 0, 'delivered' from done;
+         select $jobs / extract(epoch from clock_timestamp() - now())"
+}
 # peer QUEUE [OPTION...]: prints that queue's jobs/s.
 peer() {
     local url=$pg_url/$1
@@ -55,10 +64,13 @@ for name in graphile pgboss held decay; do : >"$run/$name"; done
 for ((round = 0; round < rounds; round++)); do
     fill "$jobs" && ours=$(work)
     graphile=$(peer graphile)
+    fill "$jobs" && writes=$(bound)
     unanalyzed=$(peer graphile --statistics no)
     pgboss=$(peer pgboss)
-    printf '%-26s %12.0f\n' rowbell "$ours" graphile-worker "$graphile" 'the same, no statistics' "$unanalyzed" pg-boss "$pgboss"
+    printf '%-26s %12.0f\n' rowbell "$ours" 'only its writes' "$writes" \
+        graphile-worker "$graphile" 'the same, no statistics' "$unanalyzed" pg-boss "$pgboss"
     divide "$ours" "$graphile" >>"$run/graphile"
+    divide "$writes" "$graphile" >>"$run/bound"
     divide "$ours" "$unanalyzed" >>"$run/unanalyzed"
     divide "$ours" "$pgboss" >>"$run/pgboss"
     # Vacuum cannot remove delivered jobs. Run twice as many, and measure the second half.
@@ -70,6 +82,7 @@ for ((round = 0; round < rounds; round++)); do
     divide "$held" "$free" >>"$run/held"
 done
 results=("$(ratio jobs_vs_graphile "$(median <"$run/graphile")")" "$(ratio jobs_vs_pgboss "$(median <"$run/pgboss")")"
+    "$(ratio jobs_bound_vs_graphile "$(median <"$run/bound")")"
     "$(ratio jobs_vs_graphile_no_statistics "$(median <"$run/unanalyzed")")" "$(ratio jobs_held "$(median <"$run/held")")")
 fill "$jobs" && before=$(work)
 more "$decay" && work >/dev/null

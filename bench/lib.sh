@@ -13,15 +13,23 @@ bench_start() {
     trap bench_stop EXIT
     trap 'exit 130' INT
     trap 'exit 143' TERM HUP
-    pg_make "$run"
-    pg_start "$run" max_connections=100 shared_buffers=512MB max_wal_size=8GB "$@"
-    pg_psql -c 'create database bench'
-    database_url=$pg_url/bench
-    migrate "$database_url" >"$run/migrate.log" 2>&1 || { cat "$run/migrate.log" >&2 && die 'rowbell migrate failed'; }
+    bench_server "$run" "$@"
     printf '%s, %s cores, %s, PostgreSQL %s, fsync %s, shared_buffers %s\n\n' \
         "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)" "$(nproc --all)" \
         "$(sed -n 's/^MemTotal: *//p' /proc/meminfo)" "$(sql 'show server_version')" \
         "$(sql 'show fsync')" "$(sql 'show shared_buffers')"
+}
+
+# bench_server DIRECTORY [NAME=VALUE...]: starts a server with the database bench; sets database_url and pg_url.
+servers=()
+bench_server() {
+    mkdir -p "$1"
+    servers+=("$1")
+    pg_make "$1"
+    pg_start "$1" max_connections=100 shared_buffers=512MB max_wal_size=8GB "${@:2}"
+    pg_psql -c 'create database bench'
+    database_url=$pg_url/bench
+    migrate "$database_url" >"$1/migrate.log" 2>&1 || { cat "$1/migrate.log" >&2 && die 'rowbell migrate failed'; }
 }
 
 # bench_npm: installs the packages of bench/package.json; sets node.
@@ -46,12 +54,14 @@ bench_npm() {
 background=()
 at_end=() # commands that run before the servers stop
 bench_stop() {
-    local status=$? pid command
+    local status=$? pid command server
     trap '' INT TERM
     for command in "${at_end[@]}"; do eval "$command" || true; done
     for pid in "${background[@]}"; do kill "$pid" 2>/dev/null || true; done
-    pg_stop "$run" immediate
-    pg_remove "$run"
+    for server in "${servers[@]}"; do
+        pg_stop "$server" immediate
+        pg_remove "$server"
+    done
     rm -rf "$run"
     exit $status
 }

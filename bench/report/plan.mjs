@@ -13,7 +13,7 @@ export const RUNS = {
     sse_fanout: { command: 'sse_fanout --only one,burst --rounds 3 --seconds 2', smoke: '--rounds 1 --seconds 1 --connections 100' },
     sse_idle: { command: 'sse_idle --rounds 1', smoke: '--connections 1000' },
     sse_rows: { command: 'sse_rows', smoke: '--rounds 1 --connections 100 --events 1000' },
-    long_writer: { command: 'fanout --only long_writer', smoke: '--rounds 1 --backlog 2000' },
+    long_writer: { command: 'fanout --only long_writer', smoke: '--rounds 1 --backlog 20000' },
     backlog: { command: 'backlog', smoke: '--jobs 5000 --seconds 2' },
 
     soak: { extra: true, command: 'soak', smoke: '--minutes 0.3 --warm-up 0.05' },
@@ -39,6 +39,7 @@ export const RATIOS = {
     fanout_long_writer_50: { min: 0.9, meaning: 'the same, with 50 more writers that come and go' },
     jobs_vs_graphile: { min: 4, meaning: 'no-op jobs/s ÷ graphile-worker', peer: 'jobs: graphile-worker' },
     jobs_vs_graphile_no_statistics: { meaning: 'the same, before its table is analyzed' },
+    jobs_bound_vs_graphile: { meaning: 'only the writes of these jobs, in two statements ÷ graphile-worker' },
     jobs_vs_pgboss: { meaning: 'no-op jobs/s ÷ pg-boss', peer: 'jobs: pg-boss' },
     worker_vs_graphile: { min: 1, meaning: 'jobs/s of a Node worker ÷ graphile-worker, batches of 1', peer: 'worker: graphile-worker' },
     worker_vs_pgboss: { min: 1, meaning: 'the same ÷ pg-boss', peer: 'worker: pg-boss' },
