@@ -99,3 +99,8 @@ test_programs += {'relay-unit': {
   'sources': files('relay/test_relay.c'),
   'links': [relay_dependency],
 }}
+test_programs += {'low_water-unit': {
+  'sources': files('relay/test_low_water.c'),
+  'links': [relay_dependency],
+  'suites': ['relay'],
+}}

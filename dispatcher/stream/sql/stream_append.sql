@@ -7,7 +7,7 @@
 with stream as materialized (
   select t.subscription_id, h.timeline, h.system_identifier,
          (t.timeline, t.system_identifier) is distinct from (h.timeline, h.system_identifier) as moved,
-         (select g.position from rowbell.stream_log g where g.stream_id = $1::int order by g.position desc limit 1) as newest,
+         coalesce((select g.position from rowbell.stream_log g where g.stream_id = $1::int order by g.position desc limit 1), 0) as newest,
          (date_part('epoch', clock_timestamp()) * 1000000)::bigint as now_us
     from rowbell.streams t
    cross join (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline, (pg_control_system()).system_identifier) h

@@ -35,12 +35,11 @@ mark as (
            + case when (t.timeline, t.system_identifier)
                        is distinct from (substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), c.system_identifier)
                   then 60000000 else 0 end,
-         n.position, g.event_seq, '*', '', null, 'damaged'
+         coalesce(n.position, 0), g.event_seq, '*', '', null, 'damaged'
     from gone g
     join rowbell.streams t on t.id = $1::int
    cross join pg_control_system() c
-   cross join lateral (
-     select e.position from rowbell.stream_log e where e.stream_id = $1::int order by e.position desc limit 1) n
+    left join (select e.position from rowbell.stream_log e where e.stream_id = $1::int order by e.position desc limit 1) n on true
   returning l.position
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,

@@ -175,6 +175,22 @@ START_TEST(what_was_detached_rings_no_more) {
 }
 END_TEST
 
+// After a restore, the OID in a capture function may be that of a detached partition, or of no table.
+START_TEST(a_reused_oid_is_not_the_published_table) {
+    fixture_database();
+    PGconn *owner = fixture_connect();
+    sql_run(owner, tree);
+    sql_run(owner, "alter table p detach partition p_2");
+    sql_run(owner, _i ? "select 1::oid as id into reused" : "select 'p_2'::regclass::oid as id into reused");
+    sql_run(owner,
+            "do $$ begin execute (select replace(pg_get_functiondef(g.tgfoid), g.tgrelid::text, r.id::text) "
+            "from pg_trigger g, reused r where g.tgrelid = 'p'::regclass and g.tgname = '~rowbell_insert'); end $$");
+    told(owner);
+    sql_run(owner, "insert into p_2 values (12, 'a', 1); insert into p values (4, 'a', 1)");
+    ck_assert_str_eq(told(owner), "create a 4");
+}
+END_TEST
+
 // DETACH CONCURRENTLY that is broken off between its two transactions: readers of the table do not see the partition
 // any more.
 START_TEST(a_detachment_that_is_broken_off) {
@@ -368,6 +384,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(suite_long_case(suite, "changes", 600), partitions_that_come_and_go_are_told);
     tcase_add_test(tcase, what_is_not_followed_doctor_names);
     tcase_add_loop_test(tcase, what_was_detached_rings_no_more, 0, 2);
+    tcase_add_loop_test(tcase, a_reused_oid_is_not_the_published_table, 0, 2);
     tcase_add_test(tcase, a_detachment_that_is_broken_off);
     tcase_add_test(tcase, the_index_follows);
     tcase_add_test(tcase, a_partition_of_another_owner);

@@ -59,6 +59,21 @@ START_TEST(a_new_timeline_moves_the_positions_on) { // G6
 }
 END_TEST
 
+// After a TRUNCATE, or a restore without this table's data. In the second run, the entry is refused for the fifth time.
+START_TEST(an_emptied_log_starts_again) {
+    PGconn *conn = fresh();
+    sql_run(conn, "truncate rowbell.stream_log");
+    queue(conn, stream_subscription(conn), 1);
+    if (_i == 1) {
+        sql_run(conn, "alter table rowbell.stream_log add check (key is null); update rowbell.jobs set attempts = 4");
+    }
+    start(sse_only);
+    sql_wait(conn, WAIT_MS, NO_JOBS);
+    ck_assert_str_eq(sql_text(conn, "select string_agg(prev || ' ' || op, ',') from rowbell.stream_log"),
+                     _i == 1 ? "0 damaged" : "0 create");
+}
+END_TEST
+
 START_TEST(a_bad_entry_does_not_block_the_others) {
     PGconn *conn = fresh();
     sql_run(conn, "alter table rowbell.stream_log add constraint odd check (key is distinct from '5')");
@@ -182,6 +197,7 @@ void append_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "append", 60);
     tcase_add_test(tcase, a_stream_job_that_is_held_after_the_resume_is_appended);
     tcase_add_test(tcase, the_chain_has_no_gap_with_two_appenders);
+    tcase_add_loop_test(tcase, an_emptied_log_starts_again, 0, 2);
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
     tcase_add_test(tcase, a_bad_entry_does_not_block_the_others);
     tcase_add_test(tcase, without_redis_gateways_are_notified);

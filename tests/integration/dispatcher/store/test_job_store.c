@@ -369,6 +369,30 @@ START_TEST(an_end_counts_only_with_its_lease) {
 }
 END_TEST
 
+// Deliveries and failures have separate statements. The first job ends twice: under an old lease, and under its own.
+START_TEST(each_end_logs_its_own_attempt) {
+    struct bench *bench = open_bench();
+    queue(bench, "a", 3);
+    sql_run(bench->conn,
+            "update rowbell.jobs set uncounted = 1 where event_seq = (select max(event_seq) from rowbell.jobs)");
+    claim(bench, "a", 3, 22);
+    const struct job_ref refs[] = {ref(bench, 0, 20), ref(bench, 0, 22), ref(bench, 1, 20), ref(bench, 2, 22)};
+    struct job_end ends[4];
+    for (int i = 0; i < 4; i++) {
+        ends[i] = _i ? end_of(refs[i], JOB_WAITING, CLASS_TIMEOUT) : end_of(refs[i], JOB_DELIVERED, CLASS_DELIVERED);
+        ends[i].outcome.total_ms = i;
+    }
+    const struct job_end *pointers[] = {&ends[0], &ends[1], &ends[2], &ends[3]};
+    run(bench, (struct job_round){.ends = pointers, .end_count = 4});
+    ck_assert_str_eq(
+        sql_text(bench->conn,
+                 "select string_agg(total_ms || ' ' || manual, ',' order by event_seq) from rowbell.attempts"),
+        "1 false,3 true");
+    ck_assert_int_eq(sql_int(bench->conn, "select event_seq from rowbell.jobs"), refs[2].event_seq);
+    close_bench(bench);
+}
+END_TEST
+
 START_TEST(a_round_is_all_or_nothing) {
     struct bench *bench = open_bench();
     queue(bench, "a", 4);
@@ -585,6 +609,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed);
     tcase_add_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
+    tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
     tcase_add_test(rounds, a_round_is_all_or_nothing);
     tcase_add_test(rounds, renewal_return_and_loss);
     tcase_add_test(rounds, due_jobs_return_and_inactive_ones_are_held);
