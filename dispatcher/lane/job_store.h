@@ -79,6 +79,7 @@ struct job_claim {
     int slots;
     unsigned lease_ms;
     bool ordered;
+    bool simple;             // the store may leave retries and large events, which makes the claim cheaper
     int64_t lowest, highest; // seqs
 };
 
@@ -95,7 +96,7 @@ struct job_round {
 struct claimed_job {
     int subscription_id;
     int64_t event_seq;
-    int attempt;    // 0: not a job; the jobs from event_seq on did not fit into JOB_ROUND_BYTES
+    int attempt;    // 0: not a job; jobs from event_seq on were left, by JOB_ROUND_BYTES or a simple claim
     int uncounted;  // earlier attempts that use no step of the retry schedule
     int lost;       // attempts in a row, just before this one, whose process died
     int lost_alone; // of those, with nothing else in flight

@@ -9,6 +9,7 @@ enum {
     FULL_CLAIM_MS = 200,        // between claims that start from 0
     FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
     FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
+    SIMPLE_AFTER_CLAIMS = 20,   // so at most one claim in twenty leaves a retry to the next one
     IDLE_STALE_MS = 1000,       // the time of the last success is written only once a second
     FAILING_MS = 5000,          // a receiver that has failed for longer is probed first
     SLOT_BYTES = 256 * 1024,    // event data for each slot, on average
@@ -258,6 +259,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                                       .slots = slots,
                                       .lease_ms = queue->version->deadline_ms + JOB_LEASE_MARGIN_MS,
                                       .ordered = queue->version->subscription.ordered,
+                                      .simple = queue->simple_after == 0 && lowest < highest, // not for one suspect
                                       .lowest = lowest,
                                       .highest = highest};
     queue->found = queue->accepted = 0;
@@ -272,6 +274,11 @@ void queue_claim_found(struct queue *queue, int64_t event_seq) {
     queue->highest_found = MAX(queue->highest_found, event_seq);
 }
 
+void queue_claim_left(struct queue *queue, int64_t event_seq) {
+    queue->simple_after = SIMPLE_AFTER_CLAIMS;
+    queue_wake(queue, event_seq);
+}
+
 void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
     bool filled = queue->found >= queue->claim.slots;
     if (queue->claim.lowest == 0) {
@@ -281,6 +288,7 @@ void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now
     }
     if (queue->found > 0) {
         queue->claim_from = MIN(queue->highest_found + 1, queue->lowest_arrival);
+        queue->simple_after -= queue->simple_after > 0;
     }
     queue->unchecked_below = !filled && queue->claim.lowest > 0;
     queue->may_have_jobs = queue->may_have_jobs || filled;

@@ -43,6 +43,7 @@ struct queue {
     int64_t claim_from;
     uint64_t full_claim_ms; // from then on, the next claim starts from 0
     bool unchecked_below;   // the last claim found too few jobs, and did not start from 0
+    int simple_after;       // claims that must bring jobs before claims are simple again
     struct job_claim claim; // the latest
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
@@ -101,9 +102,10 @@ void queue_pause(struct queue *queue, uint64_t until_ms);
 // True while the sink resolves its host. The queue is then paused briefly, so the look-up holds no slot.
 bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
 
-// A claim: begun, told each job that it brought, then finished.
+// A claim: begun, told each job that it brought or left, then finished.
 struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest);
 void queue_claim_found(struct queue *queue, int64_t event_seq);
+void queue_claim_left(struct queue *queue, int64_t event_seq);
 void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
 
 // A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.

@@ -189,7 +189,7 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
         if (queue && claimed->attempt > 0) {
             queue_claim_found(queue, claimed->event_seq);
         } else if (queue) {
-            queue_wake(queue, claimed->event_seq); // these jobs did not fit into the round
+            queue_claim_left(queue, claimed->event_seq);
         }
     }
     for (size_t i = 0; i < lane->round.claim_count; i++) {

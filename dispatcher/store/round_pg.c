@@ -7,7 +7,19 @@
 
 // The statements of a round, in their order. Deliveries come after other ends, so one success in a round leaves the
 // subscription marked as well.
-enum part { FINISH, FINISH_DELIVERED, UNBLOCK, ALERT, RETURN, RENEW, DISABLE, CLAIM, CLAIM_ORDERED, PARTS };
+enum part {
+    FINISH,
+    FINISH_DELIVERED,
+    UNBLOCK,
+    ALERT,
+    RETURN,
+    RENEW,
+    DISABLE,
+    CLAIM,
+    CLAIM_SIMPLE,
+    CLAIM_ORDERED,
+    PARTS
+};
 
 static const struct {
     const struct db_statement *statement;
@@ -21,6 +33,7 @@ static const struct {
     [RENEW] = {&sql_job_renew, 3},
     [DISABLE] = {&sql_subscription_disable, 1},
     [CLAIM] = {&sql_job_claim, 5},
+    [CLAIM_SIMPLE] = {&sql_job_claim_simple, 5},
     [CLAIM_ORDERED] = {&sql_job_claim_ordered, 5},
 };
 
@@ -79,6 +92,16 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
     }
 }
 
+// One statement has all unordered claims, because they share the round's bytes.
+static enum part unordered_part(const struct job_round *round) {
+    for (size_t i = 0; i < round->claim_count; i++) {
+        if (!round->claims[i].ordered && !round->claims[i].simple) {
+            return CLAIM;
+        }
+    }
+    return CLAIM_SIMPLE;
+}
+
 static void put_rows(struct round_pg *pg, enum part part, const struct job_round *round) {
     if (part == RETURN || part == RENEW) {
         const struct job_ref *refs = part == RETURN ? round->returns : round->renewals;
@@ -86,9 +109,10 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
             PUT(pg->columns, refs[i].subscription_id, refs[i].event_seq, refs[i].token);
         }
     } else if (part >= CLAIM) {
+        enum part unordered = unordered_part(round);
         for (size_t i = 0; i < round->claim_count; i++) {
             const struct job_claim *claim = &round->claims[i];
-            if (claim->ordered == (part == CLAIM_ORDERED)) {
+            if (part == (claim->ordered ? CLAIM_ORDERED : unordered)) {
                 PUT(pg->columns, claim->subscription_id, claim->slots, claim->lease_ms, claim->lowest, claim->highest);
             }
         }
@@ -102,8 +126,10 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms);
-    const char *const scalars[PARTS][4] = {
-        [RENEW] = {DB_INT(round->lease_ms)}, [CLAIM] = {token, bytes, grace}, [CLAIM_ORDERED] = {token, bytes, grace}};
+    const char *const scalars[PARTS][4] = {[RENEW] = {DB_INT(round->lease_ms)},
+                                           [CLAIM] = {token, bytes, grace},
+                                           [CLAIM_SIMPLE] = {token, bytes},
+                                           [CLAIM_ORDERED] = {token, bytes, grace}};
     pg->sent = 0;
     pg->now_ms = now_ms;
     for (enum part part = FINISH; part < PARTS; part++) {
@@ -152,15 +178,15 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         ID,
         SEQ,
         ATTEMPT,
-        UNCOUNTED,
-        LOST,
-        LOST_ALONE,
         OCCURRED,
         TYPE,
         SUBJECT,
         OP,
         KEY,
         DATA,
+        UNCOUNTED, // a simple claim ends before this column
+        LOST,
+        LOST_ALONE,
         TOO_LARGE,
         THROTTLED
     };
@@ -168,14 +194,16 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
     struct claimed_job job = {.subscription_id = db_int(result, row, ID),
                               .event_seq = db_int64(result, row, SEQ),
                               .attempt = db_int(result, row, ATTEMPT),
-                              .uncounted = db_int(result, row, UNCOUNTED),
-                              .lost = db_int(result, row, LOST),
-                              .lost_alone = db_int(result, row, LOST_ALONE),
                               .type = db_text(result, row, TYPE),
                               .subject = db_text(result, row, SUBJECT),
-                              .data = op ? NULL : db_text(result, row, DATA),
-                              .too_large = db_int64(result, row, TOO_LARGE),
-                              .throttled_long = db_bool(result, row, THROTTLED)};
+                              .data = op ? NULL : db_text(result, row, DATA)};
+    if (PQnfields(result) > UNCOUNTED) {
+        job.uncounted = db_int(result, row, UNCOUNTED);
+        job.lost = db_int(result, row, LOST);
+        job.lost_alone = db_int(result, row, LOST_ALONE);
+        job.too_large = db_int64(result, row, TOO_LARGE);
+        job.throttled_long = db_bool(result, row, THROTTLED);
+    }
     buffer_append(&pg->claimed, &job, sizeof job);
     if (!job.type) {
         return;

@@ -48,14 +48,11 @@ noted as (
     from claimed c
    where c.expired
 ),
--- One lookup for each type, not for each job.
-type_names as (
-  select jsonb_object_agg(k.type_id::text, (select t.type from rowbell.event_types t where t.id = k.type_id)) as by_id
-    from (select distinct s.type_id from sized s where s.type_id is not null) k
-)
-select c.subscription_id, c.event_seq, c.attempts, c.uncounted, c.lost, c.lost_alone,
+\ir job_claim_types.sql
+select c.subscription_id, c.event_seq, c.attempts,
        c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type, c.subject, c.op, c.key,
        case when octet_length(c.text) <= 33554432 then c.text end as data,
+       c.uncounted, c.lost, c.lost_alone,
        case when c.stored > 33554432 then c.stored when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
        c.attempts > 1 and exists (
          select from rowbell.attempts a
@@ -63,6 +60,6 @@ select c.subscription_id, c.event_seq, c.attempts, c.uncounted, c.lost, c.lost_a
             and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long
   from (select k.*, k.data::text as text from claimed k offset 0) c
 union all
-select b.subscription_id, min(b.event_seq), 0::smallint, 0::smallint, 0::smallint, 0::smallint, null, null, null, null, null, null, null, false
+select b.subscription_id, min(b.event_seq), 0::smallint, null, null, null, null, null, null, null, null, null, null, false
   from left_over b
  group by b.subscription_id;

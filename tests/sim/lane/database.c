@@ -96,6 +96,11 @@ static void claim_jobs(const struct job_claim *claim, int64_t token, struct repl
             continue;
         }
         slots--;
+        if (claim->simple && (row->attempts > 0 || row->uncounted > 0)) {
+            reply->claimed[reply->answer.round.claimed_count++] =
+                (struct claimed_job){.subscription_id = subscription->id, .event_seq = seq};
+            continue;
+        }
         row->attempts++;
         row->uncounted += row->token != 0;
         row->lost += row->token != 0;

@@ -211,6 +211,20 @@ static struct job_end end_of(struct job_ref job, enum job_fate fate, enum attemp
         .outcome = {.class = class, .dns_ms = -1, .connect_ms = -1, .tls_ms = -1, .first_byte_ms = -1, .total_ms = 5}};
 }
 
+// How many of each were claimed, and how many subscriptions were told that something was left.
+static const char *claimed_of(struct bench *bench) {
+    static char text[60];
+    int a = 0, b = 0, left = 0;
+    for (size_t i = 0; i < bench->claimed_count; i++) {
+        left += bench->claimed[i].attempt == 0;
+        if (bench->claimed[i].attempt > 0) {
+            *(bench->claimed[i].subscription_id == id_of(bench, "a") ? &a : &b) += 1;
+        }
+    }
+    snprintf(text, sizeof text, "%d of a, %d of b, %d left", a, b, left);
+    return text;
+}
+
 START_TEST(a_claim_takes_what_is_free_in_order) {
     struct bench *bench = open_bench();
     queue(bench, "a", 10);
@@ -251,6 +265,7 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
             "begin; update rowbell.jobs set lease_until = now() + interval '30 s', lease_token = 61, attempts = 1 "
             "where event_seq = (select max(event_seq) from rowbell.jobs)");
     struct job_claim one = claim_of(bench, "a", 3);
+    one.simple = _i == 1;
     bench->answered = false;
     bench->store.request(
         bench->store.arg,
@@ -263,7 +278,7 @@ START_TEST(a_job_that_was_claimed_meanwhile_is_not_claimed) {
     }
     sql_run(owner, "commit");
     turn_until(bench, &bench->answered);
-    ck_assert_uint_eq(bench->claimed_count, 2);
+    ck_assert_str_eq(claimed_of(bench), one.simple ? "2 of a, 0 of b, 1 left" : "2 of a, 0 of b, 0 left");
     ck_assert_str_eq(sql_text(bench->conn, "select string_agg(lease_token || ' ' || attempts, ', ' order by event_seq) "
                                            "from rowbell.jobs"),
                      "62 1, 62 1, 61 1");
@@ -281,20 +296,6 @@ static void queue_sizes(struct bench *bench, const char *name, const char *kibib
              "insert into rowbell.jobs (subscription_id, event_seq) select %d, seq from e",
              kibibytes, id_of(bench, name));
     sql_run(bench->conn, sql);
-}
-
-// How many of each were claimed, and how many subscriptions were told that something was left.
-static const char *claimed_of(struct bench *bench) {
-    static char text[60];
-    int a = 0, b = 0, left = 0;
-    for (size_t i = 0; i < bench->claimed_count; i++) {
-        left += bench->claimed[i].attempt == 0;
-        if (bench->claimed[i].attempt > 0) {
-            *(bench->claimed[i].subscription_id == id_of(bench, "a") ? &a : &b) += 1;
-        }
-    }
-    snprintf(text, sizeof text, "%d of a, %d of b, %d left", a, b, left);
-    return text;
 }
 
 START_TEST(a_claim_is_bounded_by_bytes_and_always_brings_one) {
@@ -326,6 +327,41 @@ START_TEST(a_claim_is_bounded_by_bytes_and_always_brings_one) {
     ck_assert_str_eq(claimed_of(bench), "1 of a, 0 of b, 1 left");
     run(bench, (struct job_round){.claims = claims, .claim_count = 1, .token = 17});
     ck_assert_str_eq(claimed_of(bench), "2 of a, 0 of b, 0 left");
+    close_bench(bench);
+}
+END_TEST
+
+#define LAST_JOB " = (select max(event_seq) from rowbell.jobs)"
+static const char *const special_jobs[] = {
+    "update rowbell.jobs set attempts = 2 where event_seq" LAST_JOB,
+    "update rowbell.jobs set uncounted = 1 where event_seq" LAST_JOB,
+    "update rowbell.jobs set attempts = 1, lease_until = now(), lease_token = 2 where event_seq" LAST_JOB,
+    "update rowbell.events set data = to_jsonb(repeat('x', 500000)) where seq" LAST_JOB, // small when compressed
+    "update rowbell.events set key = (select string_agg(md5(i::text), '') from generate_series(1, 9000) i) where seq" LAST_JOB,
+    "delete from rowbell.events where seq" LAST_JOB,
+    "begin; update rowbell.jobs set attempts = 0 where event_seq" LAST_JOB,
+};
+
+START_TEST(a_simple_claim_leaves_special_jobs) {
+    struct bench *bench = open_bench();
+    bench->no_events = true;
+    queue(bench, "a", 3);
+    queue(bench, "b", 1);
+    PGconn *other = fixture_connect();
+    sql_run(other, special_jobs[_i]);
+    struct job_claim claims[] = {claim_of(bench, "a", 9), claim_of(bench, "b", 9)};
+    claims[0].simple = claims[1].simple = true;
+    claims[1].lease_ms = 3600000;
+    run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 18});
+    ck_assert_str_eq(claimed_of(bench), "2 of a, 1 of b, 1 left");
+    ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs where lease_token = 18"), 3);
+    ck_assert_int_eq(
+        sql_int(bench->conn, "select sum(subscription_id) from rowbell.jobs where " AFTER("lease_until", "1 h")),
+        id_of(bench, "b"));
+    sql_run(other, "commit");
+    claims[0].simple = false;
+    run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 20});
+    ck_assert_str_eq(claimed_of(bench), "1 of a, 0 of b, 0 left");
     close_bench(bench);
 }
 END_TEST
@@ -606,7 +642,8 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *rounds = suite_case(suite, "rounds", 60);
     tcase_add_test(rounds, a_claim_takes_what_is_free_in_order);
-    tcase_add_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed);
+    tcase_add_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
+    tcase_add_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
     tcase_add_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
     tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);

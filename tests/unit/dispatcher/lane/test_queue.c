@@ -395,9 +395,32 @@ START_TEST(an_ordered_claim_sees_the_jobs_in_flight) {
 }
 END_TEST
 
+START_TEST(a_job_that_was_left_gets_a_general_claim) {
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    add(&table, 1, "active", "{}");
+    struct queue *queue = queue_find(&table, 1);
+    ck_assert(!queue_claim(queue, 1, 5, 5).simple);
+    ck_assert(queue_claim(queue, 2, 0, INT64_MAX).simple);
+    queue_claim_left(queue, 5);
+    queue_claim_found(queue, 6);
+    queue_claim_answered(queue, 1000, 1000);
+    ck_assert(queue->may_have_jobs);
+    ck_assert_int_eq(queue->claim_from, 5);
+    for (int i = 1; i < 20; i++) {
+        ck_assert(!queue_claim(queue, 2, 5, INT64_MAX).simple);
+        queue_claim_found(queue, 6 + i);
+        queue_claim_answered(queue, 1000, 1000);
+    }
+    ck_assert(queue_claim(queue, 2, 5, INT64_MAX).simple);
+    queue_table_close(&table);
+}
+END_TEST
+
 void add_queue_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "queue", 10);
     tcase_add_test(tcase, an_ordered_claim_sees_the_jobs_in_flight);
+    tcase_add_test(tcase, a_job_that_was_left_gets_a_general_claim);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);
