@@ -288,7 +288,9 @@ void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now
     }
     if (queue->found > 0) {
         queue->claim_from = MIN(queue->highest_found + 1, queue->lowest_arrival);
-        queue->simple_after -= queue->simple_after > 0;
+    }
+    if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
+        queue->simple_after--;
     }
     queue->unchecked_below = !filled && queue->claim.lowest > 0;
     queue->may_have_jobs = queue->may_have_jobs || filled;

@@ -407,9 +407,8 @@ START_TEST(a_job_that_was_left_gets_a_general_claim) {
     queue_claim_answered(queue, 1000, 1000);
     ck_assert(queue->may_have_jobs);
     ck_assert_int_eq(queue->claim_from, 5);
-    for (int i = 1; i < 20; i++) {
+    for (int i = 0; i < 20; i++) {
         ck_assert(!queue_claim(queue, 2, 5, INT64_MAX).simple);
-        queue_claim_found(queue, 6 + i);
         queue_claim_answered(queue, 1000, 1000);
     }
     ck_assert(queue_claim(queue, 2, 5, INT64_MAX).simple);
