@@ -43,7 +43,7 @@ struct queue {
     int64_t claim_from;
     uint64_t full_claim_ms; // from then on, the next claim starts from 0
     bool unchecked_below;   // the last claim found too few jobs, and did not start from 0
-    int simple_after;       // general claims before claims are simple again
+    int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate

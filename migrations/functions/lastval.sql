@@ -27,6 +27,7 @@ return (array[
 
 -- Sets the session's lastval(); does nothing for NULL. The value stays private: other sessions see the sequence at 1. This is one
 -- expression so that PostgreSQL inlines it. The nesting of the calls fixes their order.
+-- `holder` is lastval_sequence(). This form stays because older capture functions call it while an upgrade commits.
 create or replace function rowbell.lastval_put(kept bigint, holder regclass) returns bigint
 language sql volatile
 return case when kept is not null then

@@ -8,7 +8,7 @@
 queued as (
   insert into rowbell.jobs (subscription_id, event_seq) select q.subscription_id, q.seq from queue q
 )
--- Rows: one. special: a claimed event has a special subscription. NULL means 0.
+-- Rows: one. `special` is true if a claimed event has a special subscription. The relay reads a NULL number as 0.
 select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1), clock_timestamp()) - statement_timestamp()) * 1000
          as claim_ms,
        pg_current_snapshot() as snapshot,

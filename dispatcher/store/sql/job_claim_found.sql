@@ -4,7 +4,7 @@
 -- The very first job always fits, so a large event is delivered when its subscription is first. Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 sized as materialized (
-  select e.*, f.*   -- the columns that are read alone come first
+  select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0) + coalesce(pg_column_size(v.key), 0) as bytes,
