@@ -14,6 +14,7 @@
 #include "relay/metrics.h"
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { RETRIES_EVERY_MS = 1000, LINGER_STEP_MS = 1, LINGER_PASSES = 10, CLOSE_MS = 10, FIRST_POLL_MS = 5 };
 enum { HINT_EVERY_MS = 50, HINTS_BURST = 20 };
@@ -74,10 +75,9 @@ static void pass(struct relay *relay) {
     bool probe_first = !relay->woken && (relay->idle_passes > 0 || !relay->busy);
     relay->hinted = relay->woken;
     relay->woken = false;
-    uint64_t now_ms = now(relay);
-    const struct low_water_window *window = low_water_begin_pass(&relay->water, relay->options.sweep_ms, now_ms);
+    struct low_water_plan plan = low_water_begin_pass(&relay->water, now(relay));
     struct relay_conditions keys = conditions(relay);
-    relay->store->pass(relay->store->arg, window, low_water_wants_sample(&relay->water, now_ms), probe_first, &keys);
+    relay->store->pass(relay->store->arg, &plan, probe_first, &keys);
 }
 
 static void list(struct relay *relay, enum relay_suspects which) {
@@ -148,7 +148,8 @@ static void rest(struct relay *relay) {
         follow_hint(relay);
     } else if (!relay->awake) {
         move(relay, RELAY_ASLEEP);
-        relay->store->wait(relay->store->arg, asleep_ms(relay));
+        uint64_t step_ms = sweep_due_ms(&relay->water.sweep), now_ms = now(relay), wait_ms = asleep_ms(relay);
+        relay->store->wait(relay->store->arg, MIN(wait_ms, MAX(step_ms, now_ms) - now_ms));
     } else if (relay->busy && relay->idle_passes < LINGER_PASSES) {
         move(relay, RELAY_LINGERING);
         relay->store->wait(relay->store->arg, LINGER_STEP_MS);
@@ -164,7 +165,7 @@ static void rest(struct relay *relay) {
 // After a deadlock or a serialization failure the pause is short, because the next try will probably succeed.
 static void back_off(struct relay *relay, const struct error *error) {
     move(relay, RELAY_BACKING_OFF);
-    low_water_init(&relay->water);
+    low_water_forget(&relay->water);
     double unit = random_next(relay->options.random);
     uint64_t wait_ms =
         db_error_is_transient_conflict(error) ? jitter_ms(20, 0.5, unit) : backoff_next_ms(&relay->backoff, unit);
@@ -209,11 +210,12 @@ void relay_init(struct relay *relay, const struct relay_store *store, const stru
         .backoff = {.first_ms = 2000, .most_ms = 60000},
         .list_due_at_ms = store->now_ms(store->arg) + RETRIES_EVERY_MS,
     };
+    low_water_init(&relay->water, options->sweep_ms);
 }
 
 void relay_on_up(struct relay *relay) {
     if (relay->state == RELAY_DOWN) {
-        low_water_init(&relay->water);
+        low_water_forget(&relay->water);
         relay->awake = relay->woken = false;
         relay->busy = true; // a backlog may have built up
         relay->idle_passes = 0;
@@ -294,16 +296,19 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
     if (relay->state != RELAY_PASSING) {
         return; // the connection was lost meanwhile
     }
+    if (error && db_error_is_timeout(error)) {
+        low_water_on_timeout(&relay->water);
+    }
     if (!error) {
         backoff_reset(&relay->backoff);
         account(relay, done);
         if (done->sample.xid != 0) {
             low_water_on_sample(&relay->water, &done->sample, now(relay));
         }
-        bool swept = relay->water.window.top == 0;
         low_water_on_pass(&relay->water, &done->claim, now(relay));
         metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)low_water_mark(&relay->water));
         metric_set(METRIC_WINDOW_TOP, NULL, NULL, (double)relay->water.window.top);
+        metric_set(METRIC_SWEEP_BASE, NULL, NULL, (double)relay->water.sweep.base);
         if (done->events > 0 || done->deferred) {
             found(relay, done);
         } else {
@@ -312,10 +317,11 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         if (relay->hinted && done->events == 0) {
             hint_spend(&relay->hints, now(relay));
         }
-        if (done->claim.full || done->deferred) {
+        const struct sweep *sweep = &relay->water.sweep;
+        if (done->claim.full || done->deferred || sweep->stepping || sweep_due_ms(sweep) == 0) {
             work(relay);
-        } else if (relay->options.once && !swept) { // only a sweep shows that nothing is left
-            low_water_init(&relay->water);
+        } else if (relay->options.once && !relay->water.sweeping) { // only a sweep shows that nothing is left
+            low_water_sweep_next(&relay->water);
             pass(relay);
         } else {
             rest(relay);
@@ -325,7 +331,7 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
     } else {
         log_warn("batch_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate));
         metric_add(METRIC_FANOUT_ERRORS, NULL, NULL, 1);
-        low_water_init(&relay->water);
+        low_water_forget(&relay->water);
         relay->examine_first = is_timeout(error);
         list(relay, RELAY_SUSPECTS_BATCH);
     }

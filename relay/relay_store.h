@@ -56,7 +56,7 @@ struct relay_store {
     void *arg;
     // Claims a batch and fans it out. It may defer events, but two passes in a row never defer all of them.
     // probe_first: an event is unlikely, so check with a cheaper statement first.
-    void (*pass)(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+    void (*pass)(void *arg, const struct low_water_plan *plan, bool probe_first,
                  const struct relay_conditions *conditions);
     void (*list)(void *arg, enum relay_suspects which);
     // Looks for a condition that is slow for this event, among the subscriptions above an id.

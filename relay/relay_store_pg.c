@@ -34,7 +34,7 @@ struct relay_store_pg {
     struct relay_wake *wake;
     struct heartbeat heartbeat;
     int special_passes;                // left until pass_simple.sql is used again
-    bool sampling;                     // the pass in flight takes a sample
+    bool sampling, measuring;          // the plan of the pass in flight
     struct buffer window, skip, aside; // parameters of the operation in flight
     uv_timer_t wait_timer, gauges_timer;
 };
@@ -44,11 +44,11 @@ struct relay_store_pg {
 // The format is described in sql/window.sql.
 static void write_window(struct buffer *json, const struct low_water_window *window) {
     buffer_clear(json);
-    buffer_format(json, "{\"1\":%" PRId64, window->top);
+    buffer_format(json, "{\"highest\":%" PRId64 ",\"floors\":{\"1\":%" PRId64, window->highest, window->top);
     for (int i = 0; i < window->writer_count; i++) {
         buffer_format(json, ",\"%" PRIu64 "\":%" PRId64, window->writers[i].xid, window->writers[i].floor);
     }
-    buffer_text(json, "}");
+    buffer_text(json, "}}");
 }
 
 static void write_keys(struct buffer *array, const char *const *keys, size_t count) {
@@ -95,8 +95,11 @@ static void on_pass(void *arg, const struct db_reply *reply, const struct error 
         relay_on_pass(store->options.relay, &(struct relay_pass){.conditions = store->special_passes > 0}, error);
         return;
     }
-    const PGresult *row = reply->results[reply->count - 1];
+    const PGresult *row = reply->results[reply->count - 1 - store->measuring];
     struct relay_pass pass = read_pass(row);
+    if (store->measuring) {
+        pass.claim.walk = db_walk(reply->results[store->sampling ? 2 : 0], reply->results[reply->count - 1]);
+    }
     if (store->sampling) {
         pass.sample.seq = db_int64(reply->results[0], 0, 0);
         pass.sample.xid = (uint64_t)db_int64(reply->results[1], 0, 0);
@@ -115,11 +118,17 @@ static void send_pass(struct relay_store_pg *store) {
         db_batch_add(batch, &sql_sample_sequence, 0, NULL);
         db_batch_add(batch, &sql_sample_xid, 0, NULL);
     }
+    if (store->measuring) {
+        db_batch_add(batch, &sql_walk, 0, NULL);
+    }
     if (store->special_passes > 0) {
         db_batch_add(batch, &sql_time_limit, DB_VALUES(DB_INT(CONDITIONS_PASS_MS)));
         db_batch_add(batch, &sql_pass, DB_VALUES(store->window.bytes, "false", store->skip.bytes, store->aside.bytes));
     } else {
         db_batch_add(batch, &sql_pass_simple, DB_VALUES(store->window.bytes));
+    }
+    if (store->measuring) {
+        db_batch_add(batch, &sql_walk, 0, NULL);
     }
     db_batch_send(batch, OPERATION_DEADLINE_MS, on_pass, store);
 }
@@ -134,13 +143,14 @@ static void on_waiting(void *arg, const struct db_reply *reply, const struct err
     relay_on_pass(store->options.relay, &pass, error);
 }
 
-static void port_pass(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+static void port_pass(void *arg, const struct low_water_plan *plan, bool probe_first,
                       const struct relay_conditions *conditions) {
     struct relay_store_pg *store = arg;
-    write_window(&store->window, window);
+    write_window(&store->window, &plan->window);
     keep_conditions(store, conditions);
-    store->sampling = sample;
-    if (probe_first && !sample) {
+    store->sampling = plan->sample;
+    store->measuring = plan->measure;
+    if (probe_first && !plan->sample && !plan->measure) {
         db_query(store->conn, &sql_waiting, DB_VALUES(store->window.bytes), OPERATION_DEADLINE_MS, on_waiting, store);
     } else {
         send_pass(store);
@@ -162,8 +172,11 @@ static void on_list(void *arg, const struct db_reply *reply, const struct error 
 
 static void port_list(void *arg, enum relay_suspects which) {
     struct relay_store_pg *store = arg;
-    db_query(store->conn, which == RELAY_SUSPECTS_BATCH ? &sql_isolate : &sql_due, 0, NULL, OPERATION_DEADLINE_MS,
-             on_list, store);
+    if (which == RELAY_SUSPECTS_BATCH) {
+        db_query(store->conn, &sql_isolate, DB_VALUES(store->window.bytes), OPERATION_DEADLINE_MS, on_list, store);
+    } else {
+        db_query(store->conn, &sql_due, 0, NULL, OPERATION_DEADLINE_MS, on_list, store);
+    }
 }
 
 static void on_examine(void *arg, const struct db_reply *reply, const struct error *error) {
@@ -270,7 +283,8 @@ static void on_gauges(uv_timer_t *timer) {
     struct relay_store_pg *store = timer->data;
     if (db_conn_is_up(store->conn)) {
         struct buffer window = {0};
-        write_window(&window, &store->options.relay->water.window);
+        struct low_water_window ordinary = low_water_window(&store->options.relay->water);
+        write_window(&window, &ordinary);
         db_query(store->conn, &sql_pending, DB_VALUES(window.bytes), OPERATION_DEADLINE_MS, on_pending, store);
         db_query(store->conn, &sql_raise_sequences, 0, NULL, OPERATION_DEADLINE_MS, on_raised, store);
         buffer_free(&window);

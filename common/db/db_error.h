@@ -12,6 +12,7 @@ void db_error_from_conn(const PGconn *conn, struct error *ret_error); // a faile
 // It never counts towards poison. (The caller may count 57014 against a row that ran alone.)
 bool db_error_is_system(const struct error *error);
 bool db_error_is_transient_conflict(const struct error *error); // 40001, 40P01: send the same again
+bool db_error_is_timeout(const struct error *error);            // 57014, or no answer before the deadline
 // True if retrying will not help: a privilege, table or column is missing, or the server is read-only. Only for
 // statements that use nothing but our schema.
 bool db_error_is_lasting(const struct error *error);

@@ -6,6 +6,7 @@
 // renewals idempotent. All pointers are views, valid only during the call that passes them.
 #pragma once
 #include "common/base/error.h"
+#include "common/db/sweep.h"
 #include "dispatcher/lane/sink.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -80,6 +81,7 @@ struct job_claim {
     unsigned lease_ms;
     bool ordered;
     bool simple;             // the store may leave retries and large events, which makes the claim cheaper
+    bool measured;           // the result must have a walk
     int64_t lowest, highest; // seqs
 };
 
@@ -110,6 +112,7 @@ struct job_round_result {
     const struct job_ref *renewed;
     const struct claimed_job *claimed;
     size_t ended_count, renewed_count, claimed_count;
+    struct sweep_walk walk; // of the whole round
 };
 
 struct subscription_change {

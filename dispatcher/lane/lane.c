@@ -20,6 +20,8 @@ enum {
     IDLE_POLL_MS = 1000,
     UNREADY_MS = 15000,
     STOP_MARGIN_MS = 5000,
+    REST_FACTOR = 20, // the pause after an operation that rests, as a multiple of its duration
+    REST_MOST_MS = 30000,
 };
 
 enum lane_event { UP, DOWN, SURVEYED, STOP, FINISHED, LANE_EVENTS };
@@ -39,17 +41,18 @@ static const struct {
     uint64_t period_ms;
     operation_start *start;
     operation_done *succeeded, *failed;
+    bool rests; // it is only a safety net, and walks over rows that vacuum cannot remove
 } operation_table[STORE_OPERATIONS] = {
     [STORE_LOAD] = {SURVEY_MS, ownership_load, ownership_loaded, NULL},
     [STORE_SURVEY] = {SURVEY_MS, ownership_survey, ownership_surveyed, NULL},
     [STORE_TAKE_SHARDS] = {.succeeded = ownership_taken},
     [STORE_RELEASE_SHARDS] = {.succeeded = ownership_changed},
-    [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, NULL},
+    [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, ownership_not_counted},
     [STORE_CUT_LEASES] = {0},
     [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, NULL},
-    [STORE_HOLD_READY] = {SURVEY_MS, waiting_hold_ready, waiting_held, NULL},
-    [STORE_HOLD_RETRIES] = {SURVEY_MS, waiting_hold_retries, waiting_held, NULL},
-    [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL},
+    [STORE_HOLD_READY] = {SURVEY_MS, waiting_hold_ready, waiting_held, NULL, true},
+    [STORE_HOLD_RETRIES] = {SURVEY_MS, waiting_hold_retries, waiting_held, NULL, true},
+    [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL, true},
     [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL},
     [STORE_ROUND] = {0, round_start, round_committed, round_failed},
 };
@@ -127,6 +130,10 @@ void lane_on_answer(struct lane *lane, const struct store_answer *answer, uint64
     struct operation *operation = &lane->operations[answer->operation];
     assert(operation->state == OPERATION_IN_FLIGHT);
     operation->state = OPERATION_IDLE;
+    if (operation_table[answer->operation].rests) {
+        uint64_t rest_ms = MIN((now_ms - operation->sent_ms) * REST_FACTOR, REST_MOST_MS);
+        operation->due_ms = MAX(operation->due_ms, operation->sent_ms + rest_ms);
+    }
     operation_done *done = operation_table[answer->operation].failed;
     if (!answer->error) {
         operation->succeeded_ms = answer->received_ms;

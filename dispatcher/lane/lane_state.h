@@ -23,6 +23,7 @@ enum lane_state { CONNECTING = 1, STARTING, RUNNING, STOPPING_OFFLINE, STOPPING,
 struct operation {
     enum { OPERATION_IDLE, OPERATION_IN_FLIGHT } state;
     uint64_t due_ms;       // when the next request should start
+    uint64_t sent_ms;      // of the latest request
     uint64_t succeeded_ms; // 0: not yet in this session
 };
 
@@ -104,6 +105,7 @@ static inline void lane_add_item(struct lane *lane, struct store_item item) {
 static inline void lane_request(struct lane *lane, struct store_request request) {
     assert(lane->operations[request.operation].state == OPERATION_IDLE);
     lane->operations[request.operation].state = OPERATION_IN_FLIGHT;
+    lane->operations[request.operation].sent_ms = lane->now_ms;
     request.items = (const void *)lane->items.bytes;
     request.item_count = lane->items.length / sizeof *request.items;
     lane->options.store.request(lane->options.store.arg, &request);
@@ -125,7 +127,8 @@ typedef void operation_done(struct lane *lane, const struct store_answer *answer
 
 // ownership.c
 operation_start ownership_survey, ownership_load, ownership_count;
-operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_counted;
+operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership_loaded, ownership_counted,
+    ownership_not_counted;
 // waiting.c
 operation_start waiting_promote, waiting_hold_ready, waiting_hold_retries, waiting_find, waiting_release;
 operation_done waiting_promoted, waiting_held, waiting_found, waiting_released;

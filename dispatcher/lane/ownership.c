@@ -1,6 +1,7 @@
 // The operations that move a shard through its states (shard.h): survey, take or release, load, count leases.
 #include "common/base/log.h"
 #include "common/base/metrics.h"
+#include "common/db/db_error.h"
 #include "dispatcher/lane/lane_state.h"
 #include "dispatcher/metrics.h"
 
@@ -106,7 +107,9 @@ void ownership_count(struct lane *lane) {
 
 void ownership_counted(struct lane *lane, const struct store_answer *answer) {
     QUEUE_FOREACH (&lane->queues, queue) {
-        queue->may_have_jobs = queue->may_have_jobs || queue->foreign_leases > 0;
+        if (queue->foreign_leases > 0) {
+            queue_wake(queue, 0); // they may have been cut
+        }
         queue->foreign_leases = 0;
     }
     int cuts = 0;
@@ -128,6 +131,22 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
     if (lane_request_items(lane, STORE_CUT_LEASES)) {
         log_info("leases_cut", LOG_TEXT("lane", lane->options.name), LOG_INT("leases", cuts));
         lane_schedule(lane, STORE_COUNT_LEASES, 1);
+    }
+    settle(lane);
+}
+
+// A count walks over delivered jobs that vacuum cannot remove. If there are too many, the shards would never settle.
+// So their subscriptions wait instead, until every request of a former owner has ended.
+void ownership_not_counted(struct lane *lane, const struct store_answer *answer) {
+    if (!db_error_is_timeout(answer->error)) {
+        return;
+    }
+    QUEUE_FOREACH (&lane->queues, queue) {
+        if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
+            queue->foreign_leases = 0;
+            queue_pause(queue, lane->now_ms + queue->version->deadline_ms);
+            pace_continue(&queue->pace, lane->now_ms, 0);
+        }
     }
     settle(lane);
 }

@@ -6,7 +6,7 @@
 #include <sys/param.h>
 
 enum {
-    FULL_CLAIM_MS = 200,        // between claims that start from 0
+    FULL_CLAIM_MS = 200,        // between claims that start from the base
     FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
     FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
     SIMPLE_AFTER_CLAIMS = 20,   // so at most one claim in twenty leaves a retry to the next one
@@ -58,8 +58,8 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     }
     subscription_version_unref(queue->version);
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
-    queue->may_have_jobs = queue->may_have_held = true;
-    queue->claim_from = 0;
+    queue_wake(queue, 0);
+    queue->may_have_held = true;
     queue->full_claim_ms = 0;
     queue->quiet_until_ms = now_ms + change->pause_ms;
     queue->release_ms = now_ms;
@@ -227,6 +227,27 @@ static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now
     return dropped;
 }
 
+// An ordered claim must see every earlier job, also those in flight. So it takes no steps. It starts at 1, and the
+// store knows where its jobs begin. It checks that by a claim from 0 only while that is cheap.
+static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_ms) {
+    struct sweep *sweep = &queue->sweep;
+    bool full = now_ms >= queue->full_claim_ms;
+    if (queue->version->subscription.ordered) {
+        *sweep = (struct sweep){.base = sweep->base};
+        queue_claim(queue, slots, full && sweep->base == 0 ? 0 : 1, INT64_MAX);
+        queue->claim.measured = queue->claim.lowest == 0;
+        return queue->claim;
+    }
+    queue->claim_from = sweep_clamp(sweep, queue->claim_from);
+    if (sweep_begin(sweep, now_ms)) {
+        queue_claim(queue, slots, sweep->step.lowest, sweep->step.highest);
+    } else {
+        queue_claim(queue, slots, full ? sweep->base : queue->claim_from, INT64_MAX);
+    }
+    queue->claim.measured = sweep->stepping || queue->claim.lowest == sweep->base;
+    return queue->claim;
+}
+
 size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
                           struct job_claim *ret_claims, size_t most) {
     struct slot_pool pool = {.total = total, .bytes_most = (size_t)total * SLOT_BYTES};
@@ -241,10 +262,7 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
         for (size_t i = 0; i < wanting && count < most; i++) {
             struct queue *queue = table->wanting[i];
             if (table->wants[i].granted > 0 && (table->wants[i].holds > 0) == holding) {
-                // An ordered claim must see every earlier job, also those in flight. The store knows where they begin.
-                int64_t from = queue->version->subscription.ordered ? 1 : queue->claim_from;
-                int64_t lowest = now_ms >= queue->full_claim_ms ? 0 : from;
-                ret_claims[count++] = queue_claim(queue, table->wants[i].granted, lowest, INT64_MAX);
+                ret_claims[count++] = next_claim(queue, table->wants[i].granted, now_ms);
             }
         }
     }
@@ -264,7 +282,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                                       .highest = highest};
     queue->found = queue->accepted = 0;
     queue->highest_found = 0;
-    queue->lowest_arrival = INT64_MAX;
+    queue->lowest_arrival = queue->lowest_left = INT64_MAX;
     queue->may_have_jobs = false;
     return queue->claim;
 }
@@ -276,26 +294,43 @@ void queue_claim_found(struct queue *queue, int64_t event_seq) {
 
 void queue_claim_left(struct queue *queue, int64_t event_seq) {
     queue->simple_after = SIMPLE_AFTER_CLAIMS;
-    queue_wake(queue, event_seq);
+    queue->lowest_left = MIN(queue->lowest_left, event_seq);
+    queue->may_have_jobs = true;
 }
 
-void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
-    bool filled = queue->found >= queue->claim.slots;
-    if (queue->claim.lowest == 0) {
-        uint64_t wait_ms = MAX((now_ms - claimed_ms) * FULL_CLAIM_SHARE, FULL_CLAIM_MS);
-        queue->full_claim_ms = now_ms + MIN(wait_ms, FULL_CLAIM_MOST_MS);
-        queue->claim_from = 0;
+// Decides where the next claims start.
+static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t took_ms, uint64_t now_ms) {
+    struct sweep *sweep = &queue->sweep;
+    bool filled = queue->found >= queue->claim.slots, measured = queue->claim.measured;
+    int64_t next = MIN(queue->found > 0 ? queue->highest_found + 1 : INT64_MAX, queue->lowest_left);
+    if (measured && sweep->stepping) {
+        sweep_end(sweep, walk, next, now_ms);
+        queue->may_have_jobs = true;
+        return;
     }
-    if (queue->found > 0) {
-        queue->claim_from = MIN(queue->highest_found + 1, queue->lowest_arrival);
+    if (measured) {
+        sweep_end(sweep, walk, filled ? next : queue->lowest_left, now_ms);
+        queue->full_claim_ms = now_ms + MIN(MAX(took_ms * FULL_CLAIM_SHARE, FULL_CLAIM_MS), FULL_CLAIM_MOST_MS);
+        queue->claim_from = sweep->base;
     }
+    queue->claim_from = MIN(next < INT64_MAX ? next : queue->claim_from, queue->lowest_arrival);
+    queue->unchecked_below = !filled && !measured && queue->claim.lowest > sweep->base;
+    bool steps_follow = !queue->claim.ordered && (sweep_due_ms(sweep) == 0 || queue->claim_from < sweep->base);
+    queue->may_have_jobs = queue->may_have_jobs || filled || steps_follow;
+}
+
+void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms) {
+    move_on(queue, walk, now_ms - claimed_ms, now_ms);
     if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
         queue->simple_after--;
     }
-    queue->unchecked_below = !filled && queue->claim.lowest > 0;
-    queue->may_have_jobs = queue->may_have_jobs || filled;
     pace_take(&queue->pace, claimed_ms, queue->accepted);
     health_sent(&queue->health, queue->accepted);
+}
+
+void queue_timed_out(struct queue *queue) {
+    sweep_timed_out(&queue->sweep);
+    queue->full_claim_ms = 0;
 }
 
 // ---- held jobs

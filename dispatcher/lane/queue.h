@@ -4,8 +4,8 @@
 //
 // A claim from seq 0 walks over delivered rows that are not vacuumed yet. So claims start at claim_from, above the jobs
 // that were claimed before. This is only an optimization: a job that comes back lowers claim_from (NOTIFY carries the
-// lowest seq), and five times a second a claim starts from 0. If that is slow, it is done less often, down to once in
-// 10 s.
+// lowest seq), and five times a second a claim starts from the base. That is seq 0 unless vacuum is held back
+// (common/db/sweep.h). If such a claim is slow, it is done less often, down to once in 10 s.
 #pragma once
 #include "dispatcher/lane/fair_share.h"
 #include "dispatcher/lane/health.h"
@@ -41,13 +41,14 @@ struct queue {
     uint64_t quiet_until_ms; // no claims before this
 
     int64_t claim_from;
-    uint64_t full_claim_ms; // from then on, the next claim starts from 0
-    bool unchecked_below;   // the last claim found too few jobs, and did not start from 0
+    struct sweep sweep;
+    uint64_t full_claim_ms; // from then on, the next claim starts from the base
+    bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
-    int64_t highest_found;
+    int64_t highest_found, lowest_left;
     int64_t lowest_arrival; // of the jobs that became ready since it was made
 
     struct hold_scan hold_ready, hold_retries;
@@ -106,7 +107,8 @@ bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
 struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest);
 void queue_claim_found(struct queue *queue, int64_t event_seq);
 void queue_claim_left(struct queue *queue, int64_t event_seq);
-void queue_claim_answered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
+void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms);
+void queue_timed_out(struct queue *queue); // a statement that walked over its delivered jobs ran out of time
 
 // A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.
 struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms);

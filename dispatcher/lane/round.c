@@ -195,7 +195,7 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
     for (size_t i = 0; i < lane->round.claim_count; i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
-            queue_claim_answered(queue, lane->round.began_ms, lane->now_ms);
+            queue_claim_answered(queue, &result->walk, lane->round.began_ms, lane->now_ms);
         }
     }
     lane->round.claim_count = 0;
@@ -233,6 +233,12 @@ void round_failed(struct lane *lane, const struct store_answer *answer) {
     // They go to the end of the list, so a refused end cannot block the others.
     job_move_all(&lane->jobs, JOB_CONFIRMING, JOB_ENDED, lane->now_ms);
     job_move_all(&lane->jobs, JOB_RETURNING, JOB_UNSENT, lane->now_ms);
+    for (size_t i = 0; i < lane->round.claim_count && db_error_is_timeout(error); i++) {
+        struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
+        if (queue && lane->round.claims[i].measured) {
+            queue_timed_out(queue);
+        }
+    }
     lane->round.claim_count = 0;
     if (lane->quarantine.state == QUARANTINE_CLAIMING) {
         lane->quarantine.state = QUARANTINE_WAITING;

@@ -13,6 +13,7 @@
 #include <string.h>
 
 enum {
+    STATEMENT_MS = 8000, // unlike the deadline, it keeps the session
     DEADLINE_MS = 10000,
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a process that is frozen for this long loses its shards
@@ -252,6 +253,7 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
                                                               .writes = true,
                                                               .strict = options->once,
                                                               .application_name = "rowbell-dispatcher",
+                                                              .statement_timeout_ms = STATEMENT_MS,
                                                               .idle_session_timeout_ms = IDLE_SESSION_MS,
                                                               .keepalive_ms = KEEPALIVE_MS,
                                                               .channels = channels,

@@ -123,6 +123,12 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
     }
 }
 
+static void put_walk(const struct round_pg *pg, struct db_batch *batch) {
+    if (pg->measured) {
+        db_batch_add(batch, &sql_job_walk, 0, NULL);
+    }
+}
+
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms);
@@ -132,6 +138,11 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
                                            [CLAIM_ORDERED] = {token, bytes, grace}};
     pg->sent = 0;
     pg->now_ms = now_ms;
+    pg->measured = false;
+    for (size_t i = 0; i < round->claim_count; i++) {
+        pg->measured = pg->measured || round->claims[i].measured;
+    }
+    put_walk(pg, batch);
     for (enum part part = FINISH; part < PARTS; part++) {
         const char *values[ROUND_PG_COLUMNS];
         int count = part_table[part].arrays;
@@ -151,6 +162,7 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
         db_batch_add(batch, part_table[part].statement, count, values);
         pg->sent |= 1u << part;
     }
+    put_walk(pg, batch);
 }
 
 // ---- reading
@@ -240,6 +252,7 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     buffer_clear(&pg->renewed);
     buffer_clear(&pg->claimed);
     buffer_clear(&pg->texts);
+    const PGresult *before = pg->measured ? *results++ : NULL;
     for (enum part part = FINISH; part < PARTS; part++) {
         const PGresult *result = (pg->sent & 1u << part) ? *results++ : NULL;
         for (int row = 0; result && row < PQntuples(result); row++) {
@@ -257,7 +270,8 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
                                      .renewed = (const void *)pg->renewed.bytes,
                                      .renewed_count = pg->renewed.length / sizeof(struct job_ref),
                                      .claimed = claimed,
-                                     .claimed_count = pg->claimed.length / sizeof *claimed};
+                                     .claimed_count = pg->claimed.length / sizeof *claimed,
+                                     .walk = before ? db_walk(before, *results) : (struct sweep_walk){0}};
 }
 
 void round_pg_free(struct round_pg *pg) {

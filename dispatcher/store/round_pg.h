@@ -9,6 +9,7 @@ enum { ROUND_PG_COLUMNS = 21 }; // of job_finish.sql, the widest statement
 // Zeroed memory is a valid start. The buffers are reused from round to round.
 struct round_pg {
     unsigned sent; // a bit for each statement that the round in flight has
+    bool measured; // job_walk.sql runs before and after them
     uint64_t now_ms;
     struct buffer columns[ROUND_PG_COLUMNS]; // array literals
     struct buffer ended, renewed, claimed, texts;

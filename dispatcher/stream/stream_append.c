@@ -9,7 +9,8 @@
 // Its fifth failure poisons it and appends a `damaged` entry to the log.
 //
 // An append from seq 0 walks over jobs that vacuum cannot remove yet, so such appends get a limited share of the time.
-// The others start at the lowest seq that NOTIFY has named, or where the burst has got to.
+// The others start at the lowest seq that NOTIFY has named, or where the burst has got to. No append starts below the
+// base of the sweep; steps cover those seqs (common/db/sweep.h).
 #include "dispatcher/stream/stream_append.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
@@ -32,6 +33,8 @@
 enum {
     POLL_MS = 200,
     LIST_MS = 1000,
+    MEASURE_MS = 1000,   // between two measured appends from the base
+    STATEMENT_MS = 8000, // unlike the deadline, it keeps the session
     DEADLINE_MS = 10000,
     STOP_MS = 5000,
     UNREADY_MS = 15000,
@@ -64,8 +67,13 @@ struct stream {
     uint64_t retry_at_ms;  // after a system fault
     uint64_t faulty_at_ms; // when the faulty are tried again
     int64_t lowest;        // where the next append starts; INT64_MAX if no job is known
-    uint64_t full_at_ms;   // from then on, it starts at 0
-    uint64_t sent_ms;      // of the latest batch
+    uint64_t full_at_ms;   // from then on, it starts at the base
+    uint64_t measure_at_ms;
+    struct sweep sweep;
+    // The latest batch.
+    struct sweep_range range;
+    bool measured;
+    uint64_t sent_ms;
 };
 
 struct stream_append {
@@ -154,10 +162,16 @@ static bool is_data_fault(const struct error *error) {
     return !db_error_is_system(error) && !db_error_is_transient_conflict(error);
 }
 
+// A failed batch has left its jobs. Nothing says where they begin.
+static void start_again(struct stream *stream) {
+    stream->woken = true;
+    stream->lowest = 0;
+    stream->full_at_ms = stream->measure_at_ms = 0;
+}
+
 static void system_fault(struct stream *stream, const struct error *error) {
     stream->state = STATE_IDLE;
-    stream->woken = true;
-    stream->full_at_ms = 0;
+    start_again(stream);
     uint64_t wait_ms =
         db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
     stream->retry_at_ms = clock_ms() + wait_ms;
@@ -174,15 +188,22 @@ static const char *notify_channel(const struct stream *stream) {
     return stream->notify_requested ? STREAM_NOTIFY_NO_REDIS : NULL;
 }
 
-static void send_append(struct stream *stream, int64_t lowest, int64_t highest, const struct seq_list *except,
+// The results are those of the lock and the append. A measured append has a walk before and after it.
+static void send_append(struct stream *stream, struct sweep_range range, bool measured, const struct seq_list *except,
                         db_done *done) {
     struct stream_append *appender = stream->appender;
     struct buffer seqs = {0};
     struct db_batch *batch = db_batch_begin(appender->conn);
     db_batch_add(batch, &sql_stream_lock, DB_VALUES(DB_INT(stream->id)));
+    if (measured) {
+        db_batch_add(batch, &sql_job_walk, 0, NULL);
+    }
     db_batch_add(batch, &sql_stream_append,
-                 DB_VALUES(DB_INT(stream->id), DB_INT(lowest), DB_INT(highest), seq_array(except, &seqs),
+                 DB_VALUES(DB_INT(stream->id), DB_INT(range.lowest), DB_INT(range.highest), seq_array(except, &seqs),
                            notify_channel(stream)));
+    if (measured) {
+        db_batch_add(batch, &sql_job_walk, 0, NULL);
+    }
     db_batch_send(batch, DEADLINE_MS, done, stream);
     buffer_free(&seqs);
 }
@@ -207,31 +228,47 @@ static void list_suspects(struct stream *stream) {
     stream->state = STATE_LISTING;
     struct buffer seqs = {0};
     db_query(stream->appender->conn, &sql_stream_suspects,
-             DB_VALUES(DB_INT(stream->id), seq_array(&stream->faulty, &seqs)), DEADLINE_MS, suspects_listed, stream);
+             DB_VALUES(DB_INT(stream->id), seq_array(&stream->faulty, &seqs), DB_INT(stream->range.lowest),
+                       DB_INT(stream->range.highest)),
+             DEADLINE_MS, suspects_listed, stream);
     buffer_free(&seqs);
 }
 
-static void plan_next_batch(struct stream *stream, const PGresult *result) {
-    // With --once there may be no NOTIFY, so continue until an append from seq 0 is empty.
+static void plan_next_batch(struct stream *stream, const struct db_reply *reply, const PGresult *result) {
+    struct sweep *sweep = &stream->sweep;
+    uint64_t now = clock_ms();
+    // With --once there may be no NOTIFY, so continue until an append from the base is empty.
     bool once = stream->appender->options.on_drained != NULL;
-    if (PQntuples(result) >= (once ? 1 : BURST_ENTRIES)) {
-        int64_t last_seq = db_int64(result, PQntuples(result) - 1, 6);
-        stream->woken = true;
-        stream->lowest = MIN(stream->lowest, last_seq);
+    bool burst = PQntuples(result) >= (once ? 1 : BURST_ENTRIES);
+    int64_t stopped_at = burst ? db_int64(result, PQntuples(result) - 1, 6) : INT64_MAX;
+    if (stream->measured) {
+        struct sweep_walk walk = db_walk(reply->results[1], reply->results[3]);
+        sweep_end(sweep, &walk, stopped_at, now);
+    }
+    stream->woken = stream->woken || burst || sweep->stepping || sweep_due_ms(sweep) == 0;
+    if (sweep->stepping) {
+        return;
+    }
+    stream->lowest = MIN(stream->lowest, stopped_at);
+    if (stream->measured) {
+        stream->measure_at_ms = now + MEASURE_MS;
     }
     if (!once && stream->sent_ms >= stream->full_at_ms) {
-        uint64_t took_ms = clock_ms() - stream->sent_ms;
-        stream->full_at_ms = clock_ms() + MIN(took_ms * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
+        stream->full_at_ms = now + MIN((now - stream->sent_ms) * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
     }
 }
 
 static void batch_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct stream *stream = arg;
     stream->state = STATE_IDLE;
+    if (error && stream->measured && db_error_is_timeout(error)) {
+        sweep_timed_out(&stream->sweep);
+    }
     if (!error) {
+        const PGresult *entries = reply->results[1 + stream->measured];
         backoff_reset(&stream->system_backoff);
-        appended(stream, reply->results[1]);
-        plan_next_batch(stream, reply->results[1]);
+        appended(stream, entries);
+        plan_next_batch(stream, reply, entries);
     } else if (is_data_fault(error) && !stream->appender->stopping) {
         log_warn("append_isolating", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text));
         list_suspects(stream);
@@ -240,6 +277,19 @@ static void batch_done(void *arg, const struct db_reply *reply, const struct err
         system_fault(stream, error);
     }
     stream_advance(stream);
+}
+
+static void send_batch(struct stream *stream, uint64_t now) {
+    struct sweep *sweep = &stream->sweep;
+    int64_t lowest = sweep_clamp(sweep, stream->lowest);
+    bool full = now >= stream->full_at_ms, stepping = sweep_begin(sweep, now);
+    stream->range = stepping ? sweep->step : (struct sweep_range){full ? sweep->base : lowest, INT64_MAX};
+    stream->measured = stepping || (full && now >= stream->measure_at_ms);
+    stream->lowest = stepping ? lowest : INT64_MAX;
+    stream->woken = false;
+    stream->state = STATE_APPENDING;
+    stream->sent_ms = now;
+    send_append(stream, stream->range, stream->measured, &stream->faulty, batch_done);
 }
 
 // ---- One by one
@@ -288,7 +338,7 @@ static void try_next(struct stream *stream) {
     if (stream->suspect_at < stream->suspects.count && !stream->appender->stopping) {
         int64_t seq = stream->suspects.seqs[stream->suspect_at];
         stream->state = STATE_TRYING;
-        send_append(stream, seq, seq, NULL, one_done);
+        send_append(stream, (struct sweep_range){seq, seq}, false, NULL, one_done);
         return;
     }
     if (stream->faulty.count > 0) {
@@ -297,8 +347,7 @@ static void try_next(struct stream *stream) {
         backoff_reset(&stream->data_backoff);
     }
     stream->state = STATE_IDLE;
-    stream->woken = true;
-    stream->full_at_ms = 0;
+    start_again(stream);
     stream_advance(stream);
 }
 
@@ -350,12 +399,7 @@ static void stream_advance(struct stream *stream) {
     if (stream->faulty.count > 0 && now >= stream->faulty_at_ms) {
         retry_faulty(stream);
     } else if (stream->woken && stream->listed) {
-        stream->woken = false;
-        stream->state = STATE_APPENDING;
-        stream->sent_ms = now;
-        int64_t lowest = now >= stream->full_at_ms ? 0 : stream->lowest;
-        stream->lowest = INT64_MAX;
-        send_append(stream, lowest, INT64_MAX, &stream->faulty, batch_done);
+        send_batch(stream, now);
     } else if (appender->options.on_drained && is_drained(appender)) {
         appender->options.on_drained(appender->options.arg);
     }
@@ -488,6 +532,7 @@ struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_app
     appender->conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,
                                                                  .direct_url = options->direct_url,
                                                                  .application_name = "rowbell-dispatcher-sse",
+                                                                 .statement_timeout_ms = STATEMENT_MS,
                                                                  .writes = true,
                                                                  .strict = options->on_drained != NULL,
                                                                  .arg = appender,

@@ -1,7 +1,7 @@
 -- The first waiting events, to be retried one by one. They are roughly the batch of the pass that failed.
--- Rows: seq, fanout_attempts. Locks: none. Index: events_claim.
+-- Parameters: $1 the window of that pass (window.sql). Rows: seq, fanout_attempts. Locks: none. Index: events_claim.
 select e.seq, e.fanout_attempts
   from rowbell.events e
- where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+\ir window.sql
  order by e.seq
  limit 200

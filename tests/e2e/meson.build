@@ -67,6 +67,7 @@ test_programs += {'dispatcher-e2e': {
     'dispatcher/stream/test_append.c',
     'dispatcher/test_housekeeping.c',
     'dispatcher/test_program.c',
+    'dispatcher/test_sweeps.c',
     'dispatcher/webhook/test_outcomes.c',
   ),
   'links': [dispatcher_dependency],

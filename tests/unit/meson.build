@@ -24,6 +24,7 @@ test_programs += {'common-unit': {
     'common/db/test_database_clock.c',
     'common/db/test_db_error.c',
     'common/db/test_db_url.c',
+    'common/db/test_sweep.c',
     'common/net/test_egress.c',
     'common/base/test_error_log.c',
     'common/http/test_http_target.c',

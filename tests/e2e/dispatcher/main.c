@@ -12,6 +12,7 @@ static void add_tests(Suite *suite) {
     append_tests(suite);
     housekeeping_tests(suite);
     program_tests(suite);
+    sweeps_tests(suite);
 }
 
 int main(void) {

@@ -14,7 +14,9 @@ create function subscriptions() returns bigint return (select count(*) from rowb
 -- Arguments: 20 seqs after a unit, 20 times a value, and a relay's window above the dead events.
 create function seqs(n int) returns bigint[] return array(select generate_series(unit(n) + 1, unit(n) + 20));
 create function times(value anycompatible) returns anycompatiblearray language sql as 'select array_fill(value, array[20])';
-create function above_dead() returns json return json_build_object('1', unit(2));
+create function span(floor bigint, highest bigint) returns json
+  return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
+create function above_dead() returns json return span(unit(2), 9223372036854775807);
 -- Those of cli/sql/filter.sql, for a step that examines 200 rows and selects 20.
 create function step(subscription int, state text, after text, dry_run boolean) returns text
   return format('20, 200, %L, %s array[%L], null, null, %s, %L', subscription, repeat('null, ', 10), state, after, dry_run);
@@ -25,9 +27,10 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_due', 200, 600, ''),
   ('relay_examine', 0, 3 * subscriptions(), $$unit(9) + 1, 0, '{}'$$),
   ('relay_fail', 2, 50, $$unit(9) + 1, 0, 'error'$$),
-  ('relay_isolate', 200, 400 + dead(), ''),
+  ('relay_isolate', 200, 400, 'above_dead()'),
   ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
   ('relay_pass_simple', 900, 1000, 'above_dead()'),
+  ('relay_pass_simple', 1, 200, 'span(unit(1), unit(1) + 100)'),   -- a step of a sweep
   ('relay_pending', 1, 201000, 'above_dead()'),
   ('relay_probe', 1, 0, $$'probe'$$),
   ('relay_raise_sequences', 0, 2000, ''),
@@ -36,11 +39,13 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_sample_xid', 1, 0, ''),
   ('relay_time_limit', 1, 0, $$'60000'$$),
   ('relay_waiting', 1, 10, 'above_dead()'),
+  ('relay_walk', 1, 1, ''),
 
   ('dispatcher_held_survey', 2, 50 + dead(), ''),
   ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000, 1000$$),
   ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000$$),
   ('dispatcher_job_claim_simple', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000$$),
+  ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], 4, 1000000$$),
   ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,
                                        times('waiting'), times(1), times('timeout'), null, null, null, times(0), null$$),
   ('dispatcher_job_finish_delivered', 60, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null'),
@@ -53,6 +58,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_renew', 40, 100, 'times(2), seqs(2), times(2), 1000'),
   ('dispatcher_job_return', 20, 100, 'times(2), seqs(2), times(2)'),
   ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
+  ('dispatcher_job_walk', 1, 1, ''),
   ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
   ('dispatcher_lease_survey', 1, 500 + dead(), $$'{2}', 1$$),
   ('dispatcher_shard_join', 1, 0, '0, 1'),
@@ -63,10 +69,11 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
 
   ('dispatcher_stream_append', 1500, 3000, $$1, unit(2), unit(11), '{}', 'channel'$$),
+  ('dispatcher_stream_append', 0, 200, $$1, 0, unit(1) + 100, '{}', 'channel'$$),
   ('dispatcher_stream_fault', 2, 20, '1, unit(3)'),
   ('dispatcher_stream_list', 1, 20, ''),
   ('dispatcher_stream_lock', 1, 0, '1'),
-  ('dispatcher_stream_suspects', 500, 600 + dead(), $$1, '{}'$$),
+  ('dispatcher_stream_suspects', 500, 600, $$1, '{}', unit(2), unit(11)$$),
 
   ('dispatcher_index_read', 20, 300, '7, seqs(2)'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),

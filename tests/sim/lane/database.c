@@ -90,8 +90,10 @@ static void finish(const struct job_end *end, struct reply *reply) {
 static void claim_jobs(const struct job_claim *claim, int64_t token, struct reply *reply) {
     struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
     int slots = subscription->paused ? 0 : claim->slots;
+    reply->answer.round.walk.newest = SEQS - 1;
     for (int64_t seq = claim->lowest; seq < SEQS && seq <= claim->highest && slots > 0; seq++) {
         struct row *row = &subscription->rows[seq];
+        reply->answer.round.walk.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
         if (row->state != ROW_READY || is_leased(row)) {
             continue;
         }

@@ -30,6 +30,7 @@ struct session {
 extern struct database {
     struct model_subscription subscriptions[SUBSCRIPTIONS];
     struct session *sessions[MOST_SESSIONS]; // NULL: a free place
+    bool vacuum_is_held;                     // a delivered job then counts as many entries
     void (*notify)(int subscription_id, int64_t lowest);
     void (*on_cut)(int64_t token);
 } database;

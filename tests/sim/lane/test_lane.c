@@ -116,7 +116,7 @@ static void commit_job(void *arg) {
 static void start(void) {
     world = (struct world){.slow_share = 0.5 * random_next(sim_random())};
     fleet = (struct fleet){.send = receive};
-    database = (struct database){.notify = fleet_notify, .on_cut = on_cut};
+    database = (struct database){.notify = fleet_notify, .on_cut = on_cut, .vacuum_is_held = sim_chance(0.3)};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
         subscription->id = 64 * i + (int)sim_between(1, 64);
@@ -198,6 +198,10 @@ static void open_writer(uint32_t choice) {
     world.writer_ends_ms = sim_now() + choice % 10000;
 }
 
+static void toggle_vacuum(uint32_t choice) {
+    database.vacuum_is_held = !database.vacuum_is_held;
+}
+
 static void fail_receiver(uint32_t choice) {
     world.receivers[choice % SUBSCRIPTIONS].down_until_ms = sim_now() + choice % 5000;
 }
@@ -255,6 +259,7 @@ static const struct sim_fault faults[] = {
     {"statements fail", fail_statements},
     {"NOTIFY is lost", lose_notifications},
     {"a job commits late, below claimed ones", open_writer},
+    {"vacuum is held back, or goes on", toggle_vacuum},
     {"a receiver is down", fail_receiver},
     {"a job kills its process", make_job_deadly},
     {"a subscription is paused", pause_subscription},

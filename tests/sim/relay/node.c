@@ -3,6 +3,7 @@
 #include "tests/sim/sim.h"
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 enum { POISON_ATTEMPTS = 5, RETRY_MS = 300, HINT_DELAY_MS = 50 };
 
@@ -127,21 +128,31 @@ static bool may_skip(const struct node *node, const struct event *event) {
     return event->skipped_by & 1u << node->id;
 }
 
+// Below the base it may also leave an event to a step that is still to come.
+static bool awaits_step(const struct node *node, int64_t seq) {
+    const struct sweep *sweep = &node->relay.water.sweep;
+    return seq < sweep->base &&
+           ((sweep->wanted && sweep->wanted_from <= seq) || (sweep->under_way && sweep->step.lowest <= seq));
+}
+
 static void claim_batch(struct node *node) {
     struct node_operation *operation = &node->operation;
     struct low_water_claim *claim = &operation->pass.claim;
     outbox_snapshot(operation->xid, &claim->snapshot);
     node->owes_pass = false;
-    int64_t start = outbox_window_start(operation->window);
-    for (int64_t seq = outbox.first_open; seq <= outbox.last_seq && operation->claimed_count < NODE_BATCH_SIZE; seq++) {
+    const struct sweep *sweep = &node->relay.water.sweep;
+    int64_t start = outbox_window_start(operation->window), end = MIN(outbox.last_seq, operation->window->highest);
+    for (int64_t seq = outbox.first_open; seq <= end && operation->claimed_count < NODE_BATCH_SIZE; seq++) {
         if (outbox.events[seq].state != EVENT_WAITING) {
             continue;
         }
-        if (seq <= start) {
+        if (seq > start) {
+            claim_event(node, seq);
+        } else if (seq < sweep->base) {
+            operation->left_to_steps[seq] = !sweep->stepping;
+        } else {
             sim_require(may_skip(node, &outbox.events[seq]), "G2: a claim of relay %d skips event %" PRId64, node->id,
                         seq);
-        } else {
-            claim_event(node, seq);
         }
     }
     if (operation->claimed_count > 0) {
@@ -149,7 +160,12 @@ static void claim_batch(struct node *node) {
         claim->highest = operation->claimed[operation->claimed_count - 1];
     }
     claim->full = operation->claimed_count == NODE_BATCH_SIZE;
-    claim->duration_ms = start == 0 && node->sweeps_are_slow ? 9 : 0.1;
+    claim->duration_ms = node->sweeps_are_slow && end - start > 5 ? 9 : 0.1;
+    claim->walk =
+        (struct sweep_walk){node->sweeps_are_slow ? MAX(end - start, 0) * node->entries_per_seq : 0, outbox.last_seq};
+    if (claim->walk.entries > 10 * SWEEP_ENTRIES && node->relay.water.measuring && sim_chance(0.5)) {
+        operation->error = &timed_out;
+    }
     end_claim(node);
 }
 
@@ -165,15 +181,21 @@ static void sample_sequence(struct node *node) {
 }
 
 static void answer_pass(struct node *node) {
-    struct relay_pass pass = node->operation.pass; // the core starts the next operation during the call
-    relay_on_pass(&node->relay, &pass, node->operation.error);
+    struct node_operation done = node->operation; // the core starts the next operation during the call
+    relay_on_pass(&node->relay, &done.pass, done.error);
+    for (int64_t seq = outbox.first_open; seq <= outbox.last_seq && !done.error; seq++) {
+        const struct event *event = &outbox.events[seq];
+        sim_require(!done.left_to_steps[seq] || event->state != EVENT_WAITING || may_skip(node, event) ||
+                        awaits_step(node, seq),
+                    "G2: no step of relay %d will find event %" PRId64, node->id, seq);
+    }
 }
 
-static void port_pass(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+static void port_pass(void *arg, const struct low_water_plan *plan, bool probe_first,
                       const struct relay_conditions *conditions) {
     struct node *node = arg;
-    struct node_operation *operation = begin(node, sample ? sample_sequence : claim_batch, answer_pass);
-    node->window = *window;
+    struct node_operation *operation = begin(node, plan->sample ? sample_sequence : claim_batch, answer_pass);
+    node->window = plan->window;
     operation->window = &node->window;
     operation->skips_slow = conditions->skip_count > 0;
 }
@@ -209,10 +231,12 @@ static void port_retry(void *arg, const struct relay_suspect *suspects, size_t c
 
 static void list(struct node *node) {
     struct node_operation *operation = &node->operation;
+    int64_t start = outbox_window_start(&node->window);
     for (int64_t seq = 1; seq <= outbox.last_seq && operation->suspect_count < NODE_BATCH_SIZE; seq++) {
         const struct event *event = &outbox.events[seq];
         bool due = event->state == EVENT_SET_ASIDE && event->retry_at_ms <= sim_now();
-        if (operation->which == RELAY_SUSPECTS_DUE ? due : event->state == EVENT_WAITING) {
+        bool in_batch = event->state == EVENT_WAITING && start < seq && seq <= node->window.highest;
+        if (operation->which == RELAY_SUSPECTS_DUE ? due : in_batch) {
             operation->suspects[operation->suspect_count++] = (struct relay_suspect){seq, event->attempts};
         }
     }
@@ -318,7 +342,7 @@ static void on_connected(struct node *node) {
 }
 
 void node_start(struct node *node, int id, const struct relay_options *options) {
-    *node = (struct node){.id = id, .sweeps_are_slow = true};
+    *node = (struct node){.id = id, .sweeps_are_slow = true, .entries_per_seq = sim_chance(0.5) ? 1 : 10000};
     node->port = (struct relay_store){
         .arg = node,
         .pass = port_pass,
@@ -352,6 +376,16 @@ void node_disconnect(struct node *node, bool killed, uint64_t down_ms) {
     set_alarm(&node->session, down_ms, on_connected);
 }
 
+// In the operation in flight. A sweep may claim events below the mark.
+static bool has_claimed(const struct node *node, int64_t seq) {
+    for (int i = 0; node->operation.answer && i < node->operation.claimed_count; i++) {
+        if (node->operation.claimed[i] == seq) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void node_check(const struct node *node) {
     if (node->relay.state == RELAY_DOWN) {
         return;
@@ -360,7 +394,8 @@ void node_check(const struct node *node) {
     sim_require(mark <= outbox.last_seq, "G2: the mark of relay %d is ahead of the sequence", node->id);
     for (int64_t seq = outbox.first_open; seq <= mark; seq++) {
         const struct event *event = &outbox.events[seq];
-        sim_require(event->state != EVENT_UNCOMMITTED && (event->state != EVENT_WAITING || may_skip(node, event)),
+        sim_require(event->state != EVENT_UNCOMMITTED && (event->state != EVENT_WAITING || may_skip(node, event) ||
+                                                          awaits_step(node, seq) || has_claimed(node, seq)),
                     "G2: the mark of relay %d has passed event %" PRId64, node->id, seq);
     }
     sim_require(node->session.step || node->timer.step || node->unlock.step, "relay %d is stuck", node->id);

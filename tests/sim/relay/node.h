@@ -2,6 +2,7 @@
 // takes several steps (sample, claim, commit, answer), and other transactions and faults come in between.
 #pragma once
 #include "relay/relay.h"
+#include "tests/sim/relay/outbox.h"
 
 enum { NODE_BATCH_SIZE = 6 }; // small, so that batches are often full
 
@@ -25,6 +26,7 @@ struct node {
 
     // Set by faults.
     bool sweeps_are_slow;
+    int64_t entries_per_seq;                   // that a claim reads while sweeps are slow
     uint64_t commit_delay_ms, answer_delay_ms; // of the next transaction that has claimed events
     bool loses_answer;                         // of the same
     uint64_t disk_full_until_ms, deaf_until_ms;
@@ -40,6 +42,7 @@ struct node {
         size_t suspect_count;
         int64_t claimed[NODE_BATCH_SIZE];
         int claimed_count;
+        bool left_to_steps[OUTBOX_EVENTS + 1]; // by seq: events that wait below the base
         bool counted, poisoned;
         const struct error *error;
         struct relay_pass pass;

@@ -6,7 +6,10 @@
 static struct low_water water;
 
 static int64_t top_at(uint64_t now_ms) {
-    return low_water_begin_pass(&water, 60000, now_ms)->top;
+    return low_water_begin_pass(&water, now_ms).window.top;
+}
+static bool samples_at(uint64_t now_ms) {
+    return low_water_begin_pass(&water, now_ms).sample;
 }
 static void water_claim(struct low_water_claim claim, const char *snapshot, uint64_t now_ms) {
     top_at(now_ms);
@@ -20,24 +23,24 @@ static void water_sample(int64_t seq, uint64_t xid, uint64_t now_ms) {
     low_water_on_sample(&water, &(struct low_water_sample){.seq = seq, .xid = xid}, now_ms);
 }
 static void water_needed(void) {
-    low_water_init(&water);
+    low_water_init(&water, 60000);
     water_pass(9, "100:100:", 10000);
     ck_assert(water.needed);
 }
 
 START_TEST(no_mark_while_claims_are_cheap) {
-    low_water_init(&water);
-    ck_assert(!low_water_wants_sample(&water, 1000000));
+    low_water_init(&water, 60000);
+    ck_assert(!samples_at(1000000));
     water_pass(1.9, "100:100:", 10000);
     ck_assert_int_eq(top_at(10001), 0);
-    ck_assert(!low_water_wants_sample(&water, 1000000));
+    ck_assert(!samples_at(1000000));
 }
 END_TEST
 
 START_TEST(a_backlog_has_a_window_until_it_ends) {
-    low_water_init(&water);
+    low_water_init(&water, 60000);
     water_claim((struct low_water_claim){.full = true, .highest = 200}, "100:100:", 10000);
-    ck_assert(low_water_wants_sample(&water, 10001));
+    ck_assert(samples_at(10001));
     water_sample(500, 101, 10001);
     water_claim((struct low_water_claim){.full = true, .highest = 400}, "102:102:", 10002);
     ck_assert_int_eq(top_at(10003), 400);
@@ -135,9 +138,9 @@ END_TEST
 
 START_TEST(samples_are_few_and_bounded) {
     water_needed();
-    ck_assert(low_water_wants_sample(&water, 10200));
+    ck_assert(samples_at(10200));
     water_sample(1, 1000, 10200);
-    ck_assert(!low_water_wants_sample(&water, 10399));
+    ck_assert(!samples_at(10399));
     for (int i = 1; i < 100000; i++) { // the oldest and the newest are kept
         water_sample(i + 1, 1000 + (uint64_t)i, 10200 + 200 * (uint64_t)i);
     }

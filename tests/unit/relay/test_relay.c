@@ -43,7 +43,7 @@ static void keep_conditions(const struct relay_conditions *conditions) {
     keep_keys(fake.skip, conditions->skip, conditions->skip_count);
     keep_keys(fake.aside, conditions->aside, conditions->aside_count);
 }
-static void fake_pass(void *arg, const struct low_water_window *window, bool sample, bool probe_first,
+static void fake_pass(void *arg, const struct low_water_plan *plan, bool probe_first,
                       const struct relay_conditions *conditions) {
     keep_conditions(conditions);
     fake.probe_first = probe_first;
@@ -603,7 +603,7 @@ START_TEST(once_ends_when_drained) {
     start(true);
     pass_ends(200, NULL);
     ck_assert(!fake.drained);
-    relay.water.window.top = 200; // a pass with a window may have left events below it
+    relay.water.sweeping = false; // a pass with a window may have left events below it
     pass_ends(0, NULL);
     ck_assert(!fake.drained);
     pass_ends(0, NULL);

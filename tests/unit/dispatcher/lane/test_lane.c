@@ -51,6 +51,9 @@ struct world {
     unsigned host_wait_ms;
     struct store_item others; // leases of another process; count 0: none
     int looks, cuts;          // at leases, of leases
+    bool looks_time_out;
+    int finds;        // of held jobs
+    unsigned find_ms; // that each takes
 };
 
 static void take_round(struct world *world, const struct job_round *round) {
@@ -119,14 +122,19 @@ static uint64_t settle(struct world *world) {
             return next_ms;
         }
         world->looks += operation == STORE_COUNT_LEASES;
-        reply(world, (struct store_answer){.operation = operation,
-                                           .dispatchers = 1,
-                                           .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
-                                           .changes = &one,
-                                           .change_count = world->reload,
-                                           .items = &world->others,
-                                           .item_count = operation == STORE_COUNT_LEASES && world->others.count > 0,
-                                           .next_due_ms = -1});
+        world->finds += operation == STORE_FIND_HELD;
+        now_ms += operation == STORE_FIND_HELD ? world->find_ms : 0;
+        static const struct error timeout = {.code = ERROR_SQL, .sqlstate = "57014"};
+        reply(world,
+              (struct store_answer){.operation = operation,
+                                    .error = operation == STORE_COUNT_LEASES && world->looks_time_out ? &timeout : NULL,
+                                    .dispatchers = 1,
+                                    .shards = operation == STORE_TAKE_SHARDS ? world->shards : 0,
+                                    .changes = &one,
+                                    .change_count = world->reload,
+                                    .items = &world->others,
+                                    .item_count = operation == STORE_COUNT_LEASES && world->others.count > 0,
+                                    .next_due_ms = -1});
     }
 }
 
@@ -580,6 +588,29 @@ START_TEST(a_job_whose_request_is_on_its_way_is_not_sent_again) {
 }
 END_TEST
 
+START_TEST(leases_that_cannot_be_counted_are_waited_out) {
+    struct world *world = open_world();
+    world->looks_time_out = true;
+    uint64_t began_ms = now_ms;
+    wait_round(world);
+    ck_assert_uint_ge(now_ms, began_ms + 1000); // the sink's deadline
+    ck_assert_int_eq(world->slots, 4);
+    close_world(world);
+}
+END_TEST
+
+START_TEST(a_slow_safety_net_runs_less_often) {
+    struct world *world = open_world();
+    world->find_ms = 1000;
+    for (uint64_t end_ms = now_ms + 39000; now_ms < end_ms;) {
+        wait_round(world);
+        answer(world, 0, 0, 0);
+    }
+    ck_assert_int_eq(world->finds, 2);
+    close_world(world);
+}
+END_TEST
+
 void add_lane_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lane", 30);
     tcase_add_test(tcase, slots_are_never_exceeded);
@@ -592,6 +623,8 @@ void add_lane_tests(Suite *suite) {
     tcase_add_test(tcase, a_claim_on_a_silent_session_is_given_back);
     tcase_add_test(tcase, a_claim_that_is_answered_late_is_given_back);
     tcase_add_test(tcase, retries_are_spread);
+    tcase_add_test(tcase, leases_that_cannot_be_counted_are_waited_out);
+    tcase_add_test(tcase, a_slow_safety_net_runs_less_often);
     tcase_add_test(tcase, endpoints_are_probed_apart);
     tcase_add_test(tcase, a_process_without_a_session_is_gone_after_a_while);
     tcase_add_test(tcase, no_slot_is_held_while_a_name_is_looked_up_again);

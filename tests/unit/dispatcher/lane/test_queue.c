@@ -6,6 +6,7 @@
 #include <string.h>
 
 static int prepared, forgotten;
+static const struct sweep_walk cheap = {.newest = 1000};
 
 static bool prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     prepared++;
@@ -208,7 +209,7 @@ START_TEST(a_failing_endpoint_is_probed_and_returns_slowly) {
         ck_assert_int_eq(slots(&table, now), 1);
         struct subscription_version *probe = queue_take_slot(queue_find(&table, 1), 5, now);
         queue_claim_found(queue_find(&table, 1), 1);
-        queue_claim_answered(queue_find(&table, 1), now, now);
+        queue_claim_answered(queue_find(&table, 1), &cheap, now, now);
         ck_assert_int_eq(slots(&table, now), 0); // while it runs there is no other
         queue_learn(queue_find(&table, 1), &refused, now, 0.5);
         queue_return_slot(queue_find(&table, 1), probe, 5, now, now);
@@ -225,7 +226,7 @@ START_TEST(a_failing_endpoint_is_probed_and_returns_slowly) {
         int count = slots(&table, now + ms);
         struct queue *queue = queue_find(&table, 1);
         queue->found = queue->accepted = count;
-        queue_claim_answered(queue, now + ms, now + ms);
+        queue_claim_answered(queue, &cheap, now + ms, now + ms);
         ends(&table, count, &delivered, now + ms);
         sent[ms / 1000] += count;
     }
@@ -387,7 +388,7 @@ START_TEST(an_ordered_claim_sees_the_jobs_in_flight) {
         struct queue *queue = queue_find(&table, 1);
         ck_assert_int_gt(slots(&table, 1000), 0);
         queue_claim_found(queue, 10);
-        queue_claim_answered(queue, 1000, 1000);
+        queue_claim_answered(queue, &cheap, 1000, 1000);
         ck_assert_int_gt(slots(&table, 1001), 0);
         ck_assert_int_eq(queue->claim.lowest, ordered ? 1 : 11);
         queue_table_close(&table);
@@ -404,14 +405,53 @@ START_TEST(a_job_that_was_left_gets_a_general_claim) {
     ck_assert(queue_claim(queue, 2, 0, INT64_MAX).simple);
     queue_claim_left(queue, 5);
     queue_claim_found(queue, 6);
-    queue_claim_answered(queue, 1000, 1000);
+    queue_claim_answered(queue, &cheap, 1000, 1000);
     ck_assert(queue->may_have_jobs);
     ck_assert_int_eq(queue->claim_from, 5);
     for (int i = 0; i < 20; i++) {
         ck_assert(!queue_claim(queue, 2, 5, INT64_MAX).simple);
-        queue_claim_answered(queue, 1000, 1000);
+        queue_claim_answered(queue, &cheap, 1000, 1000);
     }
     ck_assert(queue_claim(queue, 2, 5, INT64_MAX).simple);
+    queue_table_close(&table);
+}
+END_TEST
+
+static struct job_claim claim_and_answer(struct queue_table *table, int64_t entries, uint64_t now_ms) {
+    struct job_claim claim;
+    ck_assert_uint_eq(queue_table_choose(table, UINT64_MAX, 1000, 1000, now_ms, &claim, 1), 1);
+    queue_claim_answered(table->by_id, &(struct sweep_walk){entries, 1000}, now_ms, now_ms);
+    return claim;
+}
+
+START_TEST(jobs_below_the_base_are_claimed_in_steps_without_a_pause) {
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    add(&table, 1, "active", "{}");
+    ck_assert_int_eq(claim_and_answer(&table, SWEEP_ENTRIES + 1, 1000).lowest, 0);
+    queue_wake(table.by_id, 0);
+    for (int64_t next = 0; next <= 1000;) {
+        struct job_claim step = claim_and_answer(&table, SWEEP_ENTRIES, 1000);
+        ck_assert_int_eq(step.lowest, next);
+        next = step.highest + 1;
+        ck_assert_int_eq(claim_and_answer(&table, 0, 1000).lowest, 1001);
+    }
+    ck_assert(!queue_table_has_work(&table, UINT64_MAX, 1000));
+    queue_table_close(&table);
+}
+END_TEST
+
+START_TEST(an_ordered_claim_takes_no_steps) {
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    struct subscription_change row = change(1, "active", "{}");
+    row.ordered = true;
+    queue_table_apply(&table, &row, 1000);
+    ck_assert_int_eq(claim_and_answer(&table, SWEEP_ENTRIES + 1, 1000).lowest, 0);
+    queue_wake(table.by_id, 0);
+    struct job_claim claim = claim_and_answer(&table, 0, 100000);
+    ck_assert(claim.lowest == 1 && claim.highest == INT64_MAX);
+    ck_assert(!queue_table_has_work(&table, UINT64_MAX, 100000));
     queue_table_close(&table);
 }
 END_TEST
@@ -420,6 +460,8 @@ void add_queue_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "queue", 10);
     tcase_add_test(tcase, an_ordered_claim_sees_the_jobs_in_flight);
     tcase_add_test(tcase, a_job_that_was_left_gets_a_general_claim);
+    tcase_add_test(tcase, jobs_below_the_base_are_claimed_in_steps_without_a_pause);
+    tcase_add_test(tcase, an_ordered_claim_takes_no_steps);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);

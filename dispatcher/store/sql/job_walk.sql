@@ -1,0 +1,3 @@
+-- Runs before and after a claim or an append, to measure it (common/db/sweep.h).
+-- Parameters: none. Rows: 1: a running count of the index entries that were read, and the highest seq assigned so far. Locks: none.
+select pg_stat_get_xact_tuples_returned(to_regclass('rowbell.jobs_pkey')), s.last_value from rowbell.events_seq_seq s;
