@@ -22,8 +22,8 @@ enum {
     LOCK_MS = 10000,
     STEP_MS = 25000, // statement_timeout; unlike the deadline, it keeps the session
     STEP_DEADLINE_MS = 30000,
-    SURVEY_REST = 20, // a slow survey is followed by a pause this many times as long
-    SURVEY_REST_MOST_MS = 60000,
+    REST_FACTOR = 20,       // the pause after a chore that rests, as a multiple of its slowest step,
+    REST_MOST_PERIODS = 12, // but at most this many of its periods
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a stalled process loses the lock
     FAILING_MAX_MS = 5 * 24 * 3600 * 1000,
@@ -63,21 +63,22 @@ static const struct chore {
     unsigned every_ms;
     enum stepping stepping;
     int step_rows;
+    bool rests; // it is slow with many subscriptions, or while an old snapshot keeps deleted rows in the indexes
 } chores[CHORES] = {
     [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0},
-    [SURVEY] = {"surveyed", &sql_survey, 5000, ONE_STEP, 0},
+    [SURVEY] = {"surveyed", &sql_survey, 5000, ONE_STEP, 0, true},
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000},
     [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000},
-    [SAMPLE_HISTORY] = {"history_sampled", &sql_sample_history, 60000, ONE_STEP, 0},
-    [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0},
-    [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, SCAN_FROM_START, 0},
-    [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000},
-    [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000},
+    [SAMPLE_HISTORY] = {"history_sampled", &sql_sample_history, 60000, ONE_STEP, 0, true},
+    [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0, true},
+    [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, SCAN_FROM_START, 0, true},
+    [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000, true},
+    [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000, true},
     [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0},
     [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0},
     [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0},
     [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0},
-    [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0},
+    [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0, true},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0},
 };
 
@@ -89,6 +90,7 @@ struct housekeeper {
         long age_ms; // the statement's first parameter; 0 if it takes no age
         uint64_t due_ms;
         int64_t rows;          // handled in this run
+        uint64_t slowest_ms;   // step of this run
         char *after;           // progress of a scan; NULL at its start
         bool success_recorded; // in rowbell.housekeeping
     } states[CHORES];
@@ -135,11 +137,15 @@ static void record_result(struct housekeeper *housekeeper, const char *failure) 
 
 // Ends a run of a chore and schedules the next one.
 static void end_run(struct housekeeper *housekeeper, enum chore_id id) {
-    housekeeper->states[id].due_ms = clock_ms() + chores[id].every_ms;
-    if (housekeeper->states[id].rows > 0) {
-        log_info(chores[id].name, LOG_INT("count", housekeeper->states[id].rows));
+    struct chore_state *state = &housekeeper->states[id];
+    uint64_t every_ms = chores[id].every_ms;
+    uint64_t rest_ms = chores[id].rests ? MIN(state->slowest_ms * REST_FACTOR, every_ms * REST_MOST_PERIODS) : 0;
+    state->due_ms = clock_ms() + MAX(every_ms, rest_ms);
+    if (state->rows > 0) {
+        log_info(chores[id].name, LOG_INT("count", state->rows));
     }
-    housekeeper->states[id].rows = 0;
+    state->rows = 0;
+    state->slowest_ms = 0;
 }
 
 static bool is_scan(const struct chore *chore) {
@@ -164,18 +170,6 @@ static bool note_progress(const struct chore *chore, struct chore_state *state, 
     return more;
 }
 
-// A survey is slow with many subscriptions, or while an old snapshot keeps delivered jobs in the indexes.
-static void end_survey(struct housekeeper *housekeeper, const struct db_reply *reply) {
-    if (reply) {
-        survey_export(reply->results[0]);
-    } else {
-        survey_withdraw();
-    }
-    uint64_t took_ms = clock_ms() - housekeeper->step_began_ms;
-    uint64_t rest_ms = MIN(took_ms * SURVEY_REST, SURVEY_REST_MOST_MS);
-    housekeeper->states[SURVEY].due_ms = clock_ms() + MAX(rest_ms, chores[SURVEY].every_ms);
-}
-
 static void step_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct housekeeper *housekeeper = arg;
     enum chore_id id = housekeeper->running;
@@ -186,9 +180,14 @@ static void step_done(void *arg, const struct db_reply *reply, const struct erro
     } else if (failed) {
         log_warn("housekeeping_failed", LOG_TEXT("chore", chores[id].name), LOG_TEXT("error", error->text));
     }
-    if (id == SURVEY) {
-        end_survey(housekeeper, reply);
-    } else if (!more) {
+    if (id == SURVEY && reply) {
+        survey_export(reply->results[0]);
+    } else if (id == SURVEY) {
+        survey_withdraw();
+    }
+    uint64_t took_ms = clock_ms() - housekeeper->step_began_ms;
+    housekeeper->states[id].slowest_ms = MAX(housekeeper->states[id].slowest_ms, took_ms);
+    if (!more) {
         end_run(housekeeper, id);
     }
     if (housekeeper->closing) {

@@ -1,5 +1,4 @@
 #include "common/db/db_array.h"
-#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -19,26 +18,12 @@ void db_array_int(struct buffer *array, int64_t value) {
     buffer_int(array, value);
 }
 
-void db_array_number(struct buffer *array, double value) {
-    if (!(value >= 0)) {
-        db_array_null(array);
-        return;
-    }
-    separate(array);
-    int64_t thousandths = llround(value * 1000);
-    buffer_int(array, thousandths / 1000);
-    buffer_append(array,
-                  (const char[]){'.', (char)('0' + thousandths / 100 % 10), (char)('0' + thousandths / 10 % 10),
-                                 (char)('0' + thousandths % 10)},
-                  4);
-}
-
 void db_array_text(struct buffer *array, const char *text) {
+    separate(array);
     if (!text) {
-        db_array_null(array);
+        buffer_text(array, "NULL");
         return;
     }
-    separate(array);
     buffer_char(array, '"');
     for (;;) {
         size_t plain = strcspn(text, "\"\\");
@@ -51,11 +36,6 @@ void db_array_text(struct buffer *array, const char *text) {
         buffer_char(array, *text++);
     }
     buffer_char(array, '"');
-}
-
-void db_array_null(struct buffer *array) {
-    separate(array);
-    buffer_text(array, "NULL");
 }
 
 const char *db_array_end(struct buffer *array) {

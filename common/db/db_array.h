@@ -9,10 +9,8 @@
 
 void db_array_begin(struct buffer *array); // clears the buffer
 void db_array_int(struct buffer *array, int64_t value);
-void db_array_number(struct buffer *array, double value);   // below zero: NULL, as in a sink's timings
 void db_array_text(struct buffer *array, const char *text); // NULL pointer: NULL
-void db_array_null(struct buffer *array);
-const char *db_array_end(struct buffer *array); // view
+const char *db_array_end(struct buffer *array);             // view
 
 // Calls each for every element of an int array in text form, "{1,2,3}".
 void db_array_each_int(const char *text, void (*each)(void *arg, int value), void *arg);

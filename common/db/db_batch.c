@@ -1,5 +1,6 @@
 #include "common/db/db_batch.h"
 #include "common/base/memory.h"
+#include "common/db/db_column.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -15,22 +16,32 @@ struct db_batch *db_batch_begin(struct db_conn *conn) {
     return batch;
 }
 
-void db_batch_add(struct db_batch *batch, const struct db_statement *statement, int value_count,
-                  const char *const *values) {
+void db_batch_add_columns(struct db_batch *batch, const struct db_statement *statement, int column_count,
+                          const struct db_column *columns, int value_count, const char *const *values) {
+    int count = column_count + value_count;
     batch->steps = memory_resize(batch->steps, (size_t)batch->step_count + 1, sizeof *batch->steps);
     batch->steps[batch->step_count++] =
-        (struct db_batch_step){.statement = statement, .first_value = batch->value_count, .value_count = value_count};
-    if (value_count == 0) {
+        (struct db_batch_step){.statement = statement, .first_value = batch->value_count, .value_count = count};
+    if (count == 0) {
         return;
     }
-    size_t count = batch->value_count + (size_t)value_count;
-    batch->value_offsets = memory_resize(batch->value_offsets, count, sizeof *batch->value_offsets);
+    batch->places = memory_resize(batch->places, batch->value_count + (size_t)count, sizeof *batch->places);
+    for (int i = 0; i < column_count; i++) {
+        const struct buffer *bytes = &columns[i].buffer;
+        batch->places[batch->value_count++] = (struct db_batch_place){batch->values.length, (int)bytes->length};
+        buffer_append(&batch->values, bytes->bytes, bytes->length);
+    }
     for (int i = 0; i < value_count; i++) {
-        batch->value_offsets[batch->value_count++] = values[i] ? batch->values.length : NO_VALUE;
+        batch->places[batch->value_count++] = (struct db_batch_place){values[i] ? batch->values.length : NO_VALUE, 0};
         if (values[i]) {
             buffer_append(&batch->values, values[i], strlen(values[i]) + 1);
         }
     }
+}
+
+void db_batch_add(struct db_batch *batch, const struct db_statement *statement, int value_count,
+                  const char *const *values) {
+    db_batch_add_columns(batch, statement, 0, NULL, value_count, values);
 }
 
 // ---- writing
@@ -74,17 +85,23 @@ static bool prepares_write(struct db_batch *batch, PGconn *pg, struct db_prepare
     return !batch->preparing || PQpipelineSync(pg);
 }
 
-static bool step_write(const struct db_batch *batch, const struct db_batch_step *step, PGconn *pg, bool prepared,
-                       const char **values) {
-    for (int i = 0; i < step->value_count; i++) {
-        size_t offset = batch->value_offsets[step->first_value + (size_t)i];
-        values[i] = offset == NO_VALUE ? NULL : batch->values.bytes + offset;
+static bool step_write(const struct db_batch *batch, const struct db_batch_step *step, PGconn *pg, bool prepared) {
+    int count = step->value_count;
+    const char **values = memory_alloc((size_t)(count + 1) * sizeof *values);
+    int *lengths = memory_alloc((size_t)(2 * count + 1) * sizeof *lengths), *formats = lengths + count;
+    for (int i = 0; i < count; i++) {
+        const struct db_batch_place *place = &batch->places[step->first_value + (size_t)i];
+        values[i] = place->offset == NO_VALUE ? NULL : batch->values.bytes + place->offset;
+        lengths[i] = place->binary_length;
+        formats[i] = place->binary_length > 0;
     }
     const struct db_statement *statement = step->statement;
-    if (prepared && statement->name) {
-        return PQsendQueryPrepared(pg, statement->name, step->value_count, values, NULL, NULL, 0);
-    }
-    return PQsendQueryParams(pg, statement->sql, step->value_count, NULL, values, NULL, NULL, 0);
+    bool written = prepared && statement->name
+                       ? PQsendQueryPrepared(pg, statement->name, count, values, lengths, formats, 0)
+                       : PQsendQueryParams(pg, statement->sql, count, NULL, values, lengths, formats, 0);
+    free(values);
+    free(lengths);
+    return written;
 }
 
 bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *prepared, const char *settings_sql) {
@@ -97,16 +114,10 @@ bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *
     if (batch->settings_awaited && !PQsendQueryParams(pg, settings_sql, 0, NULL, NULL, NULL, NULL, 0)) {
         return false;
     }
-    int most = 1;
-    for (int i = 0; i < batch->step_count; i++) {
-        most = batch->steps[i].value_count > most ? batch->steps[i].value_count : most;
-    }
-    const char **values = memory_alloc((size_t)most * sizeof *values);
     bool written = true;
     for (int i = 0; written && i < batch->step_count; i++) {
-        written = step_write(batch, &batch->steps[i], pg, !settings_sql, values);
+        written = step_write(batch, &batch->steps[i], pg, !settings_sql);
     }
-    free(values);
     return written && PQpipelineSync(pg);
 }
 
@@ -114,8 +125,8 @@ bool db_batch_write(struct db_batch *batch, PGconn *pg, struct db_prepared_set *
 
 void db_batch_free_values(struct db_batch *batch) {
     buffer_free(&batch->values);
-    free(batch->value_offsets);
-    batch->value_offsets = NULL;
+    free(batch->places);
+    batch->places = NULL;
 }
 
 void db_batch_free(struct db_batch *batch) {

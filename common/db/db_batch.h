@@ -24,8 +24,13 @@ struct db_prepared_set {
 
 struct db_batch_step {
     const struct db_statement *statement; // of an internal batch: dangling once written
-    size_t first_value;                   // in value_offsets
+    size_t first_value;                   // in places
     int value_count;
+};
+
+struct db_batch_place {
+    size_t offset;     // into values
+    int binary_length; // 0 for text
 };
 
 struct db_batch {
@@ -37,7 +42,7 @@ struct db_batch {
     // The statements to send; the values are freed once written.
     struct db_batch_step *steps;
     int step_count;
-    size_t *value_offsets; // into values
+    struct db_batch_place *places;
     size_t value_count;
     struct buffer values;
     // The expected results.

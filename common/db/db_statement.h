@@ -6,6 +6,7 @@
 
 struct db_conn;
 struct db_batch;
+struct db_column;
 
 // A statement of a sql/*.sql file. Prepared at its first use on a connection. Static storage.
 struct db_statement {
@@ -36,3 +37,6 @@ const char *db_format_int(char text[static 24], int64_t value);
 struct db_batch *db_batch_begin(struct db_conn *conn);
 void db_batch_add(struct db_batch *batch, const struct db_statement *statement, int value_count,
                   const char *const *values);
+// The same for a statement whose first parameters are columns. The values follow them.
+void db_batch_add_columns(struct db_batch *batch, const struct db_statement *statement, int column_count,
+                          const struct db_column *columns, int value_count, const char *const *values);

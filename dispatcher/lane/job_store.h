@@ -27,7 +27,7 @@ enum store_operation {
     STORE_RELEASE_SHARDS, // shards -> shards that were released
     STORE_COUNT_LEASES,   // ids -> ids with count, owner, present: running leases of other processes
     STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
-    STORE_PROMOTE,        // due_from -> ids whose due retries are ready now, more, next_due_ms, due_from
+    STORE_PROMOTE,        // due -> ids whose due retries are ready now, more, next_due_ms, due_from
     STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after
     STORE_HOLD_RETRIES,   // the same
     STORE_FIND_HELD,      // -> ids of active subscriptions that have held jobs
@@ -81,7 +81,6 @@ struct job_claim {
     unsigned lease_ms;
     bool ordered;
     bool simple;             // the store may leave retries and large events, which makes the claim cheaper
-    bool measured;           // the result must have a walk
     int64_t lowest, highest; // seqs
 };
 
@@ -112,7 +111,6 @@ struct job_round_result {
     const struct job_ref *renewed;
     const struct claimed_job *claimed;
     size_t ended_count, renewed_count, claimed_count;
-    struct sweep_walk walk; // of the whole round
 };
 
 struct subscription_change {
@@ -134,7 +132,8 @@ struct store_request {
     uint64_t shards;
     const struct store_item *items;
     size_t item_count;
-    int64_t due_from; // from the previous answer
+    struct sweep_range due; // due times, in milliseconds since 1970
+    bool measured;          // a promotion or a round whose answer must have a walk
     struct job_round round;
 };
 
@@ -149,7 +148,8 @@ struct store_answer {
     size_t item_count, change_count;
     bool more;           // the statement reached its limit of rows
     int64_t next_due_ms; // until the next retry is due; -1 if none waits
-    int64_t due_from;    // where the next promotion continues; 0 is the start
+    int64_t due_from;    // where the next promotion continues
+    struct sweep_walk walk;
     struct job_round_result round;
 };
 

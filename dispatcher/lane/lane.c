@@ -49,7 +49,7 @@ static const struct {
     [STORE_RELEASE_SHARDS] = {.succeeded = ownership_changed},
     [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, ownership_not_counted},
     [STORE_CUT_LEASES] = {0},
-    [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, NULL},
+    [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, waiting_not_promoted},
     [STORE_HOLD_READY] = {SURVEY_MS, waiting_hold_ready, waiting_held, NULL, true},
     [STORE_HOLD_RETRIES] = {SURVEY_MS, waiting_hold_retries, waiting_held, NULL, true},
     [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL, true},
@@ -104,6 +104,7 @@ void lane_on_up(struct lane *lane) {
         lane->operations[i].due_ms = lane->operations[i].succeeded_ms = 0;
     }
     lane->may_have_due_retries = true;
+    lane->promotion.from_base_ms = 0;
     memset(lane->absences, 0, sizeof lane->absences);
 }
 
@@ -118,6 +119,7 @@ void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t n
     begin_input(lane, now_ms);
     queue_table_wake(&lane->queues, shards, lowest);
     if (shards == ALL_SHARDS) { // the operator has requeued or retried jobs, and wants to see them tried
+        lane->promotion.from_base_ms = 0;
         lane_schedule(lane, STORE_PROMOTE, 0);
         QUEUE_FOREACH (&lane->queues, queue) {
             health_probe_now(&queue->health, now_ms);

@@ -58,6 +58,14 @@ struct round {
     struct backoff backoff;
 };
 
+// Where the search for due retries starts. Its positions are due times, in milliseconds since 1970.
+struct promotion {
+    struct sweep sweep;
+    int64_t from;
+    uint64_t from_base_ms; // from then on, the next request starts from the base
+    bool measured;         // the request in flight
+};
+
 struct lane {
     struct lane_options options;
     enum lane_state state;
@@ -68,7 +76,7 @@ struct lane {
     struct round round;
     struct quarantine quarantine;
     struct absence absences[MOST_ABSENCES];
-    int64_t due_from; // see store_answer
+    struct promotion promotion;
     bool may_have_due_retries;
     struct buffer items; // of the request that is being built
 
@@ -131,7 +139,7 @@ operation_done ownership_surveyed, ownership_changed, ownership_taken, ownership
     ownership_not_counted;
 // waiting.c
 operation_start waiting_promote, waiting_hold_ready, waiting_hold_retries, waiting_find, waiting_release;
-operation_done waiting_promoted, waiting_held, waiting_found, waiting_released;
+operation_done waiting_promoted, waiting_not_promoted, waiting_held, waiting_found, waiting_released;
 // round.c
 operation_start round_start;
 operation_done round_committed, round_failed;

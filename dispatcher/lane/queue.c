@@ -9,6 +9,8 @@ enum {
     FULL_CLAIM_MS = 200,        // between claims that start from the base
     FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
     FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
+    ORDERED_ENTRIES = 300000,   // more than a round's ordered claims read without delivered rows
+    ORDERED_REST = 4,           // the pause after such a claim, as a multiple of its duration
     SIMPLE_AFTER_CLAIMS = 20,   // so at most one claim in twenty leaves a retry to the next one
     IDLE_STALE_MS = 1000,       // the time of the last success is written only once a second
     FAILING_MS = 5000,          // a receiver that has failed for longer is probed first
@@ -235,7 +237,7 @@ static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_
     if (queue->version->subscription.ordered) {
         *sweep = (struct sweep){.base = sweep->base};
         queue_claim(queue, slots, full && sweep->base == 0 ? 0 : 1, INT64_MAX);
-        queue->claim.measured = queue->claim.lowest == 0;
+        queue->measured = queue->claim.lowest == 0;
         return queue->claim;
     }
     queue->claim_from = sweep_clamp(sweep, queue->claim_from);
@@ -244,7 +246,7 @@ static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_
     } else {
         queue_claim(queue, slots, full ? sweep->base : queue->claim_from, INT64_MAX);
     }
-    queue->claim.measured = sweep->stepping || queue->claim.lowest == sweep->base;
+    queue->measured = sweep->stepping || queue->claim.lowest == sweep->base;
     return queue->claim;
 }
 
@@ -280,6 +282,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                                       .simple = queue->simple_after == 0 && lowest < highest, // not for one suspect
                                       .lowest = lowest,
                                       .highest = highest};
+    queue->measured = false;
     queue->found = queue->accepted = 0;
     queue->highest_found = 0;
     queue->lowest_arrival = queue->lowest_left = INT64_MAX;
@@ -301,7 +304,7 @@ void queue_claim_left(struct queue *queue, int64_t event_seq) {
 // Decides where the next claims start.
 static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t took_ms, uint64_t now_ms) {
     struct sweep *sweep = &queue->sweep;
-    bool filled = queue->found >= queue->claim.slots, measured = queue->claim.measured;
+    bool filled = queue->found >= queue->claim.slots, measured = queue->measured;
     int64_t next = MIN(queue->found > 0 ? queue->highest_found + 1 : INT64_MAX, queue->lowest_left);
     if (measured && sweep->stepping) {
         sweep_end(sweep, walk, next, now_ms);
@@ -319,7 +322,17 @@ static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t
     queue->may_have_jobs = queue->may_have_jobs || filled || steps_follow;
 }
 
+// An ordered claim cannot skip delivered rows above its order mark. If it is slow, it leaves the session to others.
+static void rest_if_ordered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
+    if (queue->claim.ordered) {
+        queue_pause(queue, now_ms + ORDERED_REST * (now_ms - claimed_ms));
+    }
+}
+
 void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms) {
+    if (walk->entries > ORDERED_ENTRIES) {
+        rest_if_ordered(queue, claimed_ms, now_ms);
+    }
     move_on(queue, walk, now_ms - claimed_ms, now_ms);
     if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
         queue->simple_after--;
@@ -328,9 +341,12 @@ void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, ui
     health_sent(&queue->health, queue->accepted);
 }
 
-void queue_timed_out(struct queue *queue) {
-    sweep_timed_out(&queue->sweep);
-    queue->full_claim_ms = 0;
+void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
+    rest_if_ordered(queue, claimed_ms, now_ms);
+    if (queue->measured) {
+        sweep_timed_out(&queue->sweep);
+        queue->full_claim_ms = 0;
+    }
 }
 
 // ---- held jobs

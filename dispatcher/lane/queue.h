@@ -46,6 +46,7 @@ struct queue {
     bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
+    bool measured;          // it is a step, or starts from the base
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
@@ -108,7 +109,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
 void queue_claim_found(struct queue *queue, int64_t event_seq);
 void queue_claim_left(struct queue *queue, int64_t event_seq);
 void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms);
-void queue_timed_out(struct queue *queue); // a statement that walked over its delivered jobs ran out of time
+void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
 
 // A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.
 struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, uint64_t now_ms);

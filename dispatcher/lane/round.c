@@ -31,7 +31,7 @@ static size_t take_ends(struct lane *lane, const struct job_end **ret_ends) {
         job_move(&lane->jobs, job, JOB_CONFIRMING, lane->now_ms);
         ret_ends[count++] = &job->end;
     }
-    // Every process locks rows in key order, so two rounds cannot deadlock.
+    // job_finish.sql locks rows in this order. A round locks only jobs with its own tokens.
     qsort(ret_ends, count, sizeof *ret_ends, compare_ends);
     return count;
 }
@@ -103,7 +103,12 @@ void round_start(struct lane *lane) {
     lane->round.serial = (lane->round.serial + 2) % (1 << JOB_TOKEN_BITS);
     lane->round.token = round.token = (lane->options.store.owner << JOB_TOKEN_BITS) + lane->round.serial + alone;
     lane->round.began_ms = lane->now_ms;
-    lane_request(lane, (struct store_request){.operation = STORE_ROUND, .round = round});
+    bool measured = false;
+    for (size_t i = 0; i < round.claim_count; i++) {
+        measured =
+            measured || round.claims[i].ordered || queue_find(&lane->queues, round.claims[i].subscription_id)->measured;
+    }
+    lane_request(lane, (struct store_request){.operation = STORE_ROUND, .measured = measured, .round = round});
 }
 
 // ---- the answer
@@ -178,7 +183,7 @@ static void confirm_renewals(struct lane *lane, const struct job_round_result *r
     }
 }
 
-static void accept_claims(struct lane *lane, const struct job_round_result *result) {
+static void accept_claims(struct lane *lane, const struct job_round_result *result, const struct sweep_walk *walk) {
     for (size_t i = 0; i < result->claimed_count; i++) {
         const struct claimed_job *claimed = &result->claimed[i];
         struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
@@ -195,7 +200,7 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
     for (size_t i = 0; i < lane->round.claim_count; i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
-            queue_claim_answered(queue, &result->walk, lane->round.began_ms, lane->now_ms);
+            queue_claim_answered(queue, walk, lane->round.began_ms, lane->now_ms);
         }
     }
     lane->round.claim_count = 0;
@@ -209,7 +214,7 @@ void round_committed(struct lane *lane, const struct store_answer *answer) {
     confirm_ends(lane, &answer->round);
     confirm_returns(lane);
     confirm_renewals(lane, &answer->round);
-    accept_claims(lane, &answer->round);
+    accept_claims(lane, &answer->round, &answer->walk);
     if (lane_takes_work(lane)) {
         round_start(lane); // the database works on the next round while these jobs are sent
     }
@@ -235,8 +240,8 @@ void round_failed(struct lane *lane, const struct store_answer *answer) {
     job_move_all(&lane->jobs, JOB_RETURNING, JOB_UNSENT, lane->now_ms);
     for (size_t i = 0; i < lane->round.claim_count && db_error_is_timeout(error); i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
-        if (queue && lane->round.claims[i].measured) {
-            queue_timed_out(queue);
+        if (queue) {
+            queue_claim_timed_out(queue, lane->round.began_ms, lane->now_ms);
         }
     }
     lane->round.claim_count = 0;

@@ -1,6 +1,8 @@
 // The operations on jobs that may not be claimed now. Retries are promoted when they are due. Jobs of an inactive
 // subscription are held, and released when it is active again.
+#include "common/db/db_error.h"
 #include "dispatcher/lane/lane_state.h"
+#include <sys/param.h>
 
 // Rounds use the same session and wait for a step that is running. So steps are small, with pauses between them.
 enum {
@@ -8,11 +10,41 @@ enum {
     HOLD_FIRST_ROWS = 20, // in the first step of a scan, because thousands of subscriptions may be inactive
     HOLD_ROWS = 80,       // shared by the scans that continue
     STEP_PAUSE_MS = 5,
+    ENTRIES_PER_MS = 100,  // promotions from the base read this many finished retries on average
     RELEASE_PAUSE_MS = 40, // released jobs are sent at once
 };
 
 void waiting_promote(struct lane *lane) {
-    lane_request(lane, (struct store_request){.operation = STORE_PROMOTE, .due_from = lane->due_from});
+    struct promotion *promotion = &lane->promotion;
+    struct sweep *sweep = &promotion->sweep;
+    bool stepping = sweep_begin(sweep, lane->now_ms), from_base = lane->now_ms >= promotion->from_base_ms;
+    struct sweep_range rest = {from_base ? sweep->base : MAX(promotion->from, sweep->base), INT64_MAX};
+    promotion->measured = stepping || from_base;
+    lane_request(lane, (struct store_request){.operation = STORE_PROMOTE,
+                                              .due = stepping ? sweep->step : rest,
+                                              .measured = promotion->measured});
+}
+
+// Returns true if the next request should follow soon.
+static bool move_on(struct promotion *promotion, const struct store_answer *answer, uint64_t now_ms) {
+    struct sweep *sweep = &promotion->sweep;
+    if (promotion->measured) {
+        sweep_end(sweep, &answer->walk, answer->more ? answer->due_from : INT64_MAX, now_ms);
+    }
+    if (!sweep->stepping) {
+        promotion->from = answer->due_from;
+    }
+    if (!sweep->stepping && promotion->measured) {
+        promotion->from_base_ms =
+            now_ms + (answer->more ? POLL_MS : 0) + (uint64_t)MIN(answer->walk.entries, SWEEP_ENTRIES) / ENTRIES_PER_MS;
+    }
+    return answer->more || sweep->stepping || sweep_due_ms(sweep) == 0;
+}
+
+void waiting_not_promoted(struct lane *lane, const struct store_answer *answer) {
+    if (lane->promotion.measured && db_error_is_timeout(answer->error)) {
+        sweep_timed_out(&lane->promotion.sweep);
+    }
 }
 
 void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
@@ -22,10 +54,10 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
             queue->may_have_jobs = true; // a NOTIFY brings the lowest seq
         }
     }
-    lane->due_from = answer->due_from;
-    lane->may_have_due_retries = answer->item_count > 0 || answer->more;
+    bool more = move_on(&lane->promotion, answer, lane->now_ms);
+    lane->may_have_due_retries = answer->item_count > 0 || more;
     if (lane->may_have_due_retries) {
-        lane_schedule(lane, STORE_PROMOTE, answer->more ? STEP_PAUSE_MS : POLL_MS);
+        lane_schedule(lane, STORE_PROMOTE, more ? STEP_PAUSE_MS : POLL_MS);
     }
     if (answer->next_due_ms >= 0) {
         lane_schedule(lane, STORE_PROMOTE, (uint64_t)answer->next_due_ms);

@@ -25,6 +25,7 @@ enum {
 struct call {
     struct job_store_pg *store;
     enum store_operation operation;
+    bool measured;
     int64_t sent_us;
 };
 
@@ -85,7 +86,7 @@ static void add_id(void *rows, int id) {
 
 static void read_promoted(const PGresult *result, int row, struct store_answer *answer, struct buffer *rows) {
     answer->more = db_int(result, row, 0) >= STEP_ROWS;
-    answer->due_from = answer->more ? db_int64(result, row, 4) : 0;
+    answer->due_from = db_int64(result, row, 4);
     db_array_each_int(db_text(result, row, 1), add_id, rows);
     answer->item_count = rows->length / sizeof(struct store_item);
     if (db_text(result, row, 3)) {
@@ -95,14 +96,29 @@ static void read_promoted(const PGresult *result, int row, struct store_answer *
 
 // ---- operations
 
-// Four scalars, then arrays. The last five have one element for each item of the request.
-enum parameter { NONE, LOCK_OFFSET, OUR_OWNER, STEP, DUE_FROM, KINDS, SHARDS, IDS, VERSIONS, COUNTS, OWNERS, SEQS };
+// Five scalars, then arrays. The last five have one element for each item of the request.
+enum parameter {
+    NONE,
+    LOCK_OFFSET,
+    OUR_OWNER,
+    STEP,
+    DUE_FROM,
+    DUE_TO,
+    KINDS,
+    SHARDS,
+    IDS,
+    VERSIONS,
+    COUNTS,
+    OWNERS,
+    SEQS
+};
 
 static const struct operation_sql {
     bool on_jobs; // job_mode.sql runs first
     const struct db_statement *statement;
     enum parameter parameters[MOST_PARAMETERS];
     row_reader *read;
+    const struct db_statement *walk; // runs before and after the statement, if the request is measured
 } operation_table[STORE_OPERATIONS] = {
     [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change},
     [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey},
@@ -110,12 +126,12 @@ static const struct operation_sql {
     [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard},
     [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item},
     [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL},
-    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM}, read_promoted},
+    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM, DUE_TO}, read_promoted, &sql_job_promote_walk},
     [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item},
     [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item},
     [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item},
     [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item},
-    [STORE_ROUND] = {.on_jobs = true}, // round_pg.c
+    [STORE_ROUND] = {.on_jobs = true, .walk = &sql_job_walk}, // round_pg.c
 };
 
 static const char *write_parameter(struct buffer *text, enum parameter parameter, const struct job_store_pg *store,
@@ -123,7 +139,8 @@ static const char *write_parameter(struct buffer *text, enum parameter parameter
     const int64_t scalars[] = {[LOCK_OFFSET] = store->options.lock_offset,
                                [OUR_OWNER] = store->owner,
                                [STEP] = STEP_ROWS,
-                               [DUE_FROM] = request->due_from};
+                               [DUE_FROM] = request->due.lowest,
+                               [DUE_TO] = request->due.highest};
     if (parameter < KINDS) {
         buffer_int(text, scalars[parameter]);
         return buffer_cstr(text);
@@ -157,11 +174,14 @@ static void read_reply(const struct call *call, const struct db_reply *reply, st
         const PGresult *job_mode = reply->results[0];
         clock_watch_sample(store->options.clock, call->sent_us, db_int64(job_mode, 0, PQnfields(job_mode) - 1));
     }
+    if (call->measured) {
+        answer->walk = db_walk(reply->results[1], reply->results[reply->count - 1]);
+    }
     if (call->operation == STORE_ROUND) {
-        answer->round = round_pg_read(&store->round, reply->results + 1);
+        answer->round = round_pg_read(&store->round, reply->results + 1 + call->measured);
     }
     buffer_clear(&store->rows);
-    const PGresult *result = reply->results[reply->count - 1];
+    const PGresult *result = reply->results[reply->count - 1 - call->measured];
     for (int row = 0; sql->read && row < PQntuples(result); row++) {
         sql->read(result, row, answer, &store->rows);
     }
@@ -190,6 +210,9 @@ static void send_request(void *arg, const struct store_request *request) {
     if (sql->on_jobs) {
         db_batch_add(batch, &sql_job_mode, 0, NULL);
     }
+    if (request->measured) {
+        db_batch_add(batch, sql->walk, 0, NULL);
+    }
     if (request->operation == STORE_ROUND) {
         round_pg_write(&store->round, batch, &request->round, clock_ms());
     }
@@ -202,11 +225,17 @@ static void send_request(void *arg, const struct store_request *request) {
     if (sql->statement) {
         db_batch_add(batch, sql->statement, count, values);
     }
+    if (request->measured) {
+        db_batch_add(batch, sql->walk, 0, NULL);
+    }
     for (int i = 0; i < count; i++) {
         buffer_free(&texts[i]);
     }
     struct call *call = &store->calls[request->operation];
-    *call = (struct call){.store = store, .operation = request->operation, .sent_us = (int64_t)(clock_ns() / 1000)};
+    *call = (struct call){.store = store,
+                          .operation = request->operation,
+                          .measured = request->measured,
+                          .sent_us = (int64_t)(clock_ns() / 1000)};
     db_batch_send(batch, DEADLINE_MS, on_reply, call);
 }
 

@@ -1,5 +1,4 @@
 #include "dispatcher/store/round_pg.h"
-#include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include "dispatcher/sql.h"
 #include "dispatcher/store/event_id.h"
@@ -21,20 +20,30 @@ enum part {
     PARTS
 };
 
+// The types of the arrays that the statements take first. Some take only the beginning of a list.
+static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
+    DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_SMALLINT, DB_BIGINT, DB_REAL,     DB_REAL,
+    DB_REAL,    DB_REAL,   DB_REAL,   DB_SMALLINT, DB_TEXT,   DB_TEXT,     DB_TEXT,
+    DB_BIGINT,  DB_TEXT,   DB_TEXT,   DB_BIGINT,   DB_TEXT,   DB_SMALLINT, DB_TEXT};
+static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
+static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
+static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
+
 static const struct {
     const struct db_statement *statement;
-    int arrays; // its first parameters: one array for each column
+    const enum db_type *types;
+    int arrays;
 } part_table[PARTS] = {
-    [FINISH] = {&sql_job_finish, ROUND_PG_COLUMNS},
-    [FINISH_DELIVERED] = {&sql_job_finish_delivered, 13},
-    [UNBLOCK] = {&sql_job_unblock, 2},
-    [ALERT] = {&sql_job_poisoned, 3},
-    [RETURN] = {&sql_job_return, 3},
-    [RENEW] = {&sql_job_renew, 3},
-    [DISABLE] = {&sql_subscription_disable, 1},
-    [CLAIM] = {&sql_job_claim, 5},
-    [CLAIM_SIMPLE] = {&sql_job_claim_simple, 5},
-    [CLAIM_ORDERED] = {&sql_job_claim_ordered, 5},
+    [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
+    [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, 13},
+    [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
+    [ALERT] = {&sql_job_poisoned, poison_types, 3},
+    [RETURN] = {&sql_job_return, attempt_types, 3},
+    [RENEW] = {&sql_job_renew, attempt_types, 3},
+    [DISABLE] = {&sql_subscription_disable, attempt_types, 1},
+    [CLAIM] = {&sql_job_claim, claim_types, 5},
+    [CLAIM_SIMPLE] = {&sql_job_claim_simple, claim_types, 5},
+    [CLAIM_ORDERED] = {&sql_job_claim_ordered, claim_types, 5},
 };
 
 // ---- writing
@@ -42,38 +51,38 @@ static const struct {
 // Adds numbers to the columns from `column` on, and returns the next column.
 #define PUT(column, ...)                                                                                               \
     put(column, (const int64_t[]){__VA_ARGS__}, sizeof(const int64_t[]){__VA_ARGS__} / sizeof(int64_t))
-static struct buffer *put(struct buffer *column, const int64_t *numbers, size_t count) {
+static struct db_column *put(struct db_column *column, const int64_t *numbers, size_t count) {
     for (size_t i = 0; i < count; i++) {
-        db_array_int(column++, numbers[i]);
+        db_column_int(column++, numbers[i]);
     }
     return column;
 }
 
 static void put_attempt(struct round_pg *pg, enum part part, const struct job_end *end) {
     const struct attempt_outcome *outcome = &end->outcome;
-    struct buffer *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token, end->attempt,
-                                (int64_t)(pg->now_ms - end->started_ms));
-    db_array_number(column++, outcome->dns_ms);
-    db_array_number(column++, outcome->connect_ms);
-    db_array_number(column++, outcome->tls_ms);
-    db_array_number(column++, outcome->first_byte_ms);
-    db_array_number(column++, outcome->total_ms);
-    if (outcome->status > 0) {
-        db_array_int(column++, outcome->status);
+    struct db_column *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token,
+                                   end->attempt, (int64_t)(pg->now_ms - end->started_ms));
+    db_column_real(column++, outcome->dns_ms);
+    db_column_real(column++, outcome->connect_ms);
+    db_column_real(column++, outcome->tls_ms);
+    db_column_real(column++, outcome->first_byte_ms);
+    db_column_real(column++, outcome->total_ms);
+    if (outcome->status > 0 && outcome->status <= INT16_MAX) {
+        db_column_int(column++, outcome->status);
     } else {
-        db_array_null(column++);
+        db_column_null(column++);
     }
-    db_array_text(column++, outcome->peer);
-    db_array_text(column++, outcome->response_head);
+    db_column_text(column++, outcome->peer);
+    db_column_text(column++, outcome->response_head);
     if (part == FINISH) {
-        db_array_text(column++, end->fate == JOB_DELIVERED ? "delivered" : job_state_names[end->fate]);
-        db_array_int(column++, (int64_t)end->delay_ms);
-        db_array_text(column++, attempt_class_name(outcome->class));
-        db_array_text(column++, outcome->error);
-        db_array_int(column++, (int64_t)end->pause_ms);
-        db_array_text(column++, end->subject);
-        db_array_int(column++, end->uncounted);
-        db_array_text(column, outcome->code);
+        db_column_text(column++, end->fate == JOB_DELIVERED ? "delivered" : job_state_names[end->fate]);
+        db_column_int(column++, (int64_t)end->delay_ms);
+        db_column_text(column++, attempt_class_name(outcome->class));
+        db_column_text(column++, outcome->error);
+        db_column_int(column++, (int64_t)end->pause_ms);
+        db_column_text(column++, end->subject);
+        db_column_int(column++, end->uncounted);
+        db_column_text(column, outcome->code);
     }
 }
 
@@ -84,7 +93,7 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
         put_attempt(pg, part, end);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
-        db_array_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
+        db_column_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
     } else if (part == ALERT && end->fate == JOB_POISONED) {
         PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt);
     } else if (part == DISABLE && end->outcome.disable_subscription) {
@@ -123,12 +132,6 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
     }
 }
 
-static void put_walk(const struct round_pg *pg, struct db_batch *batch) {
-    if (pg->measured) {
-        db_batch_add(batch, &sql_job_walk, 0, NULL);
-    }
-}
-
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms);
@@ -138,31 +141,22 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
                                            [CLAIM_ORDERED] = {token, bytes, grace}};
     pg->sent = 0;
     pg->now_ms = now_ms;
-    pg->measured = false;
-    for (size_t i = 0; i < round->claim_count; i++) {
-        pg->measured = pg->measured || round->claims[i].measured;
-    }
-    put_walk(pg, batch);
     for (enum part part = FINISH; part < PARTS; part++) {
-        const char *values[ROUND_PG_COLUMNS];
-        int count = part_table[part].arrays;
-        for (int i = 0; i < count; i++) {
-            db_array_begin(&pg->columns[i]);
+        for (int i = 0; i < part_table[part].arrays; i++) {
+            db_column_begin(&pg->columns[i], part_table[part].types[i]);
         }
         put_rows(pg, part, round);
-        if (pg->columns[0].length == strlen("{")) {
+        if (pg->columns[0].count == 0) {
             continue;
         }
-        for (int i = 0; i < count; i++) {
-            values[i] = db_array_end(&pg->columns[i]);
+        int count = 0;
+        while (scalars[part][count]) {
+            count++;
         }
-        for (const char *const *scalar = scalars[part]; *scalar; scalar++) {
-            values[count++] = *scalar;
-        }
-        db_batch_add(batch, part_table[part].statement, count, values);
+        db_batch_add_columns(batch, part_table[part].statement, part_table[part].arrays, pg->columns, count,
+                             scalars[part]);
         pg->sent |= 1u << part;
     }
-    put_walk(pg, batch);
 }
 
 // ---- reading
@@ -252,7 +246,6 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     buffer_clear(&pg->renewed);
     buffer_clear(&pg->claimed);
     buffer_clear(&pg->texts);
-    const PGresult *before = pg->measured ? *results++ : NULL;
     for (enum part part = FINISH; part < PARTS; part++) {
         const PGresult *result = (pg->sent & 1u << part) ? *results++ : NULL;
         for (int row = 0; result && row < PQntuples(result); row++) {
@@ -270,13 +263,12 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
                                      .renewed = (const void *)pg->renewed.bytes,
                                      .renewed_count = pg->renewed.length / sizeof(struct job_ref),
                                      .claimed = claimed,
-                                     .claimed_count = pg->claimed.length / sizeof *claimed,
-                                     .walk = before ? db_walk(before, *results) : (struct sweep_walk){0}};
+                                     .claimed_count = pg->claimed.length / sizeof *claimed};
 }
 
 void round_pg_free(struct round_pg *pg) {
     for (int i = 0; i < ROUND_PG_COLUMNS; i++) {
-        buffer_free(&pg->columns[i]);
+        buffer_free(&pg->columns[i].buffer);
     }
     buffer_free(&pg->ended);
     buffer_free(&pg->renewed);

@@ -1,6 +1,7 @@
 // round_pg: a round as statements, and their rows as the round's result. It holds one round at a time.
 #pragma once
 #include "common/base/buffer.h"
+#include "common/db/db_column.h"
 #include "common/db/db_conn.h"
 #include "dispatcher/lane/job_store.h"
 
@@ -9,9 +10,8 @@ enum { ROUND_PG_COLUMNS = 21 }; // of job_finish.sql, the widest statement
 // Zeroed memory is a valid start. The buffers are reused from round to round.
 struct round_pg {
     unsigned sent; // a bit for each statement that the round in flight has
-    bool measured; // job_walk.sql runs before and after them
     uint64_t now_ms;
-    struct buffer columns[ROUND_PG_COLUMNS]; // array literals
+    struct db_column columns[ROUND_PG_COLUMNS];
     struct buffer ended, renewed, claimed, texts;
 };
 

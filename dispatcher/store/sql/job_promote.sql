@@ -1,13 +1,15 @@
 -- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may. Those of a subscription that is not
 -- active are held, so the next call does not read them again.
--- Parameters: $1 int the most to move, $2 bigint the due time to continue at, in microseconds since 1970 (0: the start).
+-- Parameters: $1 int the most to move, $2 bigint and $3 bigint the lowest and highest due time, in milliseconds since 1970.
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
--- next one is due (NULL: none waits), the last due time.
+-- next one is due (NULL: none waits), the due time to continue at.
 -- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with due as materialized (
   select k.ctid as at, k.run_at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
     from rowbell.jobs_waiting k
-   where k.state = 'waiting' and k.run_at between timestamptz 'epoch' + $2::bigint * interval '1 microsecond' and now()
+   where k.state = 'waiting' and k.run_at <= now()
+     and k.run_at >= timestamptz 'epoch' + least($2::bigint, 10000000000000) * interval '1 millisecond'   -- more would overflow
+     and k.run_at < timestamptz 'epoch' + (least($3::bigint, 10000000000000) + 1) * interval '1 millisecond'
    order by k.run_at
    limit $1::int
      for update of k skip locked
@@ -39,4 +41,4 @@ select (select count(*) from due),
          where k.state = 'waiting' and k.run_at > now()
          order by k.run_at
          limit 1),
-       (select (extract(epoch from max(d.run_at)) * 1000000)::bigint from due d);
+       (select floor(extract(epoch from case when count(*) = $1::int then max(d.run_at) else now() end) * 1000)::bigint from due d);

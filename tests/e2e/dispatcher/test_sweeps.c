@@ -1,4 +1,4 @@
-// The three queues while a snapshot holds vacuum back: no claim reads all finished rows, and work among them is found.
+// Each queue while a snapshot holds vacuum back: no claim reads all finished rows, and work among them is found.
 #include "tests/e2e/dispatcher/world.h"
 #include <stdio.h>
 
@@ -17,6 +17,9 @@ static const struct {
      "insert into rowbell.jobs select 2, seq", "delete from rowbell.jobs", NO_JOBS},
     {"rowbell-dispatcher", "sse", "rowbell-dispatcher-sse", "jobs", "jobs_pkey",
      "insert into rowbell.jobs select 1, seq", "delete from rowbell.jobs", NO_JOBS},
+    {"rowbell-dispatcher", "webhook", "rowbell-dispatcher", "jobs_waiting", "jobs_waiting_due",
+     "insert into rowbell.jobs_waiting select 2, seq, 'waiting', current_date - 1 + seq * interval '10 ms'",
+     "delete from rowbell.jobs_waiting", "select count(*) = 0 from rowbell.job_states"},
 };
 
 // Records how many index entries each claim has read.
@@ -84,7 +87,7 @@ START_TEST(work_is_found_after_a_first_claim_that_timed_out) { // G4, G5
 END_TEST
 
 void sweeps_tests(Suite *suite) {
-    tcase_add_loop_test(suite_case(suite, "sweeps", 600), no_claim_reads_all_finished_rows, 0, 3);
+    tcase_add_loop_test(suite_case(suite, "sweeps", 600), no_claim_reads_all_finished_rows, 0, 4);
     tcase_add_loop_test(suite_long_case(suite, "sweep_timeouts", 600), work_is_found_after_a_first_claim_that_timed_out,
                         1, 3);
 }

@@ -35,9 +35,9 @@ insert into rowbell.jobs select id, unit(6) + id from rowbell.subscriptions wher
 update rowbell.jobs set lease_until = now() + interval '1 d', lease_token = 2, attempts = 1
  where subscription_id = 2 and event_seq between unit(2) + 1 and unit(2) + 20;
 
--- A retry's due time is its seq, in microseconds.
+-- A retry's due time is its seq, in milliseconds.
 insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, subject)
-  select id, i, state, case when state = 'waiting' then timestamptz 'epoch' + i * interval '1 us' end, case id when 3 then 'posts/' || i end
+  select id, i, state, case when state = 'waiting' then timestamptz 'epoch' + i * interval '1 ms' end, case id when 3 then 'posts/' || i end
     from (values (5, 2, 3, 'waiting'), (4, 4, 4, 'waiting'), (6, 2, 2, 'held'), (6, 3, 3, 'poisoned'), (6, 4, 4, 'held'),
                  (3, 4, 4, 'poisoned'), (1, 5, 5, 'held')) v(id, first, last, state), units(first, last) i;
 -- Blocked jobs: 100 behind a poisoned job, and 20 that have lost their predecessor.

@@ -1,6 +1,7 @@
 #include "tests/sim/lane/database.h"
 #include "tests/sim/sim.h"
 #include <string.h>
+#include <sys/param.h>
 
 struct database database;
 
@@ -90,10 +91,10 @@ static void finish(const struct job_end *end, struct reply *reply) {
 static void claim_jobs(const struct job_claim *claim, int64_t token, struct reply *reply) {
     struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
     int slots = subscription->paused ? 0 : claim->slots;
-    reply->answer.round.walk.newest = SEQS - 1;
+    reply->answer.walk.newest = SEQS - 1;
     for (int64_t seq = claim->lowest; seq < SEQS && seq <= claim->highest && slots > 0; seq++) {
         struct row *row = &subscription->rows[seq];
-        reply->answer.round.walk.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
+        reply->answer.walk.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
         if (row->state != ROW_READY || is_leased(row)) {
             continue;
         }
@@ -203,7 +204,9 @@ static void visit_rows(const struct session *session, struct model_subscription 
     for (struct row *row = subscription->rows; row < subscription->rows + SEQS; row++) {
         int64_t owner = row->token >> JOB_TOKEN_BITS;
         bool releasable = row->state == ROW_HELD && !subscription->paused;
-        if (operation == STORE_PROMOTE && row->state == ROW_WAITING) {
+        bool in_range =
+            request->due.lowest <= (int64_t)row->run_at_ms && (int64_t)row->run_at_ms <= request->due.highest;
+        if (operation == STORE_PROMOTE && row->state == ROW_WAITING && in_range) {
             promote(subscription, row, reply);
         } else if (operation == STORE_COUNT_LEASES && named && is_leased(row) && owner != session->owner) {
             count_item(reply, id, owner);
@@ -254,6 +257,9 @@ void database_execute(struct session *session, const struct store_request *reque
         }
         break;
     default:
+        answer->due_from = (int64_t)sim_now();
+        int64_t span_ms = MIN(request->due.highest, answer->due_from) - request->due.lowest;
+        answer->walk = (struct sweep_walk){database.vacuum_is_held ? 20 * MAX(span_ms, 0) : 0, answer->due_from};
         for (int i = 0; i < SUBSCRIPTIONS; i++) {
             visit_rows(session, &database.subscriptions[i], request, ret_reply);
         }

@@ -55,9 +55,7 @@ START_TEST(array_literals) {
     db_array_text(&array, NULL);
     db_array_text(&array, "");
     db_array_int(&array, -5);
-    db_array_number(&array, -1);
-    db_array_number(&array, 1.5);
-    ck_assert_str_eq(db_array_end(&array), "{\"a\\\"b\\\\c, {}\",NULL,\"\",-5,NULL,1.500}");
+    ck_assert_str_eq(db_array_end(&array), "{\"a\\\"b\\\\c, {}\",NULL,\"\",-5}");
     db_array_begin(&array);
     ck_assert_str_eq(db_array_end(&array), "{}");
     buffer_free(&array);

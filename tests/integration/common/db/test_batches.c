@@ -1,4 +1,5 @@
 // Batches, their parameters and answers; statements that are prepared once.
+#include "common/db/db_column.h"
 #include "common/db/db_error.h"
 #include "tests/integration/common/db/world.h"
 #include <stdio.h>
@@ -197,6 +198,40 @@ START_TEST(prepared_statements_dropped_by_somebody_else_come_back) {
 }
 END_TEST
 
+START_TEST(columns_arrive_as_arrays) {
+    static const struct db_statement show = {
+        "test_columns",
+        "select concat($1::smallint[], $2::int[], $3::bigint[], $4::real[], $5::text[], $6::int[], $7::text)"};
+    static const enum db_type types[] = {DB_SMALLINT, DB_INTEGER, DB_BIGINT, DB_REAL, DB_TEXT, DB_INTEGER};
+    struct db_column columns[6] = {0};
+    for (int i = 0; i < 6; i++) {
+        db_column_begin(&columns[i], types[i]);
+    }
+    db_column_int(&columns[0], -2);
+    db_column_null(&columns[0]);
+    db_column_int(&columns[1], INT32_MIN);
+    db_column_int(&columns[2], INT64_MAX);
+    db_column_real(&columns[3], 1.23456);
+    db_column_real(&columns[3], -1);
+    db_column_text(&columns[4], "a,b");
+    db_column_text(&columns[4], "");
+    db_column_text(&columns[4], NULL);
+    open_database();
+    struct probe probe = {0};
+    probe_up(&probe, database_url);
+    struct db_batch *batch = db_batch_begin(probe.conn);
+    db_batch_add_columns(batch, &show, 6, columns, DB_VALUES("end"));
+    for (int i = 0; i < 6; i++) {
+        buffer_free(&columns[i].buffer);
+    }
+    db_batch_send(batch, HANG_MS, on_answer, &probe);
+    turn_until(&probe.answers, 1, HANG_MS, "batch");
+    ck_assert_str_eq(probe.last.text,
+                     "{-2,NULL}{-2147483648}{9223372036854775807}{1.235,NULL}{\"a,b\",\"\",NULL}{}end");
+    probe_close(&probe);
+}
+END_TEST
+
 void batches_tests(Suite *suite) {
     TCase *batches = loop_case(suite, "batches", 40);
     tcase_add_test(batches, batch_commits_together);
@@ -204,6 +239,7 @@ void batches_tests(Suite *suite) {
     tcase_add_test(batches, an_error_of_the_commit_fails_the_batch);
     tcase_add_test(batches, many_batches_in_flight_are_answered_in_order);
     tcase_add_test(batches, parameters_null_empty_and_large);
+    tcase_add_test(batches, columns_arrive_as_arrays);
     tcase_add_test(batches, empty_batch_is_answered);
     TCase *prepared = loop_case(suite, "prepared", 20);
     tcase_add_test(prepared, statements_are_prepared_once_and_again_after_a_reconnect);

@@ -494,7 +494,7 @@ START_TEST(due_jobs_return_and_inactive_ones_are_held) {
         "'paused' where name = 'b'");
     uint64_t before = clock_ms();
     sql_run(bench->conn, sql);
-    ASK(bench, STORE_PROMOTE);
+    ASK(bench, STORE_PROMOTE, .due = {0, INT64_MAX});
     ck_assert_int_eq(bench->promoted, 1);
     ck_assert_int_le(bench->next_due_ms, 1000000);
     ck_assert_int_ge(bench->next_due_ms, 999998 - (int64_t)(clock_ms() - before));

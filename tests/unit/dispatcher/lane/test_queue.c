@@ -456,12 +456,29 @@ START_TEST(an_ordered_claim_takes_no_steps) {
 }
 END_TEST
 
+START_TEST(a_slow_ordered_claim_leaves_the_session_to_others) { // G7
+    struct queue_table table;
+    queue_table_init(&table, &sink);
+    struct subscription_change row = change(1, "active", "{}");
+    row.ordered = _i == 1;
+    queue_table_apply(&table, &row, 1000);
+    ck_assert_int_gt(slots(&table, 1000), 0);
+    queue_claim_answered(table.by_id, &(struct sweep_walk){1000000, 1000000}, 1000, 2000);
+    ck_assert_int_eq(slots(&table, 5999) == 0, row.ordered);
+    ck_assert_int_gt(slots(&table, 6000), 0);
+    queue_claim_timed_out(table.by_id, 6000, 14000);
+    ck_assert_int_eq(slots(&table, 45999) == 0, row.ordered);
+    queue_table_close(&table);
+}
+END_TEST
+
 void add_queue_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "queue", 10);
     tcase_add_test(tcase, an_ordered_claim_sees_the_jobs_in_flight);
     tcase_add_test(tcase, a_job_that_was_left_gets_a_general_claim);
     tcase_add_test(tcase, jobs_below_the_base_are_claimed_in_steps_without_a_pause);
     tcase_add_test(tcase, an_ordered_claim_takes_no_steps);
+    tcase_add_loop_test(tcase, a_slow_ordered_claim_leaves_the_session_to_others, 0, 2);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);
