@@ -22,7 +22,7 @@ enum {
     LOCK_MS = 10000,
     STEP_MS = 25000, // statement_timeout; unlike the deadline, it keeps the session
     STEP_DEADLINE_MS = 30000,
-    REST_FACTOR = 20,       // the pause after a chore that rests, as a multiple of its slowest step,
+    REST_FACTOR = 20,       // the pause after a slow chore, as a multiple of its slowest step,
     REST_MOST_PERIODS = 12, // but at most this many of its periods
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a stalled process loses the lock

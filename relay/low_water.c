@@ -50,7 +50,7 @@ static struct low_water_window window_of(int64_t lowest, int64_t highest) {
     return (struct low_water_window){.top = MAX(lowest - 1, 0), .highest = highest};
 }
 
-struct low_water_window low_water_window(const struct low_water *water) {
+static struct low_water_window ordinary_window(const struct low_water *water) {
     struct low_water_window window = water->window;
     int64_t least = water->sweep.base - 1;
     window.top = MAX(window.top, least);
@@ -61,6 +61,11 @@ struct low_water_window low_water_window(const struct low_water *water) {
     return window;
 }
 
+struct low_water_window low_water_pending(const struct low_water *water) {
+    const struct sweep *sweep = &water->sweep;
+    return sweep->backlog ? window_of(sweep->step.lowest, sweep->step.highest) : ordinary_window(water);
+}
+
 struct low_water_plan low_water_begin_pass(struct low_water *water, uint64_t now_ms) {
     struct sweep *sweep = &water->sweep;
     bool stepping = sweep_begin(sweep, now_ms);
@@ -68,7 +73,7 @@ struct low_water_plan low_water_begin_pass(struct low_water *water, uint64_t now
     water->measuring = stepping || (water->sweeping && (water->needed || water->swept_at_ms == 0));
     return (struct low_water_plan){.window = stepping          ? window_of(sweep->step.lowest, sweep->step.highest)
                                              : water->sweeping ? window_of(sweep->base, INT64_MAX)
-                                                               : low_water_window(water),
+                                                               : ordinary_window(water),
                                    .sample =
                                        !stepping && water->needed && now_ms - water->sampled_at_ms >= SAMPLE_EVERY_MS,
                                    .measure = water->measuring};

@@ -84,5 +84,5 @@ struct low_water_plan low_water_begin_pass(struct low_water *water, uint64_t now
 void low_water_on_sample(struct low_water *water, const struct low_water_sample *sample, uint64_t now_ms);
 void low_water_on_pass(struct low_water *water, const struct low_water_claim *claim, uint64_t now_ms);
 void low_water_on_timeout(struct low_water *water);
-struct low_water_window low_water_window(const struct low_water *water); // of an ordinary pass
+struct low_water_window low_water_pending(const struct low_water *water); // where the gauges count
 int64_t low_water_mark(const struct low_water *water); // no transaction can add an event at or below it

@@ -283,8 +283,8 @@ static void on_gauges(uv_timer_t *timer) {
     struct relay_store_pg *store = timer->data;
     if (db_conn_is_up(store->conn)) {
         struct buffer window = {0};
-        struct low_water_window ordinary = low_water_window(&store->options.relay->water);
-        write_window(&window, &ordinary);
+        struct low_water_window pending = low_water_pending(&store->options.relay->water);
+        write_window(&window, &pending);
         db_query(store->conn, &sql_pending, DB_VALUES(window.bytes), OPERATION_DEADLINE_MS, on_pending, store);
         db_query(store->conn, &sql_raise_sequences, 0, NULL, OPERATION_DEADLINE_MS, on_raised, store);
         buffer_free(&window);

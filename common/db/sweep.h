@@ -33,6 +33,7 @@ struct sweep {
     uint64_t rest_most_ms; // the longest pause between two sweeps from seq 0
     int64_t base;          // INT64_MAX after a timeout, until the next claim from the base has been measured
     int64_t cheap_below, newest;
+    int timeouts;    // of first steps
     uint64_t due_ms; // of the next sweep from seq 0
     bool wanted;     // work may wait between wanted_from and the base
     int64_t wanted_from;
@@ -42,7 +43,9 @@ struct sweep {
     bool stepping; // the latest statement is a step
     struct sweep_range step;
     int64_t first, width, entries;
-    uint64_t began_ms;
+    bool backlog;                   // the latest step found more work than it could take
+    uint64_t step_ms;               // when it ended
+    uint64_t search_ms, backlog_ms; // the time of the other steps, and of such steps
 };
 
 // Work may wait from this seq on. Returns where a claim may start; a sweep will cover the seqs below that.
@@ -54,5 +57,5 @@ bool sweep_begin(struct sweep *sweep, uint64_t now_ms);
 // Call this after a step, and regularly after a claim from the base. stopped_at is the first seq that the claim did not
 // finish, or INT64_MAX if it reached the end of its range.
 void sweep_end(struct sweep *sweep, const struct sweep_walk *walk, int64_t stopped_at, uint64_t now_ms);
-// Such a claim ran out of time. The next claim that is no step must start at the base, and be reported.
+// A step or a claim from the base timed out. The next claim that is no step must start at the base, and be reported.
 void sweep_timed_out(struct sweep *sweep);

@@ -111,6 +111,7 @@ struct job_round_result {
     const struct job_ref *renewed;
     const struct claimed_job *claimed;
     size_t ended_count, renewed_count, claimed_count;
+    int64_t ordered_entries; // the part of the walk that ordered claims have read
 };
 
 struct subscription_change {

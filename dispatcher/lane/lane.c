@@ -20,7 +20,7 @@ enum {
     IDLE_POLL_MS = 1000,
     UNREADY_MS = 15000,
     STOP_MARGIN_MS = 5000,
-    REST_FACTOR = 20, // the pause after an operation that rests, as a multiple of its duration
+    REST_FACTOR = 20, // the pause after a slow operation, as a multiple of its duration
     REST_MOST_MS = 30000,
 };
 

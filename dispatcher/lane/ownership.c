@@ -108,7 +108,7 @@ void ownership_count(struct lane *lane) {
 void ownership_counted(struct lane *lane, const struct store_answer *answer) {
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue->foreign_leases > 0) {
-            queue_wake(queue, 0); // they may have been cut
+            queue_wake(queue, 0); // those leases may have been cut
         }
         queue->foreign_leases = 0;
     }
@@ -135,8 +135,8 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
     settle(lane);
 }
 
-// A count walks over delivered jobs that vacuum cannot remove. If there are too many, the shards would never settle.
-// So their subscriptions wait instead, until every request of a former owner has ended.
+// A count walks over delivered jobs that vacuum cannot remove, so it can time out. We then pause the subscriptions for
+// one request deadline, until every request of a former owner has ended.
 void ownership_not_counted(struct lane *lane, const struct store_answer *answer) {
     if (!db_error_is_timeout(answer->error)) {
         return;
@@ -144,7 +144,7 @@ void ownership_not_counted(struct lane *lane, const struct store_answer *answer)
     QUEUE_FOREACH (&lane->queues, queue) {
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue->foreign_leases = 0;
-            queue_pause(queue, lane->now_ms + queue->version->deadline_ms);
+            queue_rest(queue, lane->now_ms + queue->version->deadline_ms);
             pace_continue(&queue->pace, lane->now_ms, 0);
         }
     }

@@ -9,8 +9,9 @@ enum {
     FULL_CLAIM_MS = 200,        // between claims that start from the base
     FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
     FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
-    ORDERED_ENTRIES = 300000,   // more than a round's ordered claims read without delivered rows
+    ORDERED_ENTRIES = 300000,   // ordered claims read more than this only when vacuum is behind
     ORDERED_REST = 4,           // the pause after such a claim, as a multiple of its duration
+    ORDERED_CHECK_MS = 600000,  // between their claims from 0, while these are expensive
     SIMPLE_AFTER_CLAIMS = 20,   // so at most one claim in twenty leaves a retry to the next one
     IDLE_STALE_MS = 1000,       // the time of the last success is written only once a second
     FAILING_MS = 5000,          // a receiver that has failed for longer is probed first
@@ -104,7 +105,7 @@ static int open_slots(const struct queue *queue, uint64_t shards) {
 
 static int slots_now(const struct queue *queue, uint64_t shards, uint64_t now_ms) {
     int slots = open_slots(queue, shards);
-    if (slots == 0 || queue->quiet_until_ms > now_ms) {
+    if (slots == 0 || MAX(queue->quiet_until_ms, queue->rest_until_ms) > now_ms) {
         return 0;
     }
     int by_rate = pace_allows(&queue->pace, now_ms), by_health = health_allows(&queue->health, now_ms);
@@ -116,7 +117,7 @@ uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, u
     QUEUE_FOREACH (table, queue) {
         if (open_slots(queue, shards) > 0) {
             uint64_t by_rate = pace_next_ms(&queue->pace), by_health = health_next_ms(&queue->health);
-            uint64_t at_ms = MAX(queue->quiet_until_ms, MAX(by_rate, by_health));
+            uint64_t at_ms = MAX(MAX(queue->quiet_until_ms, queue->rest_until_ms), MAX(by_rate, by_health));
             next_ms = at_ms > now_ms ? MIN(next_ms, at_ms) : next_ms;
         }
     }
@@ -149,6 +150,10 @@ bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms) {
 
 void queue_pause(struct queue *queue, uint64_t until_ms) {
     queue->quiet_until_ms = MAX(queue->quiet_until_ms, until_ms);
+}
+
+void queue_rest(struct queue *queue, uint64_t until_ms) {
+    queue->rest_until_ms = MAX(queue->rest_until_ms, until_ms);
 }
 
 bool queue_waits_for_name(struct queue *queue, uint64_t now_ms) {
@@ -189,6 +194,16 @@ void queue_return_slot(struct queue *queue, struct subscription_version *version
 
 // ---- claims
 
+// Ordered claims share a statement. A queue that was in a slow one is claimed without the others, so that only the
+// queue that is really slow stays marked.
+static bool may_join(const struct queue *queue, const struct queue **first_ordered) {
+    if (!queue->version->subscription.ordered) {
+        return true;
+    }
+    *first_ordered = *first_ordered ? *first_ordered : queue;
+    return *first_ordered == queue || (!queue->slow && !(*first_ordered)->slow);
+}
+
 // Lists the queues that want slots, starting after the one that was served last. Adds the held slots to the pool.
 static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t now_ms, struct slot_pool *pool) {
     size_t queues = HASH_COUNT(table->by_id), count = 0;
@@ -198,6 +213,7 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         table->wanting = memory_resize(table->wanting, table->capacity, sizeof *table->wanting);
     }
     struct queue *queue = queue_find(table, table->last_served);
+    const struct queue *first_ordered = NULL;
     for (size_t i = 0; i < queues; i++) {
         queue = queue && queue->hh.next ? queue->hh.next : table->by_id;
         if (!queue->may_have_jobs && queue->in_flight == 0) {
@@ -208,7 +224,7 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         pool->held[class] += queue->in_flight;
         pool->bytes[class] += queue->bytes;
         int slots = slots_now(queue, shards, now_ms);
-        if (slots > 0) {
+        if (slots > 0 && may_join(queue, &first_ordered)) {
             table->wanting[count] = queue;
             table->wants[count++] =
                 (struct slot_want){.class = class, .held_ms = held_ms, .holds = queue->in_flight, .wants = slots};
@@ -229,16 +245,13 @@ static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now
     return dropped;
 }
 
-// An ordered claim must see every earlier job, also those in flight. So it takes no steps. It starts at 1, and the
-// store knows where its jobs begin. It checks that by a claim from 0 only while that is cheap.
+// An ordered claim must see every earlier job, also those in flight, so it takes no steps. From 1 means from the order
+// mark. Some claims start at 0, in case that mark is wrong.
 static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_ms) {
     struct sweep *sweep = &queue->sweep;
     bool full = now_ms >= queue->full_claim_ms;
     if (queue->version->subscription.ordered) {
-        *sweep = (struct sweep){.base = sweep->base};
-        queue_claim(queue, slots, full && sweep->base == 0 ? 0 : 1, INT64_MAX);
-        queue->measured = queue->claim.lowest == 0;
-        return queue->claim;
+        return queue_claim(queue, slots, full ? 0 : 1, INT64_MAX);
     }
     queue->claim_from = sweep_clamp(sweep, queue->claim_from);
     if (sweep_begin(sweep, now_ms)) {
@@ -301,39 +314,52 @@ void queue_claim_left(struct queue *queue, int64_t event_seq) {
     queue->may_have_jobs = true;
 }
 
+static uint64_t full_claim_pause_ms(uint64_t took_ms) {
+    return MIN(MAX(took_ms * FULL_CLAIM_SHARE, FULL_CLAIM_MS), FULL_CLAIM_MOST_MS);
+}
+
 // Decides where the next claims start.
 static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t took_ms, uint64_t now_ms) {
     struct sweep *sweep = &queue->sweep;
-    bool filled = queue->found >= queue->claim.slots, measured = queue->measured;
+    bool filled = queue->found >= queue->claim.slots;
     int64_t next = MIN(queue->found > 0 ? queue->highest_found + 1 : INT64_MAX, queue->lowest_left);
-    if (measured && sweep->stepping) {
+    if (queue->measured && sweep->stepping) {
         sweep_end(sweep, walk, next, now_ms);
         queue->may_have_jobs = true;
         return;
     }
-    if (measured) {
+    if (queue->measured) {
         sweep_end(sweep, walk, filled ? next : queue->lowest_left, now_ms);
-        queue->full_claim_ms = now_ms + MIN(MAX(took_ms * FULL_CLAIM_SHARE, FULL_CLAIM_MS), FULL_CLAIM_MOST_MS);
+        queue->full_claim_ms = now_ms + full_claim_pause_ms(took_ms);
         queue->claim_from = sweep->base;
     }
     queue->claim_from = MIN(next < INT64_MAX ? next : queue->claim_from, queue->lowest_arrival);
-    queue->unchecked_below = !filled && !measured && queue->claim.lowest > sweep->base;
-    bool steps_follow = !queue->claim.ordered && (sweep_due_ms(sweep) == 0 || queue->claim_from < sweep->base);
-    queue->may_have_jobs = queue->may_have_jobs || filled || steps_follow;
+    queue->unchecked_below = !filled && !queue->measured;
+    queue->may_have_jobs =
+        queue->may_have_jobs || filled || sweep_due_ms(sweep) == 0 || queue->claim_from < sweep->base;
 }
 
-// An ordered claim cannot skip delivered rows above its order mark. If it is slow, it leaves the session to others.
-static void rest_if_ordered(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
-    if (queue->claim.ordered) {
-        queue_pause(queue, now_ms + ORDERED_REST * (now_ms - claimed_ms));
+// An ordered claim cannot skip delivered rows above its order mark. If there are many, it pauses, so that other queues
+// can use the session.
+static void move_on_ordered(struct queue *queue, int64_t entries, uint64_t took_ms, uint64_t now_ms) {
+    bool filled = queue->found >= queue->claim.slots, full = queue->claim.lowest == 0;
+    queue->slow = !full && entries > ORDERED_ENTRIES;
+    if (queue->slow) {
+        queue_rest(queue, now_ms + ORDERED_REST * MIN(took_ms, FULL_CLAIM_MOST_MS));
     }
+    if (full) {
+        queue->full_claim_ms = now_ms + (entries > ORDERED_ENTRIES ? ORDERED_CHECK_MS : full_claim_pause_ms(took_ms));
+    }
+    queue->unchecked_below = !filled && !full && queue->full_claim_ms <= now_ms + FULL_CLAIM_MOST_MS;
+    queue->may_have_jobs = queue->may_have_jobs || filled;
 }
 
 void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms) {
-    if (walk->entries > ORDERED_ENTRIES) {
-        rest_if_ordered(queue, claimed_ms, now_ms);
+    if (queue->claim.ordered) {
+        move_on_ordered(queue, walk->entries, now_ms - claimed_ms, now_ms);
+    } else {
+        move_on(queue, walk, now_ms - claimed_ms, now_ms);
     }
-    move_on(queue, walk, now_ms - claimed_ms, now_ms);
     if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
         queue->simple_after--;
     }
@@ -342,8 +368,9 @@ void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, ui
 }
 
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
-    rest_if_ordered(queue, claimed_ms, now_ms);
-    if (queue->measured) {
+    if (queue->claim.ordered) {
+        move_on_ordered(queue, INT64_MAX, now_ms - claimed_ms, now_ms);
+    } else if (queue->measured) {
         sweep_timed_out(&queue->sweep);
         queue->full_claim_ms = 0;
     }

@@ -39,6 +39,8 @@ struct queue {
     struct health health;
     struct pace pace;        // settings.rate
     uint64_t quiet_until_ms; // no claims before this
+    uint64_t rest_until_ms;  // the same, but --once waits for it, and a change of the subscription keeps it
+    bool slow;               // its latest ordered claim was in a slow round
 
     int64_t claim_from;
     struct sweep sweep;
@@ -46,7 +48,7 @@ struct queue {
     bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
-    bool measured;          // it is a step, or starts from the base
+    bool measured;          // it is not ordered, and it is a step or starts from the base
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
@@ -101,6 +103,7 @@ static inline bool queue_is_served(const struct queue *queue, uint64_t shards) {
 void queue_wake(struct queue *queue, int64_t lowest); // it may have jobs from this seq on; INT64_MAX if unknown
 bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms); // max_in_flight and rate allow one more job
 void queue_pause(struct queue *queue, uint64_t until_ms);
+void queue_rest(struct queue *queue, uint64_t until_ms);
 // True while the sink resolves its host. The queue is then paused briefly, so the look-up holds no slot.
 bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
 

@@ -105,8 +105,7 @@ void round_start(struct lane *lane) {
     lane->round.began_ms = lane->now_ms;
     bool measured = false;
     for (size_t i = 0; i < round.claim_count; i++) {
-        measured =
-            measured || round.claims[i].ordered || queue_find(&lane->queues, round.claims[i].subscription_id)->measured;
+        measured = measured || queue_find(&lane->queues, round.claims[i].subscription_id)->measured;
     }
     lane_request(lane, (struct store_request){.operation = STORE_ROUND, .measured = measured, .round = round});
 }
@@ -200,7 +199,9 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
     for (size_t i = 0; i < lane->round.claim_count; i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
-            queue_claim_answered(queue, walk, lane->round.began_ms, lane->now_ms);
+            int64_t ordered = result->ordered_entries;
+            struct sweep_walk own = {queue->claim.ordered ? ordered : walk->entries - ordered, walk->newest};
+            queue_claim_answered(queue, &own, lane->round.began_ms, lane->now_ms);
         }
     }
     lane->round.claim_count = 0;

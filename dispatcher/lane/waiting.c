@@ -10,7 +10,7 @@ enum {
     HOLD_FIRST_ROWS = 20, // in the first step of a scan, because thousands of subscriptions may be inactive
     HOLD_ROWS = 80,       // shared by the scans that continue
     STEP_PAUSE_MS = 5,
-    ENTRIES_PER_MS = 100,  // promotions from the base read this many finished retries on average
+    ENTRIES_PER_MS = 100,  // after a promotion from the base, the next one waits 1 ms for this many entries read
     RELEASE_PAUSE_MS = 40, // released jobs are sent at once
 };
 

@@ -13,7 +13,7 @@
 #include <string.h>
 
 enum {
-    STATEMENT_MS = 8000, // unlike the deadline, it keeps the session
+    STATEMENT_MS = 8000, // statement_timeout; the session survives it
     DEADLINE_MS = 10000,
     KEEPALIVE_MS = 3000,
     IDLE_SESSION_MS = 10000, // a process that is frozen for this long loses its shards

@@ -132,6 +132,13 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
     }
 }
 
+// Ordered claims are measured separately, so that their cost does not change the sweeps of other subscriptions.
+static void put_walk(struct db_batch *batch, enum part part) {
+    if (part == CLAIM_ORDERED) {
+        db_batch_add(batch, &sql_job_walk, 0, NULL);
+    }
+}
+
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms);
@@ -153,8 +160,10 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
         while (scalars[part][count]) {
             count++;
         }
+        put_walk(batch, part);
         db_batch_add_columns(batch, part_table[part].statement, part_table[part].arrays, pg->columns, count,
                              scalars[part]);
+        put_walk(batch, part);
         pg->sent |= 1u << part;
     }
 }
@@ -246,7 +255,12 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     buffer_clear(&pg->renewed);
     buffer_clear(&pg->claimed);
     buffer_clear(&pg->texts);
+    int64_t ordered_entries = 0;
     for (enum part part = FINISH; part < PARTS; part++) {
+        if (part == CLAIM_ORDERED && (pg->sent & 1u << part)) {
+            ordered_entries = db_walk(results[0], results[2]).entries;
+            results++;
+        }
         const PGresult *result = (pg->sent & 1u << part) ? *results++ : NULL;
         for (int row = 0; result && row < PQntuples(result); row++) {
             if (part >= CLAIM) {
@@ -263,7 +277,8 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
                                      .renewed = (const void *)pg->renewed.bytes,
                                      .renewed_count = pg->renewed.length / sizeof(struct job_ref),
                                      .claimed = claimed,
-                                     .claimed_count = pg->claimed.length / sizeof *claimed};
+                                     .claimed_count = pg->claimed.length / sizeof *claimed,
+                                     .ordered_entries = ordered_entries};
 }
 
 void round_pg_free(struct round_pg *pg) {

@@ -34,7 +34,7 @@ enum {
     POLL_MS = 200,
     LIST_MS = 1000,
     MEASURE_MS = 1000,   // between two measured appends from the base
-    STATEMENT_MS = 8000, // unlike the deadline, it keeps the session
+    STATEMENT_MS = 8000, // statement_timeout; the session survives it
     DEADLINE_MS = 10000,
     STOP_MS = 5000,
     UNREADY_MS = 15000,

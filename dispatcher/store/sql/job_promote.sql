@@ -2,7 +2,7 @@
 -- active are held, so the next call does not read them again.
 -- Parameters: $1 int the most to move, $2 bigint and $3 bigint the lowest and highest due time, in milliseconds since 1970.
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
--- next one is due (NULL: none waits), the due time to continue at.
+-- next one is due (NULL if none waits, and in a step of a sweep), the due time to continue at.
 -- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with due as materialized (
   select k.ctid as at, k.run_at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
@@ -38,7 +38,7 @@ select (select count(*) from due),
                   from moved m join rowbell.subscriptions s on s.id = m.subscription_id group by 1, 2) n),
        (select ceil(extract(epoch from k.run_at - clock_timestamp()) * 1000)::bigint
           from rowbell.jobs_waiting k
-         where k.state = 'waiting' and k.run_at > now()
+         where k.state = 'waiting' and k.run_at > now() and $3::bigint = 9223372036854775807
          order by k.run_at
          limit 1),
        (select floor(extract(epoch from case when count(*) = $1::int then max(d.run_at) else now() end) * 1000)::bigint from due d);

@@ -153,6 +153,17 @@ START_TEST(samples_are_few_and_bounded) {
 }
 END_TEST
 
+START_TEST(the_gauges_see_a_backlog_below_the_base) {
+    low_water_init(&water, 60000);
+    top_at(10000);
+    low_water_on_timeout(&water);
+    water_claim((struct low_water_claim){.walk.newest = 9000}, "100:100:", 10001);
+    ck_assert_int_eq(low_water_pending(&water).top, 9000);
+    water_claim((struct low_water_claim){.full = true, .highest = 5, .walk.newest = 9000}, "100:100:", 10002);
+    ck_assert_int_eq(low_water_pending(&water).top, 5);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "window", 10);
     tcase_add_test(tcase, no_mark_while_claims_are_cheap);
@@ -163,6 +174,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_sequence_that_goes_back_ends_the_window);
     tcase_add_test(tcase, the_mark_never_passes_a_row_that_was_not_looked_at);
     tcase_add_test(tcase, looks_below_the_mark_every_few_seconds_but_not_more_than_a_twentieth_of_the_time);
+    tcase_add_test(tcase, the_gauges_see_a_backlog_below_the_base);
     tcase_add_test(tcase, samples_are_few_and_bounded);
 }
 

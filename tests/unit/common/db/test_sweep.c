@@ -138,6 +138,38 @@ START_TEST(the_base_follows_a_sequence_that_goes_back) {
 }
 END_TEST
 
+START_TEST(older_work_does_not_wait_for_a_long_backlog) {
+    start(1000000, 1);
+    grow(1000000);
+    sweep_clamp(&sweep, 1500000);
+    int64_t front = 1500000;
+    int restarts = 0;
+    for (; queue.now_ms < 62000; queue.now_ms += 100) { // a receiver takes ten jobs a second
+        if (sweep_begin(&sweep, queue.now_ms)) {
+            restarts += sweep.step.lowest == 0;
+            int64_t stopped_at = front <= sweep.step.highest ? ++front : INT64_MAX;
+            sweep_end(&sweep, &(struct sweep_walk){1, queue.newest}, stopped_at, queue.now_ms);
+        }
+        ck_assert(!sweep_begin(&sweep, queue.now_ms));
+    }
+    ck_assert_int_gt(restarts, 1);
+    ck_assert_int_gt(front, 1500000 + 500);
+}
+END_TEST
+
+START_TEST(a_first_step_that_times_out_gets_shorter) {
+    start(INT64_C(1) << 40, 1);
+    sweep_timed_out(&sweep);
+    claim();
+    ck_assert(sweep_begin(&sweep, queue.now_ms));
+    int64_t highest = sweep.step.highest;
+    sweep_timed_out(&sweep);
+    claim();
+    ck_assert(sweep_begin(&sweep, queue.now_ms));
+    ck_assert_int_lt(sweep.step.highest, highest);
+}
+END_TEST
+
 void sweep_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "sweep", 60);
     tcase_add_test(tcase, a_vacuumed_queue_takes_no_steps);
@@ -146,5 +178,7 @@ void sweep_tests(Suite *suite) {
     tcase_add_test(tcase, the_base_returns_to_0_after_a_vacuum);
     tcase_add_test(tcase, a_first_claim_that_times_out_is_repeated_in_steps);
     tcase_add_test(tcase, a_backlog_that_was_worked_off_makes_only_one_step_long);
+    tcase_add_test(tcase, older_work_does_not_wait_for_a_long_backlog);
+    tcase_add_test(tcase, a_first_step_that_times_out_gets_shorter);
     tcase_add_test(tcase, the_base_follows_a_sequence_that_goes_back);
 }

@@ -447,27 +447,48 @@ START_TEST(an_ordered_claim_takes_no_steps) {
     struct subscription_change row = change(1, "active", "{}");
     row.ordered = true;
     queue_table_apply(&table, &row, 1000);
-    ck_assert_int_eq(claim_and_answer(&table, SWEEP_ENTRIES + 1, 1000).lowest, 0);
+    ck_assert_int_eq(claim_and_answer(&table, 1000000, 1000).lowest, 0);
     queue_wake(table.by_id, 0);
     struct job_claim claim = claim_and_answer(&table, 0, 100000);
     ck_assert(claim.lowest == 1 && claim.highest == INT64_MAX);
     ck_assert(!queue_table_has_work(&table, UINT64_MAX, 100000));
+    queue_wake(table.by_id, 0);
+    ck_assert_int_eq(claim_and_answer(&table, 0, 700000).lowest, 0);
     queue_table_close(&table);
 }
 END_TEST
 
-START_TEST(a_slow_ordered_claim_leaves_the_session_to_others) { // G7
+START_TEST(a_slow_ordered_claim_pauses_and_is_then_claimed_alone) { // G7
     struct queue_table table;
     queue_table_init(&table, &sink);
-    struct subscription_change row = change(1, "active", "{}");
-    row.ordered = _i == 1;
-    queue_table_apply(&table, &row, 1000);
-    ck_assert_int_gt(slots(&table, 1000), 0);
-    queue_claim_answered(table.by_id, &(struct sweep_walk){1000000, 1000000}, 1000, 2000);
-    ck_assert_int_eq(slots(&table, 5999) == 0, row.ordered);
-    ck_assert_int_gt(slots(&table, 6000), 0);
-    queue_claim_timed_out(table.by_id, 6000, 14000);
-    ck_assert_int_eq(slots(&table, 45999) == 0, row.ordered);
+    for (int id = 1; id <= 2; id++) {
+        struct subscription_change row = change(id, "active", "{}");
+        row.ordered = true;
+        queue_table_apply(&table, &row, 1000);
+    }
+    struct job_claim claims[2];
+    int served[3] = {0};
+    // Each statement with subscription 1 takes a second.
+    for (uint64_t now_ms = 1000; now_ms < 101000; now_ms += 100) {
+        queue_table_wake(&table, UINT64_MAX, INT64_MAX);
+        ck_assert(queue_table_has_work(&table, shard_bit(1), now_ms)); // so --once waits
+        size_t count = queue_table_choose(&table, UINT64_MAX, 1000, 1000, now_ms, claims, 2);
+        bool slow = count == 2 || (count == 1 && claims[0].subscription_id == 1);
+        uint64_t began_ms = now_ms;
+        now_ms += slow ? 1000 : 0;
+        for (size_t i = 0; i < count; i++) {
+            struct queue *queue = queue_find(&table, claims[i].subscription_id);
+            served[queue->id]++;
+            if (slow && _i == 1) {
+                queue_claim_timed_out(queue, began_ms, now_ms);
+            } else {
+                queue_claim_answered(queue, &(struct sweep_walk){slow ? 1000000 : 0, 1000000}, began_ms, now_ms);
+            }
+        }
+    }
+    ck_assert_int_ge(served[1], 15);
+    ck_assert_int_le(served[1], 22);
+    ck_assert_int_ge(served[2], 500);
     queue_table_close(&table);
 }
 END_TEST
@@ -478,7 +499,7 @@ void add_queue_tests(Suite *suite) {
     tcase_add_test(tcase, a_job_that_was_left_gets_a_general_claim);
     tcase_add_test(tcase, jobs_below_the_base_are_claimed_in_steps_without_a_pause);
     tcase_add_test(tcase, an_ordered_claim_takes_no_steps);
-    tcase_add_loop_test(tcase, a_slow_ordered_claim_leaves_the_session_to_others, 0, 2);
+    tcase_add_loop_test(tcase, a_slow_ordered_claim_pauses_and_is_then_claimed_alone, 0, 2);
     tcase_add_test(tcase, slots_are_shared_and_turns_are_taken);
     tcase_add_test(tcase, who_waits_for_a_name_holds_no_slot);
     tcase_add_test(tcase, endpoints_that_never_answered_leave_a_quarter_free);
