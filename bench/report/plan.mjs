@@ -17,6 +17,7 @@ export const RUNS = {
     backlog: { command: 'backlog', smoke: '--jobs 5000 --seconds 2' },
 
     soak: { extra: true, command: 'soak', smoke: '--minutes 0.3 --warm-up 0.05' },
+    held: { extra: true, command: 'held', smoke: '--events 100000 --seconds 2' },
     partition: { extra: true, command: 'partition', smoke: '--events 1000' },
     fanout_more: { extra: true, command: 'fanout --only subscriptions,requeued,backlog', smoke: '--rounds 1 --events 1000 --backlog 10000' },
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
@@ -37,6 +38,8 @@ export const RATIOS = {
     fanout_held: { min: 0.9, meaning: 'fan-out rate under a held snapshot ÷ without' },
     fanout_long_writer: { min: 0.9, meaning: 'fan-out rate beside an open writer ÷ without, 1,000,000 events' },
     fanout_long_writer_50: { min: 0.9, meaning: 'the same, with 50 more writers that come and go' },
+    held_webhook_p99: { meaning: 'p99 of webhooks after 5,000,000 events under a held snapshot ÷ before' },
+    held_stream_p99: { meaning: 'the same for the stream' },
     jobs_vs_graphile: { min: 4, meaning: 'no-op jobs/s ÷ graphile-worker', peer: 'jobs: graphile-worker' },
     jobs_vs_graphile_no_statistics: { meaning: 'the same, before its table is analyzed' },
     jobs_bound_vs_graphile: { meaning: 'only the writes of these jobs, in two statements ÷ graphile-worker' },
