@@ -78,7 +78,9 @@ END_TEST
 START_TEST(test_publish_waits_for_a_writer_and_stops_nobody) {
     set_up();
     PGconn *writer = fixture_connect(), *other = fixture_connect();
-    static const char *const waits = "select count(*) from pg_locks where relation = 'posts'::regclass and not granted";
+    static const char *const waits =
+        "select count(*) from pg_locks where relation = 'posts'::regclass and not granted and "
+        "database = (select oid from pg_database where datname = current_database())";
     sql_run(other, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     static const char *const commands[] = {"publish", "unpublish"};
     for (int i = 0; i < 2; i++) {

@@ -569,7 +569,9 @@ START_TEST(who_read_first_never_writes_last) { // two dispatchers at once, as af
     sql_run(other, "begin; insert into rowbell.search select id, 'posts', 'a', null, '{}', '', 0 from "
                    "rowbell.subscriptions where kind = 'index'");
     PGconn *first = send_alone(write);
-    sql_wait(conn, WAIT_MS, "select count(*) = 1 from pg_locks where locktype = 'transactionid' and not granted");
+    sql_wait(
+        conn, WAIT_MS,
+        "select count(*) = 1 from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'");
     sql_run(conn, "delete from posts");
     PGconn *second = send_alone(write); // reads: gone. Its work may not be done before the first one's
     sql_wait(conn, WAIT_MS,
@@ -725,7 +727,9 @@ START_TEST(a_subscription_is_removed_beside_a_walk) {
     sql_run(walk, "begin");
     sql_run(walk, open);
     PGconn *remove = send_alone("select rowbell.remove_subscription('postgres')");
-    sql_wait(conn, WAIT_MS, "select count(*) = 1 from pg_locks where locktype = 'transactionid' and not granted");
+    sql_wait(
+        conn, WAIT_MS,
+        "select count(*) = 1 from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'");
     sql_run(walk,
             "insert into rowbell.search select id, 'posts', 'a', null, '{}', '', 0 from rowbell.subscriptions where "
             "kind = 'index'; commit");

@@ -177,7 +177,9 @@ START_TEST(a_failover_is_followed_once) { // the first commit wins; a housekeepe
     int64_t raised = sql_int(conn, LAST_SEQ);
     ck_assert_int_gt(raised, before + INT64_C(4294967296));
     ck_assert_int_eq(PQsendQuery(other, FOLLOW), 1);
-    sql_wait(conn, WAIT_MS, "select count(*) = 1 from pg_locks where locktype = 'transactionid' and not granted");
+    sql_wait(
+        conn, WAIT_MS,
+        "select count(*) = 1 from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'");
     sql_run(conn, "commit");
     wait_for(is_done, other, WAIT_MS, "the second");
     PGresult *result = PQgetResult(other);
@@ -202,7 +204,9 @@ START_TEST(raises_take_turns_and_never_go_back) { // a number that is given out 
     PGconn *conn = fixture_connect(), *other = fixture_connect();
     sql_run(conn, "select rowbell.declare_type('thing.happened'); begin; select rowbell.raise_seq()");
     ck_assert_int_eq(PQsendQuery(other, "select rowbell.raise_seq()"), 1);
-    sql_wait(conn, WAIT_MS, "select count(*) = 1 from pg_locks where locktype = 'transactionid' and not granted");
+    sql_wait(
+        conn, WAIT_MS,
+        "select count(*) = 1 from pg_stat_activity where datname = current_database() and wait_event = 'transactionid'");
     sql_run(conn, "select rowbell.record('thing.happened', 'a')");
     int64_t first = sql_int(conn, LAST_SEQ);
     sql_run(conn, "commit");
