@@ -65,21 +65,21 @@ static const struct chore {
     int step_rows;
     bool rests; // it is slow with many subscriptions, or while an old snapshot keeps deleted rows in the indexes
 } chores[CHORES] = {
-    [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0},
+    [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0, false},
     [SURVEY] = {"surveyed", &sql_survey, 5000, ONE_STEP, 0, true},
-    [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000},
-    [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000},
+    [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000, false},
+    [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000, false},
     [SAMPLE_HISTORY] = {"history_sampled", &sql_sample_history, 60000, ONE_STEP, 0, true},
     [PRUNE_EVENTS] = {"events_pruned", &sql_prune_events, 60000, SCAN_FROM_START, 0, true},
     [PRUNE_ATTEMPTS] = {"attempts_pruned", &sql_prune_attempts, 60000, SCAN_FROM_START, 0, true},
     [PRUNE_STREAM] = {"stream_log_pruned", &sql_prune_stream_log, 60000, WHILE_FULL, 5000, true},
     [PRUNE_ORPHANS] = {"orphans_pruned", &sql_prune_orphans, 60000, WHILE_FULL, 1000, true},
-    [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0},
-    [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0},
-    [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0},
-    [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0},
+    [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0, false},
+    [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0, false},
+    [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0, false},
+    [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0, false},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0, true},
-    [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0},
+    [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0, false},
 };
 
 struct housekeeper {

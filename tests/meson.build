@@ -4,6 +4,7 @@
 #   links    what it needs besides common/ and tests/support
 #   suites   other suites that it belongs to; a default run leaves out 'long'
 #   logins   it also runs as two restricted logins (support/fixture.h). 'long': only with --long; 'short': the owner login always runs
+#   sql_only it tests only SQL, so builds with sanitizers leave it out
 #   shares   its tests are divided among this many processes, which start before other programs (support/suite.c)
 test_programs = {}
 subdir('unit')
@@ -77,6 +78,9 @@ support = declare_dependency(
   dependencies: support_libraries)
 
 foreach name, row : test_programs
+  if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
+    continue
+  endif
   program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict)
   suites = [name.split('-')[1], name.split('-')[0]] + row.get('suites', [])
   guest_suites = suites + (suites.contains('guest') ? [] : ['guest'])

@@ -43,18 +43,18 @@ static const struct {
     operation_done *succeeded, *failed;
     bool rests; // it is only a safety net, and walks over rows that vacuum cannot remove
 } operation_table[STORE_OPERATIONS] = {
-    [STORE_LOAD] = {SURVEY_MS, ownership_load, ownership_loaded, NULL},
-    [STORE_SURVEY] = {SURVEY_MS, ownership_survey, ownership_surveyed, NULL},
+    [STORE_LOAD] = {SURVEY_MS, ownership_load, ownership_loaded, NULL, false},
+    [STORE_SURVEY] = {SURVEY_MS, ownership_survey, ownership_surveyed, NULL, false},
     [STORE_TAKE_SHARDS] = {.succeeded = ownership_taken},
     [STORE_RELEASE_SHARDS] = {.succeeded = ownership_changed},
-    [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, ownership_not_counted},
+    [STORE_COUNT_LEASES] = {SURVEY_MS, ownership_count, ownership_counted, ownership_not_counted, false},
     [STORE_CUT_LEASES] = {0},
-    [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, waiting_not_promoted},
+    [STORE_PROMOTE] = {SURVEY_MS, waiting_promote, waiting_promoted, waiting_not_promoted, false},
     [STORE_HOLD_READY] = {SURVEY_MS, waiting_hold_ready, waiting_held, NULL, true},
     [STORE_HOLD_RETRIES] = {SURVEY_MS, waiting_hold_retries, waiting_held, NULL, true},
     [STORE_FIND_HELD] = {5 * SURVEY_MS, waiting_find, waiting_found, NULL, true},
-    [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL},
-    [STORE_ROUND] = {0, round_start, round_committed, round_failed},
+    [STORE_RELEASE_HELD] = {SURVEY_MS, waiting_release, waiting_released, NULL, false},
+    [STORE_ROUND] = {0, round_start, round_committed, round_failed, false},
 };
 
 static void move(struct lane *lane, enum lane_event event) {

@@ -120,17 +120,17 @@ static const struct operation_sql {
     row_reader *read;
     const struct db_statement *walk; // runs before and after the statement, if the request is measured
 } operation_table[STORE_OPERATIONS] = {
-    [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change},
-    [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey},
-    [STORE_TAKE_SHARDS] = {false, &sql_shard_take, {SHARDS, LOCK_OFFSET}, read_shard},
-    [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard},
-    [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item},
-    [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL},
+    [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change, NULL},
+    [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey, NULL},
+    [STORE_TAKE_SHARDS] = {false, &sql_shard_take, {SHARDS, LOCK_OFFSET}, read_shard, NULL},
+    [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard, NULL},
+    [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item, NULL},
+    [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL, NULL},
     [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM, DUE_TO}, read_promoted, &sql_job_promote_walk},
-    [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item},
-    [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item},
-    [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item},
-    [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item},
+    [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item, NULL},
+    [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item, NULL},
+    [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item, NULL},
+    [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item, NULL},
     [STORE_ROUND] = {.on_jobs = true, .walk = &sql_job_walk}, // round_pg.c
 };
 

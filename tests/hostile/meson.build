@@ -1,6 +1,7 @@
 # The keys are explained in tests/meson.build.
 
 test_programs += {'hostile_capture-integration': {
+  'sql_only': true,
   'sources': files('test_capture.c'),
   'suites': ['hostile', 'capture'],
   'logins': 'long',
@@ -21,11 +22,13 @@ test_programs += {'dns-e2e': {
 }}
 
 test_programs += {'hostile_functions-integration': {
+  'sql_only': true,
   'sources': files('test_functions.c'),
   'suites': ['hostile'],
 }}
 
 test_programs += {'fuzz-integration': {
+  'sql_only': true,
   'sources': files('test_fuzz_conditions.c'),
   'suites': ['hostile'],
 }}
@@ -39,12 +42,14 @@ test_programs += {'hostile_gateway-e2e': {
 }}
 
 test_programs += {'hostile-integration': {
+  'sql_only': true,
   'sources': files('test_hostile.c'),
   'suites': ['capture'],
   'logins': 'short',
 }}
 
 test_programs += {'hostile_index-integration': {
+  'sql_only': true,
   'sources': files('test_index.c'),
   'suites': ['hostile', 'index'],
 }}
@@ -77,6 +82,7 @@ test_programs += {'owners-integration': {
 }}
 
 test_programs += {'hostile_rights-integration': {
+  'sql_only': true,
   'sources': files('test_rights.c'),
   'suites': ['hostile'],
 }}

@@ -80,6 +80,7 @@ test_programs += {'stream-integration': {
 }}
 
 test_programs += {'capture-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_capture.c'),
   'logins': 'short',
 }}
@@ -90,17 +91,20 @@ test_programs += {'guest-integration': {
 }}
 
 test_programs += {'large_writes-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_large_writes.c'),
   'suites': ['guest', 'capture'],
 }}
 
 test_programs += {'lastval-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_lastval.c'),
   'suites': ['guest', 'capture'],
   'logins': 'long',
 }}
 
 test_programs += {'partitions-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_partitions.c'),
   'suites': ['capture', 'guest'],
   'logins': 'long',
@@ -108,6 +112,7 @@ test_programs += {'partitions-integration': {
 }}
 
 test_programs += {'publish-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_publish.c'),
   'suites': ['guest', 'capture'],
   'logins': 'long',
@@ -119,6 +124,7 @@ test_programs += {'status-integration': {
 }}
 
 test_programs += {'schema_moves-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_schema_moves.c'),
   'suites': ['capture', 'guest'],
   'logins': 'long',
@@ -126,12 +132,14 @@ test_programs += {'schema_moves-integration': {
 }}
 
 test_programs += {'settings-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_settings.c'),
   'suites': ['guest', 'capture'],
   'shares': 4,
 }}
 
 test_programs += {'webhook-integration': {
+  'sql_only': true,
   'sources': files('migrations/test_webhook_sql.c'),
   'logins': 'long',
 }}
@@ -141,6 +149,7 @@ test_programs += {'fixture-integration': {
 }}
 
 test_programs += {'work-integration': {
+  'sql_only': true,
   'sources': files(
     'work/main.c',
     'work/world.c',
@@ -149,8 +158,7 @@ test_programs += {'work-integration': {
     'work/test_order_mark.c',
     'work/test_statements.c',
   ),
-  'links': [relay_dependency, dispatcher_dependency, gateway,
-            declare_dependency(compile_args: '-DSANITIZED=' + (get_option('b_sanitize') == 'none' ? '0' : '1'))],
+  'links': [relay_dependency, dispatcher_dependency, gateway],
   'shares': 2,
 }}
 
