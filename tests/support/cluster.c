@@ -184,9 +184,11 @@ void cluster_start_primary(struct cluster *cluster) {
     ck_assert_int_gt(asprintf(&path, "%s/postgresql.auto.conf", data_path(cluster)), 0);
     FILE *file = fopen(support_keep(path), "a");
     ck_assert_ptr_nonnull(file);
+    // With mmap, a server that is killed leaves no files in /dev/shm.
     fprintf(file, "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\nfsync = off\nfull_page_writes = off\n"
                   "max_connections = 60\nshared_buffers = 16MB\nwal_level = replica\nmax_wal_senders = 6\n"
-                  "wal_keep_size = 64MB\nhot_standby = on\nautovacuum = off\nwal_retrieve_retry_interval = 200ms\n");
+                  "wal_keep_size = 64MB\nhot_standby = on\nautovacuum = off\nwal_retrieve_retry_interval = 200ms\n"
+                  "dynamic_shared_memory_type = mmap\n");
     fclose(file);
     server_start(cluster);
 }

@@ -181,6 +181,8 @@ START_TEST(a_dispatcher_whose_clock_is_wrong_does_no_harm) {
     ck_assert_msg(strstr(metrics, "\nrowbell_clock_offset_seconds 3600") ||
                       strstr(metrics, "\nrowbell_clock_offset_seconds 3599"),
                   "%s", strstr(metrics, "clock_offset"));
+    daemon_signal(daemon, SIGTERM); // libfaketime removes its files in /dev/shm at exit
+    daemon_wait_exit(daemon, HANG_MS);
 }
 END_TEST
 
