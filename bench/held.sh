@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Latency after a snapshot has held vacuum back for millions of events, divided by the latency before.
+# Latency after an open writer has held vacuum back for millions of events, divided by the latency before.
 # [--events N] that are finished under the snapshot (5000000); [--seconds N] of each measurement (30); [--rate N] events a second (100).
-# Latency is from the write to the start of the webhook, and to the start of the stream's append. The finished rows are inserted
-# and deleted by SQL while the processes run, because delivering them would take hours.
+# Latency is from the write to the start of a webhook, of an ordered webhook, and of the stream's append. The finished rows are
+# inserted and deleted by SQL while the processes run, because delivering them would take hours.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 events=5000000 seconds=30 rate=100 batch=50000
@@ -17,7 +17,8 @@ while [ $# -gt 0 ]; do
 done
 bench_start autovacuum=off # it could remove nothing, and would only take a core
 sql "create table posts (id serial primary key); select rowbell.publish('posts');
-     select rowbell.add_webhook('w', 'https://example.com/', '{posts.*}')" >/dev/null
+     select rowbell.add_webhook('w', 'https://example.com/', '{posts.*}');
+     select rowbell.add_webhook('ordered', 'https://example.com/', '{posts.*}', null, '{\"ordered\": true}')" >/dev/null
 start_fleet() {
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level error &
     fleet=("$!")
@@ -25,40 +26,44 @@ start_fleet() {
     fleet+=("$!") background+=("${fleet[@]}")
 }
 
-# measure LABEL: sets webhook and stream to their p99 in ms. An event that has not arrived a second later counts as 1,000 s.
+# measure LABEL: sets p99 to that of each consumer, in ms. An event that has not arrived a second later counts as 1,000 s.
+consumers=(webhook ordered stream)
 measure() {
     local from row
     from=$(sql 'select last_value from rowbell.events_seq_seq')
     pgbench -n -M prepared -f <(echo 'insert into posts default values') -R "$rate" -T "$seconds" "$database_url" >"$run/pgbench.log" 2>&1
     sleep 1
     read -ra row <<<"$(sql "
-        select array_to_string(percentile_cont('{0.5,0.99,1}'::float8[]) within group (order by coalesce(webhook, 1e6))
-                            || percentile_cont('{0.5,0.99,1}'::float8[]) within group (order by coalesce(stream, 1e6)), ' ')
-          from (select 1000 * extract(epoch from a.started_at - e.occurred_at) as webhook,
-                       1000 * extract(epoch from l.appended_at - e.occurred_at) as stream
-                  from rowbell.events e left join rowbell.attempts a on a.event_seq = e.seq
-                  left join rowbell.stream_log l on l.event_seq = e.seq
-                 where e.seq > $from and e.op is not null) t")"
-    printf '%-28s %11.1f %8.1f %8.1f %11.1f %8.1f %8.1f\n' "$1" "${row[@]}"
-    webhook=${row[1]} stream=${row[4]}
+        select array_to_string(percentile_cont('{0.5,0.99,1}'::float8[]) within group (
+                 order by coalesce(1000 * extract(epoch from c.at - e.occurred_at), 1e6)), ' ')
+          from rowbell.events e
+          left join rowbell.attempts w on w.event_seq = e.seq and w.subscription_id = 2
+          left join rowbell.attempts o on o.event_seq = e.seq and o.subscription_id = 3
+          left join rowbell.stream_log l on l.event_seq = e.seq,
+               unnest(array[w.started_at, o.started_at, l.appended_at]) with ordinality c(at, consumer)
+         where e.seq > $from and e.op is not null group by c.consumer order by c.consumer" | xargs)"
+    printf '%-28s%s\n' "$1" "$(printf ' %11.1f %9.1f %9.1f' "${row[@]}")"
+    p99=("${row[1]}" "${row[4]}" "${row[7]}")
 }
 
-printf '%-28s %11s %8s %8s %11s %8s %8s\n' ms 'webhook p50' p99 max 'stream p50' p99 max
+printf '%-28s%s\n' ms "$(printf ' %7s p50       p99       max' "${consumers[@]}")"
 start_fleet
 sleep 2
 measure before
-webhook_before=$webhook stream_before=$stream
-session 'begin isolation level repeatable read; select 1 from rowbell.installation'
+before=("${p99[@]}")
+session 'begin isolation level repeatable read; insert into posts default values'
 for ((made = 0; made < events; made += batch)); do
     from=$(sql 'select last_value from rowbell.events_seq_seq')
     sql "insert into rowbell.events (type_id) select 0 from generate_series(1, $batch);
          insert into rowbell.jobs select s.id, generate_series($from + 1, $from + $batch) from rowbell.subscriptions s;
          set enable_seqscan = off; delete from rowbell.events where seq > $from;
-         delete from rowbell.jobs where subscription_id in (1, 2) and event_seq > $from"
+         delete from rowbell.jobs where subscription_id in (1, 2, 3) and event_seq > $from;
+         insert into rowbell.events (type_id, fanned_out_at) values (0, now())" # the order mark needs an event that stays
 done
 sql checkpoint
 measure "after $events events"
-results=("$(ratio held_webhook_p99 "$(divide "$webhook" "$webhook_before")")" "$(ratio held_stream_p99 "$(divide "$stream" "$stream_before")")")
+results=()
+for i in "${!consumers[@]}"; do results+=("$(ratio "held_${consumers[i]}_p99" "$(divide "${p99[i]}" "${before[i]}")")"); done
 kill "${fleet[@]}" && wait "${fleet[@]}"
 start_fleet
 measure 'the same, during a restart'
