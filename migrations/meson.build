@@ -25,6 +25,7 @@ migration_files = files(
   '0021_bounded_work.sql',
   '0022_history.sql',
   '0023_cheaper_jobs.sql',
+  '0024_order_window.sql',
 )
 function_files = files(
   'functions/replace.sql',

@@ -245,8 +245,8 @@ static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now
     return dropped;
 }
 
-// An ordered claim must see every earlier job, also those in flight, so it takes no steps. From 1 means from the order
-// mark. Some claims start at 0, in case that mark is wrong.
+// An ordered claim must see every earlier job, also those in flight, so it takes no steps. From 1 means from
+// rowbell.order_start. Some claims start at 0, in case that is wrong.
 static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_ms) {
     struct sweep *sweep = &queue->sweep;
     bool full = now_ms >= queue->full_claim_ms;
@@ -339,7 +339,7 @@ static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t
         queue->may_have_jobs || filled || sweep_due_ms(sweep) == 0 || queue->claim_from < sweep->base;
 }
 
-// An ordered claim cannot skip delivered rows above its order mark. If there are many, it pauses, so that other queues
+// An ordered claim cannot skip delivered rows above its start. If there are many, it pauses, so that other queues
 // can use the session.
 static void move_on_ordered(struct queue *queue, int64_t entries, uint64_t took_ms, uint64_t now_ms) {
     bool filled = queue->found >= queue->claim.slots, full = queue->claim.lowest == 0;

@@ -1,11 +1,73 @@
 -- Housekeeping of ordered subscriptions.
 --
--- An ordered claim must see every open job, so it cannot start after the last one that it claimed. It starts at the subscription's
--- order mark, which skips delivered jobs that vacuum cannot remove yet. docs/decisions/0006 explains why no open job is below the mark.
+-- An ordered claim must see every open job, so it cannot start after the last one that it claimed. It starts at order_start, which
+-- skips delivered jobs that vacuum cannot remove yet. docs/decisions/0006 explains why it misses none.
 -- Workers fetch their jobs themselves and have no mark.
 
+drop function if exists rowbell.lowest_open_seq;   -- until version 23
+
+-- The top, unless work may have appeared below it: a writer has ended, or a parked seq has moved on. The function is STABLE, so it
+-- decides in the snapshot in which its caller reads the jobs and events.
+create or replace function rowbell.order_start(h rowbell.subscription_state) returns bigint
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
+begin
+  -- The second case is a mark that a function of version 23 has lowered.
+  if h.order_mark >= h.order_top or h.order_mark < all (h.order_parked[:1] || h.order_floors || h.order_top) then
+    return h.order_mark;
+  end if;
+  return least(
+    h.order_top,
+    (select min(w.floor) from unnest(h.order_writers, h.order_floors) w(xact, floor)
+      where w.xact <> all (array(select pg_snapshot_xip(pg_current_snapshot())))),
+    (select seq from unnest(h.order_parked) seq
+      where coalesce((select true from rowbell.jobs_waiting w   -- the array and the order force the primary key
+                       where w.subscription_id = any (array[h.subscription_id]) and w.event_seq = seq order by w.subscription_id limit 1),
+                     (select true from rowbell.events_set_aside a where a.event_seq = seq)) is null
+      limit 1));
+end $$;
+
+-- Returns the state with a new top, at most `highest`, and with the parked seqs and writers below it. order_mark is below all of these:
+-- dispatchers built for version 23 start there. The function is STABLE, so it sees work that moves between the tables in one of them.
+create or replace function rowbell.order_raised(h rowbell.subscription_state, highest bigint) returns rowbell.subscription_state
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
+declare
+  most_parked constant int    := 50;     -- each claim looks them up,
+  least_gain  constant int    := 1000;   -- so it must skip at least this many seqs
+  lowest      constant bigint := rowbell.order_start(h);
+  parked      bigint[];
+  floor       bigint;
+begin
+  parked := array(select p from unnest(h.order_parked) p where p < lowest)
+         || array(select a.event_seq from rowbell.events_set_aside a
+                   where a.event_seq between lowest and highest order by a.event_seq limit most_parked + 1)
+         || array(select w.event_seq from rowbell.jobs_waiting w
+                   where w.subscription_id = any (array[h.subscription_id]) and w.event_seq between lowest and highest
+                   order by w.subscription_id, w.event_seq limit most_parked + 1);
+  parked := array(select distinct p from unnest(parked) p order by p);
+  highest := least(highest, parked[most_parked + 1]);
+  highest := least(highest,
+    (select j.event_seq from rowbell.jobs j
+      where j.subscription_id = h.subscription_id and j.event_seq between lowest and highest order by j.event_seq limit 1));
+  highest := least(highest,
+    (select e.seq from rowbell.events e
+      where e.seq between lowest and highest and e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+      order by e.seq limit 1));
+  if highest - parked[1] < least_gain then
+    highest := least(highest, parked[1]);
+  end if;
+  -- A writer that is not listed yet began after the previous sample, so its seqs are above the previous top.
+  select coalesce(array_agg(x), '{}'), coalesce(array_agg(f), '{}'), min(f) into h.order_writers, h.order_floors, floor
+    from pg_snapshot_xip(pg_current_snapshot()) x,
+         coalesce(h.order_floors[array_position(h.order_writers, x)], greatest(h.order_top, h.order_mark)) f
+   where x < h.order_sample_xact;
+  h.order_top := highest;
+  h.order_parked := array(select p from unnest(parked) p where p < highest);
+  h.order_mark := least(highest, h.order_parked[1], floor);
+  return h;
+end $$;
+
 -- Raises the marks of at most `most` ordered subscriptions after after_id, and takes their next samples. Returns the last id examined
--- (NULL at the end). It needs READ COMMITTED: the second statement must see what the previous holders of the locks committed.
+-- (NULL at the end). It needs READ COMMITTED: the update must see what the previous holder of the lock committed.
 create or replace function rowbell.raise_order_marks(after_id int default 0, most int default 100) returns int
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
@@ -13,38 +75,26 @@ declare
   ids        constant int[]  := array(select s.id from rowbell.subscriptions s where s.id > after_id and s.ordered and s.kind <> 'worker'
                                        order by s.id limit most);
   newest     constant bigint := (select e.seq from rowbell.events e order by e.seq desc limit 1);   -- before this transaction has an id
-  locked     int[];
+  deadline   constant timestamptz := clock_timestamp() + interval '1 s';
+  target     int;
 begin
-  locked := array(
-    select h.subscription_id from rowbell.subscription_state h
-     where h.subscription_id = any (ids) and abs(newest - h.order_mark) >= least_gain
-       -- After a restore, the id can be in the future. The dump's transactions have ended too.
-       and (h.order_sample_xact between pg_snapshot_xmin(pg_current_snapshot()) and pg_snapshot_xmax(pg_current_snapshot())) is not true
-       for no key update skip locked);
-  update rowbell.subscription_state h
-     set order_mark = rowbell.lowest_open_seq(h.subscription_id, h.order_mark, least(h.order_sample, newest)),
-         order_sample = newest, order_sample_xact = pg_current_xact_id()
-   where h.subscription_id = any (locked);
+  foreach target in array ids loop
+    perform from rowbell.subscription_state h
+      where h.subscription_id = target and abs(newest - rowbell.order_start(h)) >= least_gain
+        and (h.order_sample_xact = pg_current_xact_id_if_assigned()) is not true   -- a snapshot lists only ids below one that has ended
+        for no key update skip locked;
+    continue when not found;
+    update rowbell.subscription_state h
+       set (order_mark, order_top, order_parked, order_writers, order_floors) = (
+             select r.order_mark, r.order_top, r.order_parked, r.order_writers, r.order_floors
+               from rowbell.order_raised(h, least(h.order_sample, newest)) r),
+           order_sample = newest, order_sample_xact = pg_current_xact_id()
+     where h.subscription_id = target;
+    if clock_timestamp() > deadline then   -- when a long writer has ended, each subscription reads far back
+      return target;
+    end if;
+  end loop;
   return ids[most];
-end $$;
-
--- The lowest seq in the range that has a job of this subscription or may still get one; `highest` if there is none. It is STABLE, so
--- it uses one snapshot and sees work that moves between the tables in one of them.
-create or replace function rowbell.lowest_open_seq(subscription int, lowest bigint, highest bigint) returns bigint
-language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
-begin
-  highest := least(highest,
-    (select a.event_seq from rowbell.events_set_aside a where a.event_seq >= lowest order by a.event_seq limit 1),
-    (select w.event_seq from rowbell.jobs_waiting w
-      where (w.subscription_id, w.event_seq) >= (subscription, lowest) and w.subscription_id <= subscription
-      order by w.subscription_id, w.event_seq limit 1));
-  highest := least(highest,
-    (select j.event_seq from rowbell.jobs j
-      where j.subscription_id = subscription and j.event_seq between lowest and highest order by j.event_seq limit 1));
-  return least(highest,
-    (select e.seq from rowbell.events e
-      where e.seq between lowest and highest and e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
-      order by e.seq limit 1));
 end $$;
 
 -- Call this in every transaction that creates a job for an event that was fanned out before. The row lock keeps the mark down until
@@ -52,7 +102,7 @@ end $$;
 create or replace function rowbell.lower_order_mark(target rowbell.subscriptions, seq bigint) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  update rowbell.subscription_state h set order_mark = least(h.order_mark, seq)
+  update rowbell.subscription_state h set order_mark = least(h.order_mark, seq), order_top = least(h.order_top, seq)
    where h.subscription_id = target.id and target.kind <> 'worker' and (target.ordered or h.order_sample > 0);
 end $$;
 
@@ -90,7 +140,8 @@ begin atomic
          from (select k.event_seq, (select e.subject from rowbell.events e where e.seq = k.event_seq limit 1) as subject
                  from rowbell.jobs k
                 where k.subscription_id = i.id
-                  and k.event_seq >= coalesce((select t.order_mark from rowbell.subscription_state t where t.subscription_id = i.id), 0)
+                  and k.event_seq >= coalesce((select rowbell.order_start(t) from rowbell.subscription_state t
+                                                where t.subscription_id = i.id), 0)
                 order by k.event_seq limit 1000) j) f),
   free as (
     delete from rowbell.jobs_waiting w

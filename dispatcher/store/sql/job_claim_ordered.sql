@@ -2,12 +2,12 @@
 -- of its subject is open. Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
 -- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned block
 -- their own subject only.
--- A claim starts at the order mark (migrations/functions/ordering.sql) unless its lowest seq is 0.
+-- A claim starts at rowbell.order_start (migrations/functions/ordering.sql) unless its lowest seq is 0.
 -- Parameters and rows as job_claim.sql; locks: the rows it moves or claims; of each subscription the lowest 500 are looked at. Index: jobs_pkey, events_claim,
 -- events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
 with wanted as materialized (
   select w.id, w.slots, w.lowest, w.highest, w.place,
-         coalesce((select h.order_mark from rowbell.subscription_state h where h.subscription_id = w.id), 0) as mark
+         coalesce((select rowbell.order_start(h) from rowbell.subscription_state h where h.subscription_id = w.id), 0) as mark
     from unnest($1::int[], $2::int[], $4::bigint[], $5::bigint[]) with ordinality w(id, slots, lowest, highest, place)
    where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)
 ),

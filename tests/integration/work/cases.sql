@@ -97,7 +97,10 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_prune_orphans', 1000, 2000 + 3 * subscriptions() + 6 * dead(), ''),
   ('dispatcher_prune_set_aside', 1, 2500, 'unit(8)'),
   ('dispatcher_prune_stream_log', 1000, 6000, '86400000'),
-  ('dispatcher_raise_order_marks', 2, 50 + subscriptions(), '0'),
+  -- A parked job has moved, and dead rows follow it.
+  ($$select rowbell.order_start(jsonb_populate_record(h, jsonb_build_object('order_mark', 1, 'order_parked', '{1}', 'subscription_id', 5)))
+       from rowbell.subscription_state h where subscription_id = 3$$, 1, 10, ''),
+  ('dispatcher_raise_order_marks', 2, 300 + subscriptions(), '0'),
   ('dispatcher_release_stream_jobs', 2000, 2500, ''),
   -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
   ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),

@@ -19,7 +19,11 @@ update rowbell.subscriptions set state = 'paused', scope = '1' where name = 'pau
 insert into rowbell.subscriptions (name, kind, types, scope)
   select 'tenant' || i, 'webhook', '{posts.*}', 'tenant' || i from generate_series(1, unit(1) / 10) i;
 insert into rowbell.subscription_state (subscription_id) select id from rowbell.subscriptions on conflict do nothing;
-update rowbell.subscription_state set order_mark = unit(2), order_sample = unit(10) where subscription_id = 3;
+-- 50 cancelled jobs keep the order mark below the dead jobs.
+insert into rowbell.jobs_waiting select 3, generate_series(unit(1) - 49, unit(1)), 'cancelled';
+update rowbell.subscription_state
+   set order_mark = unit(1) - 49, order_parked = array(select generate_series(unit(1) - 49, unit(1))), order_top = unit(2), order_sample = unit(10)
+ where subscription_id = 3;
 
 truncate rowbell.events, rowbell.jobs restart identity;   -- the first build of the index
 insert into rowbell.events (occurred_at, xact, type_id, scope, key, op, subject, fanned_out_at, fanout, retry_at, poisoned_at)

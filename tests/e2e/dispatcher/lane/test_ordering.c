@@ -96,6 +96,28 @@ START_TEST(ordered_waits_for_what_is_not_fanned_out_yet) {
 }
 END_TEST
 
+START_TEST(the_event_of_a_long_writer_keeps_its_place) {
+    PGconn *conn = fresh(), *writer = fixture_connect();
+    struct receiver *receiver = receiver_start();
+    int subscription = webhook(conn, "w", receiver, ", \"ordered\": true");
+    static const char *others[] = {"b/1", "b/1"}, *subjects[] = {"a/1", "a/1"};
+    sql_run(writer, "begin; select rowbell.record('thing.happened', 'a/1', '{\"n\": -1}')");
+    sql_run(conn, "insert into rowbell.events (type_id, fanned_out_at) select 0, now() from generate_series(1, 2000)");
+    start(webhook_only);
+    sql_wait(conn, HANG_MS, "select max(order_top) >= 2000 from rowbell.subscription_state");
+    record(conn, subscription, others, 1);
+    receiver_wait(receiver, 1, WAIT_MS);
+
+    // The housekeeper must not see the writer end: the claim has to notice it.
+    PGconn *holder = fixture_connect();
+    sql_run(holder, "begin; select from rowbell.subscription_state for no key update");
+    sql_run(writer, "commit");
+    record(conn, subscription, subjects, 1);
+    receiver_wait(receiver, 3, WAIT_MS);
+    in_order(receiver, "a/1");
+}
+END_TEST
+
 START_TEST(a_poisoned_job_parks_its_subject_alone) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
@@ -234,6 +256,7 @@ void ordering_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "ordering", 60);
     tcase_add_test(tcase, ordered_keeps_the_order_of_each_subject);
     tcase_add_test(tcase, ordered_waits_for_what_is_not_fanned_out_yet);
+    tcase_add_test(tcase, the_event_of_a_long_writer_keeps_its_place);
     tcase_add_test(tcase, a_poisoned_job_parks_its_subject_alone);
     tcase_add_test(tcase, a_poisoned_event_parks_its_subject_until_it_is_skipped);
     tcase_add_test(tcase, a_subject_behind_many_blocked_ones_is_released);
