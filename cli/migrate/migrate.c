@@ -60,8 +60,9 @@ static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
                                "set local plpgsql.extra_warnings = none;\n";
 
 // While we wait for a table lock, other sessions queue behind us, including the application's writers. The timeout is
-// shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them.
-static const char lock_timeout[] = "set local lock_timeout = '800ms';\n";
+// shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them. It also leaves time for our work: a
+// session in the queue waits for both.
+static const char lock_timeout[] = "set local lock_timeout = '400ms';\n";
 enum { BUSY_MOST_MS = 60000, BUSY_PAUSE_MS = 1000 };
 
 // The inputs of verify.sql. `trusted` is a list of roles, or NULL.

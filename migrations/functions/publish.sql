@@ -71,12 +71,12 @@ begin atomic
 end;
 
 -- Takes the publication lock and locks all of these tables, or none. Other sessions queue behind a waiting lock request, so it makes
--- short attempts with pauses between them: up to 0.8 s if writers would wait, 0.1 s if readers would. Raises 55P03 after lock_timeout,
+-- short attempts with pauses between them: up to 0.4 s if writers would wait, 0.1 s if readers would. Raises 55P03 after lock_timeout,
 -- or after 10 s if that is not set.
 create or replace function rowbell.lock_gently(relations oid[], mode text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  most    constant double precision := case mode when 'access exclusive' then 0.1 else 0.8 end;
+  most    constant double precision := case mode when 'access exclusive' then 0.1 else 0.4 end;
   theirs  constant text := current_setting('lock_timeout');
   give_up constant timestamptz :=
     clock_timestamp() + (select coalesce(nullif(s.setting::int, 0), 10000) from pg_settings s where s.name = 'lock_timeout') * interval '1 ms';
