@@ -40,6 +40,10 @@ static bool name_is(const struct http_answer *answer, const char *name) {
     return answer->name_length == strlen(name) && strncasecmp(answer->name, name, answer->name_length) == 0;
 }
 
+static bool value_is(const struct http_answer *answer, const char *value) {
+    return answer->value_length == strlen(value) && strncasecmp(answer->value, value, answer->value_length) == 0;
+}
+
 // If a header repeats, the first one is used.
 static void take_value(const struct http_answer *answer, char *text, size_t size, bool *has) {
     size_t length = answer->value_length;
@@ -65,6 +69,8 @@ static int on_header_end(llhttp_t *llhttp) {
         take_value(answer, answer->delivery_control, sizeof answer->delivery_control, &answer->has_delivery_control);
     } else if (name_is(answer, "date")) {
         take_value(answer, answer->date, sizeof answer->date, &answer->has_date);
+    } else if (name_is(answer, "transfer-encoding") && !value_is(answer, "chunked")) {
+        answer->unclear_end = true; // llhttp ignores an empty value, for example, and RFC 9112, 6.3 does not
     }
     answer->name_length = answer->value_length = 0;
     return 0;
@@ -98,7 +104,7 @@ static int on_complete(llhttp_t *llhttp) {
     struct http_answer *answer = llhttp->data;
     answer->complete = true;
     answer->chunked = (llhttp->flags & (F_CHUNKED | F_SKIPBODY)) == F_CHUNKED;
-    answer->keep_alive = llhttp_should_keep_alive(llhttp) != 0;
+    answer->keep_alive = llhttp_should_keep_alive(llhttp) != 0 && !answer->unclear_end;
     return HPE_PAUSED;
 }
 
@@ -120,7 +126,7 @@ static enum http_answer_state bad(struct http_answer *answer, const char *reason
 
 void http_answer_start(struct http_answer *answer, size_t whole_max_bytes) {
     answer->status = 0;
-    answer->keep_alive = answer->in_body = answer->complete = false;
+    answer->keep_alive = answer->in_body = answer->complete = answer->unclear_end = false;
     answer->has_retry_after = answer->has_delivery_control = answer->has_date = false;
     answer->header_bytes = answer->body_bytes = answer->body_wire_bytes = 0;
     answer->name_length = answer->value_length = 0;

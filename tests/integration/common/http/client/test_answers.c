@@ -281,12 +281,19 @@ START_TEST(a_204_or_304_has_no_body) {
 }
 END_TEST
 
-// They would be read as the answer to the next request.
-START_TEST(bytes_after_an_answer_end_the_connection) {
-    static const char *const answers[] = {OK_EMPTY OK_EMPTY, OK_EMPTY "x",
-                                          "HTTP/1.1 204 No Content\r\nContent-Length: 5\r\n\r\nhello"};
+// The rest of such an answer could be read as the answer to the next request.
+static const char *const unclear_ends[] = {
+    OK_EMPTY OK_EMPTY,
+    OK_EMPTY "x",
+    "HTTP/1.1 204 No Content\r\nContent-Length: 5\r\n\r\nhello",
+    "HTTP/1.1 200 OK\r\nContent-Length: 3\r\nTransfer-Encoding:\r\n\r\nabc",
+    "HTTP/1.1 200 OK\r\nTransfer-Encoding: \t\r\nContent-Length: 3\r\n\r\nabc",
+    "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding:\r\n\r\n0\r\n\r\n",
+};
+
+START_TEST(an_answer_with_an_unclear_end_closes_the_connection) {
     start_allowing_loopback();
-    struct result result = post_script((struct script){.answer = answers[_i]});
+    struct result result = post_script((struct script){.answer = unclear_ends[_i]});
     CHECK_FAILURE(result, HTTP_OK);
     result = post_script((struct script){.answer = "HTTP/1.1 202 OK\r\nContent-Length: 0\r\n\r\n"});
     CHECK_FAILURE(result, HTTP_OK);
@@ -316,5 +323,6 @@ void answers_tests(Suite *suite) {
     tcase_add_test(answers, compressed_bodies_are_not_expanded);
     tcase_add_test(answers, an_answer_may_end_with_its_connection);
     tcase_add_test(answers, a_204_or_304_has_no_body);
-    tcase_add_loop_test(answers, bytes_after_an_answer_end_the_connection, 0, 3);
+    tcase_add_loop_test(answers, an_answer_with_an_unclear_end_closes_the_connection, 0,
+                        (int)(sizeof unclear_ends / sizeof *unclear_ends));
 }
