@@ -332,6 +332,24 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     return ok;
 }
 
+// The script's form of migration_plan_check: it stops if the database has a newer or a changed migration.
+static void append_plan_check(struct buffer *sql, const struct migration_plan *plan) {
+    buffer_text(sql, "do $$\ndeclare\n  other text;\nbegin\n"
+                     "  select max(name) into other from rowbell.migrations\n"
+                     "   where version is not null and checksum <> all ('{");
+    const char *comma = "";
+    for (size_t i = 0; i < plan->count; i++) {
+        if (plan->steps[i].kind == MIGRATION_TABLES) {
+            buffer_format(sql, "%s\n     %s", comma, plan->steps[i].file->sha256);
+            comma = ",";
+        }
+    }
+    buffer_text(sql, "}');\n  if other is not null then\n"
+                     "    raise exception 'rowbell: this script does not know migration % of this database: print it "
+                     "again with the rowbell that applied it, or a newer one', other;\n"
+                     "  end if;\nend $$;\n");
+}
+
 // A psql conditional skips a migration that is already applied.
 static void print_sql(const struct migration_plan *plan, bool roles, const char *trusted) {
     printf("-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
@@ -367,6 +385,7 @@ static void print_sql(const struct migration_plan *plan, bool roles, const char 
         }
         if (step->kind == MIGRATION_BOOTSTRAP) {
             buffer_text(&sql, after_bootstrap);
+            append_plan_check(&sql, plan);
         }
     }
     buffer_format(&sql, "%s;\n", sql_migration_note.sql);

@@ -189,11 +189,8 @@ START_TEST(test_migrate_gives_a_table_its_own_types) {
 }
 END_TEST
 
-START_TEST(test_migrate_prints_the_same_schema) {
-    const char *migrated = fixture_empty_database();
-    expect_status(RUN("migrate"), 0);
-    const char *migrated_records = records(fixture_connect());
-    const char *printed = fixture_empty_database();
+// Runs the script of --print with psql, followed by some shell text. Returns the output; the caller frees it.
+static char *run_printed(const char *url, const char *then) {
     // No database is needed: this one cannot be reached.
     expect_status(RUN("migrate", "--print", "--database-url", "postgres://127.0.0.1:1/none"), 0);
     char path[] = "/tmp/rowbell-print-XXXXXX";
@@ -202,11 +199,20 @@ START_TEST(test_migrate_prints_the_same_schema) {
     ck_assert_int_eq(write(fd, out, strlen(out)), (ssize_t)strlen(out));
     close(fd);
     char command[1000];
-    snprintf(command, sizeof command, "psql -X -f %s '%s' 2>&1", path, printed);
-    for (int i = 0; i < 2; i++) {
-        free(shell(command)); // the second time changes nothing
-    }
+    snprintf(command, sizeof command, "psql -X -f %s '%s' 2>&1 %s", path, url, then);
+    char *output = shell(command);
     unlink(path);
+    return output;
+}
+
+START_TEST(test_migrate_prints_the_same_schema) {
+    const char *migrated = fixture_empty_database();
+    expect_status(RUN("migrate"), 0);
+    const char *migrated_records = records(fixture_connect());
+    const char *printed = fixture_empty_database();
+    for (int i = 0; i < 2; i++) {
+        free(run_printed(printed, "")); // the second time changes nothing
+    }
     char *a = schema_of(migrated), *b = schema_of(printed);
     expect_same(a, b);
     free(a);
@@ -214,6 +220,25 @@ START_TEST(test_migrate_prints_the_same_schema) {
     ck_assert_str_eq(records(fixture_connect()), migrated_records);
     expect_status(RUN("migrate"), 0);
     expect_text(out, "nothing to do");
+}
+END_TEST
+
+// A saved script must not put its older functions into a newer database.
+START_TEST(test_migrate_prints_a_script_that_refuses_unknown_migrations) {
+    static const char *const changes[] = {
+        "insert into rowbell.migrations values ('0099_far', 99, 1, 'x') returning name",
+        "update rowbell.migrations set checksum = 'x' where version = 2 returning name"};
+    const char *url = fixture_database();
+    PGconn *conn = fixture_connect();
+    const char *name = sql_text(conn, changes[_i]);
+    sql_run(conn, "update rowbell.migrations set checksum = 'newer' where name = 'functions/publish'");
+    const char *before = records(conn);
+    char *output = run_printed(url, "; echo status $?");
+    expect_text(output, "status 3");
+    expect_text(output, "print it again");
+    expect_text(output, name);
+    ck_assert_str_eq(records(conn), before);
+    free(output);
 }
 END_TEST
 
@@ -359,6 +384,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, test_migrate_replaces_changed_functions);
     tcase_add_test(tcase, test_migrate_gives_a_table_its_own_types);
     tcase_add_test(tcase, test_migrate_prints_the_same_schema);
+    tcase_add_loop_test(tcase, test_migrate_prints_a_script_that_refuses_unknown_migrations, 0, 2);
     tcase_add_test(tcase, test_migrate_without_roles_as_the_database_owner);
     tcase_add_test(tcase, test_migrate_with_roles_refuses_no_roles);
     tcase_add_test(tcase, test_migrate_dry_run_changes_nothing);
