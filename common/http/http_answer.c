@@ -69,8 +69,8 @@ static int on_header_end(llhttp_t *llhttp) {
         take_value(answer, answer->delivery_control, sizeof answer->delivery_control, &answer->has_delivery_control);
     } else if (name_is(answer, "date")) {
         take_value(answer, answer->date, sizeof answer->date, &answer->has_date);
-    } else if (name_is(answer, "transfer-encoding") && !value_is(answer, "chunked")) {
-        answer->unclear_end = true; // llhttp ignores an empty value, for example, and RFC 9112, 6.3 does not
+    } else if (name_is(answer, "transfer-encoding") && (!value_is(answer, "chunked") || llhttp->http_minor == 0)) {
+        answer->unclear_end = true; // RFC 9112, 6.1 and 6.3; llhttp ignores an empty value, for example
     }
     answer->name_length = answer->value_length = 0;
     return 0;

@@ -289,6 +289,7 @@ static const char *const unclear_ends[] = {
     "HTTP/1.1 200 OK\r\nContent-Length: 3\r\nTransfer-Encoding:\r\n\r\nabc",
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: \t\r\nContent-Length: 3\r\n\r\nabc",
     "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nTransfer-Encoding:\r\n\r\n0\r\n\r\n",
+    "HTTP/1.0 200 OK\r\nConnection: keep-alive\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n",
 };
 
 START_TEST(an_answer_with_an_unclear_end_closes_the_connection) {
