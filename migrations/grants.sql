@@ -51,6 +51,7 @@ grant select, insert on rowbell.attempts, rowbell.stream_log to rowbell_dispatch
 grant update (timeline, system_identifier) on rowbell.streams to rowbell_dispatcher;
 grant execute on function rowbell.hold_jobs(int, int), rowbell.event_id(timestamptz, bigint), rowbell.alert(text, text, jsonb) to rowbell_dispatcher;
 grant execute on function rowbell.prune_attempts_after(bigint, bigint, int), rowbell.order_start(rowbell.subscription_state) to rowbell_dispatcher;
+grant execute on function rowbell.held_subscriptions(), rowbell.release_held(int, bigint, int) to rowbell_dispatcher;
 grant execute on function rowbell.prune_events(bigint, bigint, int), rowbell.prune_attempts(bigint, int),
   rowbell.prune_stream_log(bigint, int) to rowbell_dispatcher;
 grant execute on function rowbell.prune_set_aside(bigint, int), rowbell.raise_order_marks(int, int) to rowbell_dispatcher;

@@ -47,6 +47,7 @@ function_files = files(
   'functions/conditions.sql',
   'functions/seal.sql',
   'functions/subscriptions.sql',
+  'functions/held.sql',
   'functions/ordering.sql',
   'functions/requeue.sql',
   'functions/index_read.sql',

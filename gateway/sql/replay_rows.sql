@@ -22,10 +22,13 @@ possible as materialized (
          and (not exists (select from tenants)
               or exists (select from pg_index where indexrelid = to_regclass('rowbell.stream_log_tenant') and indisvalid)) as by_scope
 ),
-missed as not materialized (
+up_to_head as not materialized (
   select position, prev, scope, name, key, op, (name || '/' || coalesce(key, '')) collate "C" as subject
     from rowbell.stream_log
-   where stream_id = $1::int and position > $2::bigint and position <= $3::bigint
+   where stream_id = $1::int and position - 0 <= $3::bigint
+),
+missed as not materialized (
+  select * from up_to_head where position > $2::bigint and position <= $3::bigint
 ),
 -- The same entries. With `+ 0`, the planner can use only those two indexes.
 missed_by_expression as not materialized (
@@ -57,7 +60,8 @@ by_scope as (
   select entry.*
     from (select distinct unnest($7::text[] || $11::text[] || '{*}'::text[]) as scope) s
    cross join lateral (
-     select * from missed m where m.scope = s.scope order by m.position limit $6::bigint + 1) entry
+     select * from up_to_head m where (m.scope, m.position) > (s.scope, $2::bigint) and m.scope <= s.scope
+      order by m.scope, m.position limit $6::bigint + 1) entry
    where not exists (select from tenants t where starts_with(s.scope, t.tenant || chr(31)))
   union all
   select entry.*

@@ -3,7 +3,8 @@
 -- Parameters: $1 stream, $2 the client's position, $3 the gateway's head, $4 row limit, $5 table names or NULL for
 -- all, $6 total scan limit, $7 scopes (with `*`, which all clients receive, like marks), $8 whether rows without
 -- a scope count. Rows: at least one; without entries its columns are NULL. Locks: none.
--- Index: stream_log_scope, at most $4 rows, or $6 + 1 with table names.
+-- Index: stream_log_scope, at most $4 rows, or $6 + 1 with table names, and those that are newer than the head.
+-- The row comparison and `- 0` leave no range for another index, which would read the entries of all scopes.
 with bounds as materialized (
 \ir replay_bounds.sql
 ),
@@ -14,8 +15,9 @@ looked_at as materialized (
            cross join lateral (
              select position, prev, scope, name, key, op
                from rowbell.stream_log
-              where stream_id = $1::int and scope = wanted.scope and position > $2::bigint and position <= $3::bigint
-              order by position
+              where stream_id = $1::int and (scope, position) > (wanted.scope, $2::bigint) and scope <= wanted.scope
+                and position - 0 <= $3::bigint
+              order by scope, position
               limit case when $5::text[] is null then $4::bigint else $6::bigint + 1 end) entry
           union all
           (select position, prev, scope, name, key, op

@@ -151,7 +151,8 @@ begin atomic
                 select k.ctid as at from rowbell.jobs_waiting k
                  where k.ctid = h.at and k.blocked
                    and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
-                                           (select min(a.event_seq + 0) from rowbell.events_set_aside a where a.subject = h.subject))
+                                           (select a.event_seq from rowbell.events_set_aside a
+                                             where a.subject between h.subject and h.subject order by a.subject, a.event_seq limit 1))
                    for update skip locked) l))
     returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
   ready as (

@@ -316,8 +316,8 @@ begin
                from (select distinct unnest(subjects) as subject) s
               cross join lateral (
                 select k.ctid as at, k.blocked from rowbell.jobs_waiting k
-                 where k.subscription_id = target.id and k.subject = s.subject and k.state <> 'cancelled'
-                 order by k.event_seq limit 1 for update skip locked) h
+                 where k.subscription_id = target.id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
+                 order by k.subject, k.event_seq limit 1 for update skip locked) h
               where s.subject is not null and h.blocked))
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
@@ -357,8 +357,8 @@ begin
               cross join lateral (
                 select k.ctid as at, k.blocked
                   from rowbell.jobs_waiting k
-                 where k.subscription_id = s.id and k.subject = of_subject and k.state <> 'cancelled'
-                 order by k.event_seq limit 1 for update skip locked) as h
+                 where k.subscription_id = s.id and k.subject between of_subject and of_subject and k.state <> 'cancelled'
+                 order by k.subject, k.event_seq limit 1 for update skip locked) as h
               where s.ordered and h.blocked))
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)

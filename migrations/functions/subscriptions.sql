@@ -489,10 +489,7 @@ begin
       perform rowbell.hold_jobs(changed.id, null);   -- jobs that the pause has not held yet would ignore the rate
     end if;
     if changed.kind = 'sse' then
-      with released as (
-        delete from rowbell.jobs_waiting w where w.subscription_id = changed.id and w.state = 'held' returning w.*)
-      insert into rowbell.jobs (subscription_id, event_seq, attempts)
-        select r.subscription_id, r.event_seq, r.attempts from released r order by r.event_seq on conflict do nothing;
+      perform rowbell.release_held(changed.id, 0, null);
     end if;
     perform rowbell.notify('rowbell_jobs', changed.kind || ' ' || (changed.id % 64) || ' 0');
   else

@@ -25,20 +25,6 @@ begin
                         where j.subscription_id = worker_id and j.event_seq = s.event_seq) is not true);
 end $$;
 
--- Makes the oldest jobs that a pause has held ready again.
-create or replace function rowbell.worker_release_held(worker_id int, most int) returns void
-language plpgsql as $$
-begin
-  with released as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(select k.ctid from rowbell.jobs_waiting k
-                                where k.subscription_id = worker_id and k.state = 'held' and not k.blocked
-                                order by k.event_seq limit most for update skip locked))
-    returning w.*)
-  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select r.subscription_id, r.event_seq, r.attempts, r.uncounted from released r on conflict do nothing;
-end $$;
-
 -- Moves jobs that follow an open job of their subject to jobs_waiting, so that fetches no longer read them. That job may be ending in
 -- another transaction, which cannot see the moved rows and would not unblock them. So the first follower of each subject stays ready.
 create or replace function rowbell.worker_block(worker_id int, followers tid[]) returns void
@@ -74,7 +60,8 @@ begin
              (select k.event_seq < j.event_seq from rowbell.jobs_waiting k
                where k.subscription_id = worker_id and k.subject >= j.subject and k.subject <= j.subject and k.state <> 'cancelled'
                order by k.subject, k.event_seq limit 1) as follows_waiting,
-             (select min(a.event_seq + 0) < j.event_seq from rowbell.events_set_aside a where a.subject = j.subject) as follows_event
+             (select a.event_seq < j.event_seq from rowbell.events_set_aside a
+               where a.subject between j.subject and j.subject order by a.subject, a.event_seq limit 1) as follows_event
         from (select k.ctid as at, k.event_seq, k.lease_until is null or k.lease_until < clock as free,
                      (select e.subject from rowbell.events e where e.seq = k.event_seq) as subject
                 from rowbell.jobs k
@@ -108,7 +95,8 @@ create or replace function rowbell.worker_next(subscription text, done uuid[], q
 returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int, lease_until timestamptz,
                occurred_at timestamptz)
 language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan
+set enable_sort = off as $$   -- for has_held: see held.sql
 declare
   -- A job that crashes its worker also loses the rest of its batch. So it is fetched alone before it is poisoned.
   lost_before_alone  constant int := 3;
@@ -138,7 +126,8 @@ begin
   end if;
   select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight,
          (select true from rowbell.jobs_waiting w
-           where w.subscription_id = s.id and w.state = 'held' and not w.blocked order by w.event_seq limit 1) as has_held
+           where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
+           order by w.subscription_id, w.event_seq limit 1) as has_held
     into worker from rowbell.subscriptions s
    where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
   if not found then
@@ -161,7 +150,7 @@ begin
     return;
   end if;
   if worker.has_held then
-    perform rowbell.worker_release_held(worker.id, case when worker.ordered then 1000 else qty end);
+    perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
   end if;
   if worker.max_in_flight is not null then
     slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
@@ -232,4 +221,4 @@ begin
   return query select * from rowbell.worker_next(subscription, '{}', qty, lease, ticket, kept);
 end $$;
 
-drop function if exists rowbell.worker_lease, rowbell.worker_lock_heads;   -- until version 22
+drop function if exists rowbell.worker_lease, rowbell.worker_lock_heads, rowbell.worker_release_held;   -- until version 23

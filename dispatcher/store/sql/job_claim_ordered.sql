@@ -35,11 +35,11 @@ judged as materialized (
          s.lease_until is null or s.lease_until < now() as free,
          s.subject is not null and (
            row_number() over (partition by s.subscription_id, s.subject order by s.event_seq) > 1
-           or exists (select from rowbell.jobs_waiting k
-                       where k.subscription_id = s.subscription_id and k.subject = s.subject and k.event_seq < s.event_seq
-                         and k.state <> 'cancelled')
-           or exists (select from rowbell.events_set_aside a
-                       where a.subject = s.subject and a.event_seq < s.event_seq)) as behind
+           or (select k.event_seq < s.event_seq from rowbell.jobs_waiting k
+                where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
+                order by k.subject, k.event_seq limit 1) is true
+           or (select a.event_seq < s.event_seq from rowbell.events_set_aside a
+                where a.subject between s.subject and s.subject order by a.subject, a.event_seq limit 1) is true) as behind
     from seen s
 ),
 found as (

@@ -11,8 +11,8 @@ with next as (
             cross join lateral (
               select k.ctid as at, k.blocked
                 from rowbell.jobs_waiting k
-               where k.subscription_id = e.subscription_id and k.subject = e.subject and k.state <> 'cancelled'
-               order by k.event_seq
+               where k.subscription_id = e.subscription_id and k.subject between e.subject and e.subject and k.state <> 'cancelled'
+               order by k.subject, k.event_seq
                limit 1) h
             where h.blocked and (select true from rowbell.jobs_waiting l where l.ctid = h.at for update skip locked)))
   returning w.subscription_id, w.event_seq, w.attempts, w.uncounted

@@ -43,7 +43,7 @@ update rowbell.jobs set lease_until = now() + interval '1 d', lease_token = 2, a
 insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, subject)
   select id, i, state, case when state = 'waiting' then timestamptz 'epoch' + i * interval '1 ms' end, case id when 3 then 'posts/' || i end
     from (values (5, 2, 3, 'waiting'), (4, 4, 4, 'waiting'), (6, 2, 2, 'held'), (6, 3, 3, 'poisoned'), (6, 4, 4, 'held'),
-                 (3, 4, 4, 'poisoned'), (1, 5, 5, 'held')) v(id, first, last, state), units(first, last) i;
+                 (3, 4, 4, 'poisoned'), (1, 5, 5, 'held'), (8, 6, 6, 'poisoned')) v(id, first, last, state), units(first, last) i;
 -- Blocked jobs: 100 behind a poisoned job, and 20 that have lost their predecessor.
 insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject)
   select 3, unit(5) + i, 'held', true, 'posts/' || unit(4) - 100 + i from generate_series(1, 120) i;

@@ -100,7 +100,7 @@ static int count_failures(const char *statistics) {
     return failures;
 }
 
-static void check_cases(int events) {
+static void check_cases(int events, bool with_skew) {
     PGconn *conn = own_server();
     load_cases(conn, events);
     run_file(conn, "measure.sql");
@@ -113,6 +113,14 @@ static void check_cases(int events) {
     failures += count_failures("right");
     make_tables_seem_empty(conn);
     failures += count_failures("of empty tables");
+    if (with_skew) {
+        sql_run(conn, "analyze");
+        run_file(conn, "skew.sql");
+        sql_run(conn, "call skew_to_pause()");
+        failures += count_failures("of a pause");
+        sql_run(conn, "call skew_to_outage()");
+        failures += count_failures("of an outage");
+    }
     ck_assert_msg(failures == 0, "%d cases broke their limits; they are listed above", failures);
 }
 
@@ -130,12 +138,12 @@ START_TEST(every_statement_has_a_case) {
 END_TEST
 
 START_TEST(every_statement_is_bounded_in_a_small_database) {
-    check_cases(30000);
+    check_cases(30000, true);
 }
 END_TEST
 
 START_TEST(no_statement_grows_with_a_million_events) {
-    check_cases(1000000);
+    check_cases(1000000, false);
 }
 END_TEST
 
