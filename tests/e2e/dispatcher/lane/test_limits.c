@@ -219,7 +219,11 @@ START_TEST(field_7_of_20000_requests_to_one_host_under_one_in_twenty_opens_a_con
     queue_matching(conn, "w%", EACH);
     start(webhook_only);
     sql_wait(conn, 4 * HANG_MS, NO_JOBS); // also under the sanitizers
-    ck_assert_int_eq(receiver_count(receiver), REQUESTS);
+    int requests = (int)receiver_count(receiver);
+    ck_assert_msg(requests == REQUESTS, "%d requests; attempts: %s", requests,
+                  sql_text(conn,
+                           "select array_agg(c) from (select class, count(*), max(total_ms) from rowbell.attempts "
+                           "group by 1) c"));
     int opened = receiver_connections(receiver);
     ck_assert_msg(opened < REQUESTS / 20, "%d connections", opened);
     ck_assert_int_ge(opened, receiver_max_in_flight(receiver)); // HTTP/1.1: one request at a time on each
