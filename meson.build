@@ -35,6 +35,7 @@ ssl = dependency('libssl', version: '>=3.0')
 
 subdir('common')
 subdir('migrations')
+subdir('schema')
 subdir('relay')
 subdir('dispatcher')
 subdir('gateway')

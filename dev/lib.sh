@@ -340,15 +340,7 @@ redis_stop() {
 is_process() { [[ $(tr '\0' ' ' 2>/dev/null <"/proc/$1/cmdline") == *"$2"* ]]; }
 
 # migrate URL [ARGUMENT...]: by our own program.
-migrate() {
-    if [ -x "$build_directory/cli/rowbell" ]; then
-        "$build_directory/cli/rowbell" migrate --database-url "$@"
-    else
-        local m=$root/migrations
-        psql -qX -v ON_ERROR_STOP=1 "$1" -f "$m/roles.sql" -f "$m/bootstrap.sql" -c 'set role rowbell_owner' \
-            -f "$m/0001_outbox.sql" $(printf -- '-f %s ' "$m"/functions/*.sql) -c 'reset role'
-    fi
-}
+migrate() { "$build_directory/cli/rowbell" migrate --database-url "$@"; }
 
 # node_find: Node 20 or newer. Debian 12 has 18, so npm brings one of its own (tests/package.json).
 node_find() {

@@ -11,7 +11,7 @@
 // Runs before any statement that names an object of the schema, in the same batch or script: it fails where the schema
 // is missing, or belongs to a role whose code must not run with the rights of this login; and, with
 // SCHEMA_IS_DISTURBED, where it was changed so that this login could read incomplete or wrong data because of
-// row security, rules, or another owner of a table. `rowbell doctor` (migrations/functions/doctor.sql) reports each of
+// row security, rules, or another owner of a table. `rowbell doctor` (schema/status/doctor.sql) reports each of
 // these with its remedy.
 #define SCHEMA_IS_DISTURBED "55000"
 extern const char schema_owner_sql[];

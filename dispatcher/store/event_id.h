@@ -1,5 +1,5 @@
 // event_id: an event's public id and time as text, as rowbell.event_id and to_char give them
-// (migrations/functions/event_id.sql). They are made here because a claim of a thousand jobs spent a third of its time
+// (schema/base/event_id.sql). They are made here because a claim of a thousand jobs spent a third of its time
 // on them in SQL.
 #pragma once
 #include <stdint.h>

@@ -151,11 +151,11 @@ PGconn *fixture_admin(void) {
     return conn;
 }
 
-// What migrations/grants.sql grants to a group, granted to a login: as docs/security.md says for --no-roles.
+// What schema/access/grants.sql grants to a group, granted to a login: as docs/security.md says for --no-roles.
 static void grant_by_hand(const char *role, const char *login) {
     enum { MOST_BYTES = 65536 };
     char *grants = calloc(1, MOST_BYTES), *rest = grants, *statement;
-    FILE *file = fopen(SOURCE_ROOT "/migrations/grants.sql", "r");
+    FILE *file = fopen(SOURCE_ROOT "/schema/access/grants.sql", "r");
     ck_assert(grants && file && fread(grants, 1, MOST_BYTES - 1, file) > 0);
     fclose(file);
     for (char *comment = grants; (comment = strstr(comment, "--"));) {

@@ -227,10 +227,10 @@ static const struct part {
     {PAGE("reference", "job states"), states_markdown, job_states},
     {PAGE("reference", "attempt classes"), states_markdown, attempt_classes},
     {PAGE("reference", "event types"), types_markdown, event_types},
-    {"migrations/functions/worker_finish.sql", "common/rules/settings.h\n", "  -- end\n", retry_sql, NULL},
-    {"migrations/functions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
+    {"schema/workers/worker_finish.sql", "common/rules/settings.h\n", "  -- end\n", retry_sql, NULL},
+    {"schema/subscriptions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
      setting_rows},
-    {"migrations/functions/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},
+    {"schema/base/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},
     {"console/rules.js", "// generated from common/rules\n", "// end\n", states_javascript, NULL},
 };
 
