@@ -11,7 +11,7 @@ RUN meson setup /build /src --prefix=/usr -Dbuildtype=release -Dtests=false \
 FROM debian:trixie-slim AS proxy
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends nginx-light curl \
     && rm -rf /var/lib/apt/lists/* /etc/nginx/sites-enabled/default
-COPY docker-proxy.conf /etc/nginx/nginx.conf
+COPY packaging/docker/docker-proxy.conf /etc/nginx/nginx.conf
 EXPOSE 8080
 STOPSIGNAL SIGQUIT
 USER nobody
@@ -26,7 +26,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
 RUN cd / && for name in setup postgres roles redis migrate relay dispatcher gateway demo operator console rekey app; do \
       install -d -o 999 -g 999 -m 700 /secrets/$name; done
 COPY --from=build /out/usr/bin/ /usr/bin/
-COPY docker-setup docker-entrypoint /usr/bin/
+COPY packaging/docker/docker-setup packaging/docker/docker-entrypoint /usr/bin/
 COPY migrations/roles.sql /usr/share/rowbell/
 USER nobody
 ENTRYPOINT ["docker-entrypoint"]

@@ -15,7 +15,7 @@ targets = json.loads((info / "intro-targets.json").read_text())
 @functools.cache
 def test_names(suite):
     programs = {test["cmd"][0] for test in tests if f"rowbell:{suite}" in test["suite"]}
-    sources = list((Path(__file__).parent.parent / "tests" / suite).glob("*.test.mjs"))
+    sources = list((Path(__file__).parent.parent / "tests").glob(f"**/{suite}/*.test.mjs"))
     for target in targets:
         if target["filename"][0] in programs:
             sources += [Path(name) for group in target["target_sources"] for name in group.get("sources", [])]

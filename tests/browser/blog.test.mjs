@@ -25,8 +25,8 @@ before(async () => {
     gateways = [1, 2].map(() => daemonStart('gateway', ...flags));
     const ports = await Promise.all(gateways.map(listenPort));
     const urls = ports.map((port) => `http://127.0.0.1:${port}`).join(' ');
-    const blog = new URL('../../dev/blog/blog.py', import.meta.url).pathname;
-    const subscriptions = readFileSync(new URL('../../dev/blog/subscriptions.sql', import.meta.url), 'utf8');
+    const blog = new URL('../../examples/blog/blog.py', import.meta.url).pathname;
+    const subscriptions = readFileSync(new URL('../../examples/blog/subscriptions.sql', import.meta.url), 'utf8');
     const partnerSecret = (await psql(subscriptions.replace(":'url'", `'${origin}/partner/hook'`))).trim();
     const environment = { BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
     await listenPort(programStart(blog, [new URL(origin).port], environment));

@@ -34,7 +34,7 @@ const status = (port, path) =>
 export async function proxyStart(gatewayPort, change = (config) => config) {
     const directory = mkdtempSync(`${tmpdir()}/rowbell-proxy-`);
     const port = await freePort();
-    const shipped = readFileSync(new URL('../../docker-proxy.conf', import.meta.url), 'utf8');
+    const shipped = readFileSync(new URL('../../packaging/docker/docker-proxy.conf', import.meta.url), 'utf8');
     const config = shipped
         .replace('listen 8080 default_server', `listen 127.0.0.1:${port} default_server`)
         .replace('gateway:8080', `127.0.0.1:${gatewayPort}`)

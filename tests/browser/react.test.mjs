@@ -1,4 +1,4 @@
-// The example in dev/vite, served by Vite to Chromium: the hook with real React, and refusals by real gateways.
+// The example in examples/vite, served by Vite to Chromium: the hook with real React, and refusals by real gateways.
 import assert from 'node:assert/strict';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ before(async () => {
     daemonStart('dispatcher');
     process.env.GATEWAY_URL = await gatewayStart();
 
-    cpSync(`${root}dev/vite`, directory, { recursive: true, filter: (path) => !path.endsWith('/node_modules') });
+    cpSync(`${root}examples/vite`, directory, { recursive: true, filter: (path) => !path.endsWith('/node_modules') });
     mkdirSync(`${directory}/node_modules`);
     symlinkSync(`${root}client`, `${directory}/node_modules/rowbell`);
     for (const name of ['react', 'react-dom']) symlinkSync(`${root}tests/node_modules/${name}`, `${directory}/node_modules/${name}`);

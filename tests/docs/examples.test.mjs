@@ -15,11 +15,11 @@ const OTHER_PAGES = {
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/docs/commands.test.mjs',
   'portal.md': 'tests/hostile/test_portal.c',
-  'runbook.md': 'tests/night',
+  'runbook.md': 'tests/system/night',
 };
 const OTHER_BLOCKS = {
-  'systemctl ': 'tests/package/release',
-  'docker compose ': 'tests/compose',
+  'systemctl ': 'tests/system/package/release',
+  'docker compose ': 'tests/system/compose',
 };
 
 const serveUntil = text => `exec 3< <(exec env $& --listen 127.0.0.1:0 2>&1); grep -q ${text} <&3; kill $!`;

@@ -317,7 +317,7 @@ START_TEST(pdo_and_psql_get_the_ids_of_their_rows) {
     char command[1200], output[2000];
     const char *url = fixture_login("rowbell_record");
     setenv("ROWBELL_TEST_URL", url, 1);
-    snprintf(command, sizeof command, "php %s/tests/guest/last_insert_id.php 2>&1", SOURCE_ROOT);
+    snprintf(command, sizeof command, "php %s/tests/system/guest/last_insert_id.php 2>&1", SOURCE_ROOT);
     int status = shell(command, output, sizeof output);
     ck_assert_msg(status == 0 && strcmp(output, "1 2 4 4 4 5\n") == 0, "status %d: %s", status, output);
     snprintf(

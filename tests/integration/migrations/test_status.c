@@ -1,4 +1,4 @@
-// What status, doctor and the gauges measure. tests/night checks the same through running processes.
+// What status, doctor and the gauges measure. tests/system/night checks the same through running processes.
 #include "dispatcher/sql.h"
 #include "tests/support/cluster.h"
 #include "tests/support/fixture.h"

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { until } from '../reconcile/clock.mjs';
 
 const run = promisify(execFile);
-const root = fileURLToPath(new URL('../..', import.meta.url));
+const root = fileURLToPath(new URL('../../..', import.meta.url));
 const OUTPUT_MOST_BYTES = 64 * 1024 * 1024;
 const READY_MS = 90_000; // a health check runs every 5 s, and the machine may be busy
 const STOP_S = 30;       // stop_grace_period of docker-compose.yml
@@ -114,7 +114,7 @@ export class Stack {
         return this.psqlAs([this.applicationUrl], sql);
     }
 
-    // As a client of npm's pg would answer, as far as tests/reconcile/ledger.mjs asks.
+    // As a client of npm's pg would answer, as far as tests/system/reconcile/ledger.mjs asks.
     async query(sql, [ids] = []) {
         const text = sql.replaceAll('$1', `'{${ids ?? ''}}'::int[]`);
         const rows = await this.psql(`select coalesce(json_agg(t), '[]') from (${text}) as t`);

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Validates the kustomize base, alone and with its components.
 set -euo pipefail
-. "$(dirname "${BASH_SOURCE[0]}")/../../../dev/lib.sh"
-cd "$root/tests/package/release"
+. "$(dirname "${BASH_SOURCE[0]}")/../../../../dev/lib.sh"
+cd "$root/tests/system/package/release"
 
 packages_need kubernetes node
 npm install --no-package-lock --no-audit --no-fund --ignore-scripts --loglevel=error

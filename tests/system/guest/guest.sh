@@ -6,7 +6,7 @@
 # that may only read and write. No statement of it may fail, wait for a lock for longer than 1 s, or take longer than 1 s
 # (--any-speed: however long it takes; for a machine under load). Prints what was counted; exit status 1: something was in the way.
 set -euo pipefail
-. "$(dirname "${BASH_SOURCE[0]}")/../../dev/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../../../dev/lib.sh"
 build_directory=$1
 any_speed=${2:-}
 clients=4

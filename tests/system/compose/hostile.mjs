@@ -203,7 +203,7 @@ export const proxyClearsHeaders = (stack) => withEcho(stack, [], async (ask, add
 
 // With the line for tls.conf that docker-compose.yml shows.
 export async function proxyServesTls(stack) {
-    const [line] = /listen 8443 ssl;.*/.exec(readFileSync(new URL('../../docker-compose.yml', import.meta.url), 'utf8'));
+    const [line] = /listen 8443 ssl;.*/.exec(readFileSync(new URL('../../../docker-compose.yml', import.meta.url), 'utf8'));
     const volume = `${stack.project}-tls`;
     const make = 'cd /tls; openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=localhost -keyout key.pem -out cert.pem; echo "$0" >tls.conf; chown 999 *';
     await stack.docker('volume', 'create', volume);

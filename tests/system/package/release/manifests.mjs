@@ -11,7 +11,7 @@ for (const manifest of manifests) {
   const { [kind]: Model } = await import(`${schemas}/${apiVersion}/${kind}`);
   new Model(manifest).validate();
   for (const { external, pods } of spec.metrics ?? []) {
-    const table = readFileSync(new URL(`../../../${metadata.name.replace('rowbell-', '')}/metrics.def`, import.meta.url), 'utf8');
+    const table = readFileSync(new URL(`../../../../${metadata.name.replace('rowbell-', '')}/metrics.def`, import.meta.url), 'utf8');
     assert.ok(table.includes(`"${(external ?? pods).metric.name}"`), `the metric of ${metadata.name} exists`);
   }
 }

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-const root = new URL('../../', import.meta.url).pathname;
+const root = new URL('../../../', import.meta.url).pathname;
 const server = process.env.ROWBELL_TEST_PG;
 const bin = process.env.ROWBELL_TEST_BIN;
 const PROCESSES = ['relay', 'dispatcher', 'gateway'];

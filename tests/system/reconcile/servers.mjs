@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 
 const run = promisify(execFile);
-const library = fileURLToPath(new URL('../../dev/lib.sh', import.meta.url));
+const library = fileURLToPath(new URL('../../../dev/lib.sh', import.meta.url));
 
 // Returns what `use` returns for a new session. The session ends afterwards, which rolls back an open transaction.
 export async function withSession(address, use) {

@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 
-export const root = new URL('../../', import.meta.url).pathname;
+export const root = new URL('../../../', import.meta.url).pathname;
 export const rulesFile = `${root}packaging/monitoring/alerts.yml`;
 
 // Runs `promtool WORDS FILE` on a file with this document. JSON is valid YAML.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Builds the package, and checks it with lintian, zsh and fish.
 set -euo pipefail
-. "$(dirname "${BASH_SOURCE[0]}")/../../../dev/lib.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../../../../dev/lib.sh"
 
 packages_need package_lint
 package=$("$root/dev/package")

@@ -1,5 +1,0 @@
-namespace: rowbell
-resources: [../../../../packaging/kubernetes/base]
-components:
-  - ../../../../packaging/kubernetes/monitoring
-  - ../../../../packaging/kubernetes/autoscaling

@@ -1,0 +1,5 @@
+namespace: rowbell
+resources: [../../../../../packaging/kubernetes/base]
+components:
+  - ../../../../../packaging/kubernetes/monitoring
+  - ../../../../../packaging/kubernetes/autoscaling
