@@ -43,4 +43,5 @@ subdir('cli')
 subdir('packaging')
 if get_option('tests')
   subdir('tests')
+  subdir('dev/generator')
 endif

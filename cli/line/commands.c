@@ -1,4 +1,4 @@
-// The table of commands: the parser, --help and docs/cli.md come from it.
+// The table of commands: the parser, --help and docs/reference/cli.md come from it.
 #include "cli/line/command.h"
 #include "common/rules/states.h"
 

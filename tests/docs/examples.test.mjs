@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { blocks, freePort, psql, root, server, until, world } from './world.mjs';
 
@@ -93,31 +93,4 @@ test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
   await curlPrints('data: {"table":"notes","key":"1","op":"update"}');
   assert.match(sh(search), /bell <mark>rings<\/mark>/);
   assert.equal(sql('show is_superuser'), 'off');
-});
-
-// ROWBELL_TEST_WRITE_DOCS=1 updates the signatures.
-test('docs/sql.md: the generated signatures are current, and no function of applications is missing', HANG, () => {
-  const functions = JSON.parse(psql(`${server}/migrated`, `
-    select json_agg(f order by f.arguments) from (
-      select proname as name, pg_get_function_arguments(oid) as arguments, pg_get_function_result(oid) as result,
-             has_function_privilege('rowbell_app', oid, 'execute') and not has_function_privilege('public', oid, 'execute') as granted
-        from pg_proc where pronamespace = 'rowbell'::regnamespace) f`));
-  const signature = ({ name, arguments: list, result }) => `rowbell.${name}(${list})\n  returns ${result}\n`
-    .replace(/, (kept|ticket) \w+ DEFAULT rowbell\.\w+\(\)/g, '')
-    .replaceAll('timestamp with time zone', 'timestamptz')
-    .replace(/::[\w ]+(\[\])?/g, '')
-    .replaceAll(' DEFAULT ', ' = ')
-    .replace(/(?=.{101})(.{1,100},) /g, '$1\n    ');
-
-  const file = `${root}docs/sql.md`;
-  const text = readFileSync(file, 'utf8');
-  const current = text.replace(/^### (\w+)\n\n(```text\n.*?```\n\n)?/gms, (_, name) => {
-    const overloads = functions.filter(f => f.name === name);
-    assert.ok(overloads.length > 0, `there is no function ${name}`);
-    return `### ${name}\n\n\`\`\`text\n${overloads.map(signature).join('')}\`\`\`\n\n`;
-  });
-  if (process.env.ROWBELL_TEST_WRITE_DOCS) writeFileSync(file, current);
-  else assert.equal(text, current, 'run this test with ROWBELL_TEST_WRITE_DOCS=1');
-  const missing = functions.filter(f => f.granted && !text.includes(`### ${f.name}\n`) && !text.includes(`\`${f.name}\``));
-  assert.deepEqual(missing.map(f => f.name), []);
 });

@@ -1,4 +1,4 @@
-// docs/security-functions.md lists every function that runs with our rights, who may call it, and what of the caller's
+// security-functions.md lists every function that runs with our rights, who may call it, and what of the caller's
 // reaches it. This fails for a function that is not on the list, and for one that is not made as the list says.
 #include "tests/support/fixture.h"
 #include <stdio.h>
@@ -9,7 +9,7 @@ static PGconn *conn;
 
 // The rows of the table: | `name` or `pattern*` | roles, with commas | reason |
 static void read_list(void) {
-    FILE *file = fopen(SOURCE_ROOT "/docs/security-functions.md", "r");
+    FILE *file = fopen(SOURCE_ROOT "/tests/hostile/security-functions.md", "r");
     ck_assert_ptr_nonnull(file);
     char line[2000];
     int rows = 0;
@@ -59,7 +59,7 @@ START_TEST(every_function_with_our_rights_is_on_the_list) {
     expect_none("select string_agg(format('| `%s` | %s |', d.name, d.callers), e'\\n' order by d.name) from definers d "
                 "where not exists (select from listed l where d.name like replace(replace(l.name, '_', '\\_'), '*', "
                 "'%'))",
-                "add them to docs/security-functions.md, with what of the caller's reaches them");
+                "add them to tests/hostile/security-functions.md, with what of the caller's reaches them");
     expect_none("select string_agg(l.name, ', ') from listed l where not exists (select from definers d where d.name "
                 "like replace(replace(l.name, '_', '\\_'), '*', '%'))",
                 "on the list, and not there any more");

@@ -383,24 +383,16 @@ START_TEST(each_role_may_do_what_is_listed) {
     fixture_database();
     char *sql = read_file("rights.sql"), *listed = read_file("rights.txt");
     const char *actual = sql_text(fixture_connect(), sql);
-    if (getenv("ROWBELL_TEST_WRITE_DOCS")) {
-        FILE *file = fopen(SOURCE_ROOT "/tests/hostile/rights.txt", "w");
-        ck_assert_ptr_nonnull(file);
-        fputs(actual, file);
-        fclose(file);
-    } else {
-        size_t line = 0, at = 0;
-        for (; actual[at] != 0 && actual[at] == listed[at]; at++) {
-            if (actual[at] == '\n') {
-                line = at + 1;
-            }
+    size_t line = 0, at = 0;
+    for (; actual[at] != 0 && actual[at] == listed[at]; at++) {
+        if (actual[at] == '\n') {
+            line = at + 1;
         }
-        ck_assert_msg(actual[at] == listed[at],
-                      "rights differ from tests/hostile/rights.txt: is\n%.*s\nlisted\n%.*s\nIf it is meant, run this "
-                      "test with ROWBELL_TEST_WRITE_DOCS=1.",
-                      (int)strcspn(actual + line, "\n"), actual + line, (int)strcspn(listed + line, "\n"),
-                      listed + line);
     }
+    ck_assert_msg(actual[at] == listed[at],
+                  "rights differ from tests/hostile/rights.txt: is\n%.*s\nlisted\n%.*s\n"
+                  "If it is meant, run dev/generate.",
+                  (int)strcspn(actual + line, "\n"), actual + line, (int)strcspn(listed + line, "\n"), listed + line);
     free(sql);
     free(listed);
 }

@@ -4,7 +4,7 @@ test_programs += {'cli-unit': {
   'sources': files(
     'cli/main.c',
     'cli/line/test_arguments.c',
-    'cli/test_docs.c',
+    'cli/line/test_commands.c',
     'cli/migrate/test_migration_plan.c',
     'cli/stream/test_sse_parser.c',
   ),
@@ -65,10 +65,6 @@ test_programs += {'webhook-unit': {
     '../../dispatcher/store/event_id.c',
     '../../dispatcher/webhook/outcome.c',
   ),
-}}
-
-test_programs += {'docs-unit': {
-  'sources': files('docs/test_generated.c'),
 }}
 
 test_programs += {'auth-unit': {

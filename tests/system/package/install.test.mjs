@@ -131,7 +131,7 @@ s = socket(AF_UNIX, SOCK_DGRAM); s.bind("\\0${socket}"); print("bound"); print(s
 
 test('install: the man pages have every command and flag, and bash completes them', () => {
   const helps = PROCESSES.map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
-  for (const [program, help] of [...helps, ['rowbell', readFileSync(`${root}docs/cli.md`, 'utf8')]]) {
+  for (const [program, help] of [...helps, ['rowbell', readFileSync(`${root}docs/reference/cli.md`, 'utf8')]]) {
     const page = readFileSync(`${bin}/packaging/${program}.1`, 'utf8').replaceAll('\\-', '-');
     for (const [, flag] of help.matchAll(/^ {2}(--\S+)/gm)) assert.ok(page.includes(`\\fB${flag}\\fR`), `${program} ${flag}`);
     for (const [, usage] of help.matchAll(/^Usage: (.*)/gm)) assert.ok(page.includes(usage), usage);

@@ -5,7 +5,7 @@ static void add_tests(Suite *suite) {
     add_sse_parser_tests(suite);
     add_migration_plan_tests(suite);
     add_arguments_tests(suite);
-    add_docs_tests(suite);
+    add_commands_tests(suite);
 }
 
 int main(void) {

@@ -1,11 +1,11 @@
-// Parts of the docs, the SQL and the console are generated from tables (*.def). This test fails if a part is out of
-// date. With ROWBELL_TEST_WRITE_DOCS=1 it updates the part instead.
+// Prints a part of the docs, the SQL or the console that is made from a table (*.def, the table of commands). Without an
+// argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
+#include "cli/line/arguments.h"
 #include "common/base/buffer.h"
 #include "common/rules/settings.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/status_policy.h"
 #include "common/webhook/webhook_header.h"
-#include "tests/support/fixture.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -209,69 +209,71 @@ static void types_sql(struct buffer *text, const void *rows) {
     }
 }
 
-#define PAGE(page, name) "docs/" page ".md", "<!-- " name " -->\n", "<!-- end -->\n"
+// The help of the program, or of one command. A command's help loses the flags that every command has.
+static void add_help(struct buffer *text, const struct command *command) {
+    char *help = NULL;
+    size_t length = 0;
+    FILE *file = open_memstream(&help, &length);
+    if (!file) {
+        abort();
+    }
+    if (command) {
+        arguments_print_command(file, command);
+    } else {
+        arguments_print_tree(file, commands, "");
+    }
+    fclose(file);
+    const char *shared = command ? strstr(help, "\nFlags of every command:") : NULL;
+    buffer_format(text, "```text\n%.*s```\n", (int)(shared ? (size_t)(shared - help) : length), help);
+    free(help);
+}
+
+static void commands_markdown(struct buffer *text, const void *rows) {
+    add_help(text, NULL);
+    for (const struct command *command = commands; command->path; command++) {
+        buffer_format(text, "\n## rowbell %s\n\n", command->path);
+        add_help(text, command);
+    }
+}
+
 static const struct part {
-    const char *path, *begin, *end;
+    const char *name;
     void (*write)(struct buffer *text, const void *rows);
     const void *rows;
 } parts[] = {
-    {PAGE("operating", "flags of every process"), flags_markdown, common_options},
-    {PAGE("operating", "flags of rowbell-relay"), flags_markdown, relay_options},
-    {PAGE("operating", "flags of rowbell-dispatcher"), flags_markdown, dispatcher_options},
-    {PAGE("operating", "flags of rowbell-gateway"), flags_markdown, gateway_options},
-    {PAGE("operating", "metrics of rowbell-relay"), metrics_markdown, relay_metrics},
-    {PAGE("operating", "metrics of rowbell-dispatcher"), metrics_markdown, dispatcher_metrics},
-    {PAGE("operating", "metrics of rowbell-gateway"), metrics_markdown, gateway_metrics},
-    {PAGE("reference", "settings"), settings_markdown, setting_rows},
-    {PAGE("reference", "event states"), states_markdown, event_states},
-    {PAGE("reference", "job states"), states_markdown, job_states},
-    {PAGE("reference", "attempt classes"), states_markdown, attempt_classes},
-    {PAGE("reference", "event types"), types_markdown, event_types},
-    {"schema/workers/worker_finish.sql", "common/rules/settings.h\n", "  -- end\n", retry_sql, NULL},
-    {"schema/subscriptions/subscriptions.sql", "settings.def and common/webhook\n", "  -- end\n", settings_sql,
-     setting_rows},
-    {"schema/base/seed.sql", "event_types.def\n", "    -- end\n", types_sql, event_types},
-    {"console/rules.js", "// generated from common/rules\n", "// end\n", states_javascript, NULL},
+    {"commands", commands_markdown, NULL},
+    {"flags of every process", flags_markdown, common_options},
+    {"flags of rowbell-relay", flags_markdown, relay_options},
+    {"flags of rowbell-dispatcher", flags_markdown, dispatcher_options},
+    {"flags of rowbell-gateway", flags_markdown, gateway_options},
+    {"metrics of rowbell-relay", metrics_markdown, relay_metrics},
+    {"metrics of rowbell-dispatcher", metrics_markdown, dispatcher_metrics},
+    {"metrics of rowbell-gateway", metrics_markdown, gateway_metrics},
+    {"settings", settings_markdown, setting_rows},
+    {"event states", states_markdown, event_states},
+    {"job states", states_markdown, job_states},
+    {"attempt classes", states_markdown, attempt_classes},
+    {"event types", types_markdown, event_types},
+    {"generated from common/rules/settings.h", retry_sql, NULL},
+    {"generated from common/rules/settings.def and common/webhook", settings_sql, setting_rows},
+    {"generated from common/rules/event_types.def", types_sql, event_types},
+    {"generated from common/rules", states_javascript, NULL},
 };
 
-static void check_part(const struct part *part) {
-    static char found[262144];
-    char path[4096];
-    snprintf(path, sizeof path, "%s/%s", SOURCE_ROOT, part->path);
-    FILE *file = fopen(path, "r");
-    ck_assert_msg(file, "there is no %s", path);
-    found[fread(found, 1, sizeof found - 1, file)] = '\0';
-    ck_assert(feof(file));
-    fclose(file);
-    const char *begin = strstr(found, part->begin), *end = begin ? strstr(begin, part->end) : NULL;
-    ck_assert_msg(end, "%s has no part %s", path, part->begin);
-
-    struct buffer expected = {0};
-    buffer_append(&expected, found, (size_t)(begin - found) + strlen(part->begin));
-    part->write(&expected, part->rows);
-    buffer_text(&expected, end);
-    if (strcmp(found, expected.bytes) != 0) {
-        ck_assert_msg(getenv("ROWBELL_TEST_WRITE_DOCS"),
-                      "run this test with ROWBELL_TEST_WRITE_DOCS=1: %s is out of date after %s", path, part->begin);
-        file = fopen(path, "w");
-        ck_assert_ptr_nonnull(file);
-        fputs(expected.bytes, file);
-        ck_assert_int_eq(fclose(file), 0);
-    }
-    buffer_free(&expected);
-}
-
-START_TEST(generated_parts_match_their_tables) {
+int main(int argc, char **argv) {
+    struct buffer text = {0};
     for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
-        check_part(&parts[i]);
+        if (argc == 1) {
+            buffer_format(&text, "%s\n", parts[i].name);
+        } else if (strcmp(argv[1], parts[i].name) == 0) {
+            parts[i].write(&text, parts[i].rows);
+        }
     }
-}
-END_TEST
-
-static void add_tests(Suite *suite) {
-    tcase_add_test(suite_case(suite, "generated", 10), generated_parts_match_their_tables);
-}
-
-int main(void) {
-    return suite_main("docs", add_tests);
+    if (text.length == 0) {
+        fprintf(stderr, "there is no part \"%s\"; without an argument, the parts are listed\n", argv[1]);
+        return 2;
+    }
+    fputs(buffer_cstr(&text), stdout);
+    buffer_free(&text);
+    return 0;
 }
