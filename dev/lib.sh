@@ -34,7 +34,7 @@ packages_for() {
     promtool) if package_known promtool; then echo promtool; else echo prometheus; fi ;; # Debian 13, 12
     on) printf '%s\n' debootstrap ;;
     lint) printf '%s\n' clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
-    checkers) printf '%s\n' shellcheck flake8 mypy "postgresql-$(pg_config --version | grep -oE '[0-9]+' | head -1)-plpgsql-check" ;;
+    checkers) printf '%s\n' shellcheck flake8 mypy jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac
 }
