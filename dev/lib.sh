@@ -140,7 +140,7 @@ packages_switches_back() {
 
 # ---- build ---------------------------------------------------------------------------------------------------------
 
-# build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time. MESON
+# build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time in each. MESON
 # ARGUMENTs are those of `meson setup`; CC counts when the directory is made; build_targets limits what is built.
 programs=(relay/rowbell-relay dispatcher/rowbell-dispatcher gateway/rowbell-gateway cli/rowbell)
 build_targets=()
@@ -148,7 +148,7 @@ build() {
     local directory=$state/$1 log=$state/$1.log
     shift
     mkdir -p "$state"
-    exec 9>"$state/build.lock"
+    exec 9>"$directory.lock"
     flock 9
     # A build directory that was copied or moved with its checkout is of no use.
     if [ "$(cat "$directory/.rowbell-root" 2>/dev/null)" != "$root" ]; then rm -rf "$directory"; fi

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
-"""test_summary.py RUN_DIRECTORY [MESON_LOGS [DURATIONS]]: shows what failed, then `N passed, N failed`; status 1 if any failed.
+"""test_summary.py RUN_DIRECTORY [MESON_LOGS [DURATIONS]]: shows what failed and what was skipped, then
+`N passed, N failed, N skipped`; status 1 if any failed.
 MESON_LOGS is a pattern. Tests that ran more than once (dev/test --stress) are counted each time. Those that failed are listed
 at the end, with why and how often."""
 import collections
@@ -16,6 +17,16 @@ passed = failed = 0
 runs = collections.Counter()  # of each program
 often = collections.Counter()  # failures of each test
 reasons = {}  # why it failed the last time
+skips = collections.defaultdict(collections.Counter)  # for each reason, the tests
+
+
+def note_skips(program, output):
+    """Reads `SKIP KIND NAME: WHY`. A `case` never started, a `test` ended early, a `part` is one check of a test that went on.
+    Returns the number that ended early, since Check counts these as passed."""
+    found = re.findall(r"^SKIP (case|test|part) (\S+): (.*)$", output, re.M)
+    for kind, test, why in found:
+        skips[why][("part of " if kind == "part" else "") + f"{program} {test}".strip()] += 1
+    return sum(kind == "test" for kind, _, _ in found)
 
 
 def show(heading, text):
@@ -31,7 +42,7 @@ for path in sorted(glob.glob(meson_logs)):
         output = (test.get("stdout") or "") + (test.get("stderr") or "")
         sums = re.findall(r"^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)$", output, re.M)
         bad = sum(int(failures) + int(errors) for _, failures, errors in sums)
-        passed += sum(int(checks) for checks, _, _ in sums) - bad
+        passed += sum(int(checks) for checks, _, _ in sums) - bad - note_skips(re.sub(r"-\d+$", "", name), output)
         broken = test["result"] != "OK" and bad == 0  # crashed, or ran out of time, before it could count
         failed += bad + broken
         runs[name] += 1
@@ -51,7 +62,8 @@ for tap in sorted(glob.glob(os.path.join(run, "node-*.tap"))):
     failed += bad
     runs["JavaScript"] += 1
     for name, why in re.findall(r"^\s*ok \d+ - (.*) # SKIP ?(.*)$", text, re.M):
-        print(f"skipped: {name}: {why}")
+        if why != "test name does not match pattern":  # --filter
+            skips[why or "no reason given"][name] += 1
     for name in re.findall(r"^\s*not ok \d+ - (.*)$", text, re.M):
         often["JavaScript", name] += 1
     if bad:
@@ -61,10 +73,15 @@ for tap in sorted(glob.glob(os.path.join(run, "node-*.tap"))):
 fuzz = os.path.join(run, "fuzz.txt")
 if os.path.exists(fuzz):
     with open(fuzz, encoding="utf-8", errors="replace") as log:
-        sums = re.findall(r"^(\d+) passed, (\d+) failed$", log.read(), re.M)
+        sums = re.findall(r"^(\d+) passed, (\d+) failed, 0 skipped$", log.read(), re.M)
     good, bad = map(int, sums[-1]) if sums else (0, 1)
     passed += good
     failed += bad
+
+left_out = os.path.join(run, "skipped.txt")
+if os.path.exists(left_out):
+    with open(left_out, encoding="utf-8") as log:
+        note_skips("", log.read())
 
 # What our programs logged in the tests that failed: the others removed theirs.
 logs = os.path.join(run, "logs")
@@ -84,10 +101,14 @@ for path in glob.glob(os.path.join(run, "times", "*.xml")):
 for seconds, test in sorted(times, reverse=True)[:durations]:
     print(f"{seconds:8.2f} s  {test}")
 
+for why, names in sorted(skips.items()):
+    listed = ", ".join(name + (f" ({count} times)" if count > 1 else "") for name, count in sorted(names.items()))
+    print(f"skipped {names.total()} ({why}): {listed}")
+skipped = sum(names.total() for names in skips.values())
 for (name, case), times in often.most_common():
     count = f" {times} of {runs[name]} times" if runs[name] > 1 else ""
     print(f"failed{count}: {name} {case} {reasons.get((name, case), '')}".rstrip())
-if passed + failed == 0:
+if passed + failed + skipped == 0:
     print("no test was selected")
-print(f"{passed} passed, {failed} failed")
-sys.exit(1 if failed or passed == 0 else 0)
+print(f"{passed} passed, {failed} failed, {skipped} skipped")
+sys.exit(1 if failed or passed + skipped == 0 else 0)

@@ -66,6 +66,7 @@ support = declare_dependency(
     'support/redis_server.c',
     'support/script_server.c',
     'support/search_fake.c',
+    'support/skip.c',
     'support/sse_client.c',
     'support/suite.c',
     'support/tcp_proxy.c',

@@ -315,6 +315,8 @@ START_TEST(a_view_in_the_place_of_a_table_is_not_read) {
                 "create rule \"_RETURN\" as on select to own.hidden do instead select 1 as id, own.note()::text "
                 "as v");
         ck_assert_str_eq(index_all(dispatcher), "table posts is gone");
+    } else {
+        fixture_skip_part("only before PostgreSQL 16 can a table become a view");
     }
     assert_no_loot(admin);
     PQfinish(hostile);

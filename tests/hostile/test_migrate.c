@@ -237,7 +237,11 @@ START_TEST(settings_of_the_database_do_not_reach_the_migration) {
     sql_run(admin, "create function public.check_timeout() returns event_trigger language plpgsql as $$ begin "
                    "assert pg_catalog.current_setting('statement_timeout') <> '77s'; end $$;"
                    "create event trigger check_timeout on ddl_command_start execute function public.check_timeout()");
-    size_t count = sizeof settings / sizeof *settings - (PQserverVersion(admin) < 170000);
+    size_t count = sizeof settings / sizeof *settings;
+    if (PQserverVersion(admin) < 170000) {
+        fixture_skip_part("needs PostgreSQL 17");
+        count--;
+    }
     for (size_t i = 0; i < count; i++) {
         run_as_admin("alter database %s set %s", PQdb(admin), settings[i]);
     }
@@ -339,7 +343,7 @@ START_TEST(an_owner_of_the_database_who_may_make_roles_migrates) {
     PGconn *superuser = cluster_connect(cluster);
     if (strstr(hosts[_i].sql, "self_grant") && PQserverVersion(superuser) < 160000) {
         cluster_kill(cluster);
-        return;
+        fixture_skip("needs PostgreSQL 16");
     }
     sql_run(superuser, hosts[_i].sql);
     sql_run(superuser, "alter database postgres owner to host");
@@ -387,9 +391,7 @@ END_TEST
 // PostgreSQL 17 ends a session whose transaction takes longer than transaction_timeout says.
 START_TEST(a_transaction_timeout_of_the_database_does_not_end_a_migration) {
     set_up();
-    if (PQserverVersion(admin) < 170000) {
-        return;
-    }
+    fixture_need_server(admin, 17);
     run_as_admin("alter database %s set transaction_timeout = '3s'", PQdb(admin));
     PGconn *holder = fixture_connect();
     sql_run(holder, "set transaction_timeout = 0; begin; select pg_advisory_xact_lock(x'726f7762656c6c'::bigint)");

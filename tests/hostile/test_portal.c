@@ -41,9 +41,9 @@ START_TEST(a_customer_reaches_only_its_own_endpoints) {
                    "select rowbell.publish('posts')");
     app = PQconnectdb(fixture_login("rowbell_app"));
     run_document();
-    const char *anns = ask("execute add_endpoint('ann', 'https://10.0.0.1/')");
-    const char *eves = ask("execute add_endpoint('eve', 'https://10.0.0.2/')");
-    ck_assert_str_eq(sql_error(app, "execute add_endpoint('*', 'https://10.0.0.2/')"), "22023");
+    const char *anns = ask("execute add_endpoint('ann', 'https://127.0.0.2:1/')");
+    const char *eves = ask("execute add_endpoint('eve', 'https://127.0.0.3:1/')");
+    ck_assert_str_eq(sql_error(app, "execute add_endpoint('*', 'https://127.0.0.3:1/')"), "22023");
     ask("execute send_test('ann', '%s')", anns);
     struct daemon *daemons[] = {daemon_start("rowbell-relay", NULL),
                                 daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook"))};

@@ -30,6 +30,14 @@ bool fixture_has_roles(void);    // false: the schema was made with --no-roles
 const char *fixture_login(const char *role);
 void fixture_close(void); // teardown: kills daemons, closes connections, drops databases
 
+// A test that cannot run here ends with one of these, never with a plain return: it then counts as skipped.
+_Noreturn void fixture_skip(const char *why);
+void fixture_need_server(const PGconn *conn, int major); // skips the test on an older PostgreSQL
+void fixture_skip_part(const char *why);                 // the test goes on without one of its checks
+// Moves the test to a network that has only its own loopback, so that it may name any address. The database is out of
+// reach there. Call it before anything starts a thread. Skips the test where namespaces are not permitted.
+void fixture_own_network(void);
+
 // Runs SQL, fails the test on error; sql_* return the first column of the first row.
 void sql_run(PGconn *conn, const char *sql);
 int64_t sql_int(PGconn *conn, const char *sql);
@@ -101,6 +109,8 @@ TCase *suite_case(Suite *suite, const char *name, double timeout_s);
 // The same for tests that are long by nature: run by dev/test --long, which CI does, and where a suite or a test is
 // named.
 TCase *suite_long_case(Suite *suite, const char *name, double timeout_s);
+// Tests that are added to this case from now on are skipped. Keeps `why`.
+void suite_skip_case(const TCase *tcase, const char *why);
 
 // A test program's main: suite name is "relay", "gateway", ...; returns the exit status.
 //   static void add_tests(Suite *suite) { TCase *claim = suite_case(suite, "claim", 20); tcase_add_test(claim, ...); }

@@ -31,7 +31,7 @@ struct receiver {
     pthread_t thread;
     pthread_mutex_t lock; // guards what follows up to the next blank line
     struct received *requests;
-    int count;
+    int count, capacity;
     int in_flight, max_in_flight;
     int status;
     char *headers;
@@ -144,7 +144,10 @@ static bool request_take(struct receiver *receiver, struct connection *connectio
     };
     free(head);
     pthread_mutex_lock(&receiver->lock);
-    receiver->requests = must(realloc(receiver->requests, ((size_t)receiver->count + 1) * sizeof *receiver->requests));
+    if (receiver->count == receiver->capacity) { // doubled, because the sanitizers copy at each realloc
+        receiver->capacity = receiver->capacity * 2 + 16;
+        receiver->requests = must(realloc(receiver->requests, (size_t)receiver->capacity * sizeof *receiver->requests));
+    }
     receiver->requests[receiver->count++] = request;
     if (++receiver->in_flight > receiver->max_in_flight) {
         receiver->max_in_flight = receiver->in_flight;
@@ -235,6 +238,21 @@ static int next_timeout_ms(struct receiver *receiver) {
     return timeout_ms;
 }
 
+// With one for each turn, the last of many connections would wait while the others are served, until its sender times
+// out and repeats the request.
+static void accept_all(struct receiver *receiver) {
+    while (receiver->connection_count < MAX_CONNECTIONS) {
+        int fd = accept4(receiver->listen_fd, NULL, NULL, SOCK_CLOEXEC);
+        if (fd < 0) {
+            return;
+        }
+        receiver->connections[receiver->connection_count++] = (struct connection){.fd = fd};
+        pthread_mutex_lock(&receiver->lock);
+        receiver->accepted++;
+        pthread_mutex_unlock(&receiver->lock);
+    }
+}
+
 static void *receiver_run(void *arg) {
     struct receiver *receiver = arg;
     enum { FIRST = 3 };
@@ -269,13 +287,7 @@ static void *receiver_run(void *arg) {
             }
         }
         if (fds[1].revents != 0) {
-            int fd = accept4(receiver->listen_fd, NULL, NULL, SOCK_CLOEXEC);
-            if (fd >= 0) {
-                receiver->connections[receiver->connection_count++] = (struct connection){.fd = fd};
-                pthread_mutex_lock(&receiver->lock);
-                receiver->accepted++;
-                pthread_mutex_unlock(&receiver->lock);
-            }
+            accept_all(receiver);
         }
     }
     while (receiver->connection_count > 0) {
@@ -289,7 +301,7 @@ struct receiver *receiver_start(void) {
     struct receiver *receiver = calloc(1, sizeof *receiver);
     ck_assert_ptr_nonnull(receiver);
     receiver->status = 200;
-    receiver->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    receiver->listen_fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     socklen_t size = sizeof address;
     ck_assert_int_eq(bind(receiver->listen_fd, (struct sockaddr *)&address, size), 0);

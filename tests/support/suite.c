@@ -22,24 +22,35 @@ TCase *suite_case(Suite *suite, const char *name, double timeout_s) {
     return tcase;
 }
 
-static TCase *long_cases[4];
-static size_t long_count;
+static struct {
+    const TCase *tcase;
+    const char *why;
+} skipped_cases[16];
+static size_t skipped_count;
 
-TCase *suite_long_case(Suite *suite, const char *name, double timeout_s) {
-    if (long_count == sizeof long_cases / sizeof *long_cases) {
+void suite_skip_case(const TCase *tcase, const char *why) {
+    if (skipped_count == sizeof skipped_cases / sizeof *skipped_cases) {
         abort(); // no test runs yet, so Check cannot say it
     }
-    return long_cases[long_count++] = suite_case(suite, name, timeout_s);
+    skipped_cases[skipped_count].tcase = tcase;
+    skipped_cases[skipped_count++].why = why;
 }
 
-// Long by nature: a run of everything leaves them out, unless it is dev/test --long.
-static bool left_out(const TCase *tcase) {
-    for (size_t i = 0; i < long_count; i++) {
-        if (long_cases[i] == tcase) {
-            return !getenv("ROWBELL_TEST_LONG");
+static const char *why_skipped(const TCase *tcase) {
+    for (size_t i = 0; i < skipped_count; i++) {
+        if (skipped_cases[i].tcase == tcase) {
+            return skipped_cases[i].why;
         }
     }
-    return false;
+    return NULL;
+}
+
+TCase *suite_long_case(Suite *suite, const char *name, double timeout_s) {
+    TCase *tcase = suite_case(suite, name, timeout_s);
+    if (!getenv("ROWBELL_TEST_LONG")) {
+        suite_skip_case(tcase, "needs --long");
+    }
+    return tcase;
 }
 
 // Of ROWBELL_TEST_SHARE=2/4 every fourth test is ours, from the second on: neighbours in a file take about the same
@@ -60,16 +71,22 @@ void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exi
 
 void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exit_status, int start, int end) {
     const char *filter = getenv("ROWBELL_TEST_FILTER");
-    if ((filter && !strstr(test->name, filter)) || left_out(tcase)) {
+    if (filter && !strstr(test->name, filter)) {
         return;
     }
     if (getenv("ROWBELL_TEST_LIST")) {
         printf("%s %s\n", running_suite, test->name);
-    } else {
-        for (int i = start; i < end; i++) {
-            if (in_share()) {
-                __real__tcase_add_test(tcase, test, signal, exit_status, i, i + 1);
-            }
+        return;
+    }
+    const char *why = why_skipped(tcase);
+    for (int i = start; i < end; i++) {
+        if (!in_share()) {
+            continue;
+        }
+        if (why) {
+            dprintf(STDOUT_FILENO, "SKIP case %s: %s\n", test->name, why);
+        } else {
+            __real__tcase_add_test(tcase, test, signal, exit_status, i, i + 1);
         }
     }
 }

@@ -14,7 +14,7 @@ static void set_up_orders(void) {
 
 static void start_delivery(void) {
     daemon_start("rowbell-relay", NULL);
-    daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook", "--allow-egress", "127.0.0.0/8"));
+    daemon_start("rowbell-dispatcher", WITH("--lanes", "webhook", "--allow-egress", "127.0.0.1"));
 }
 
 START_TEST(event_show_gives_a_reason_for_each_subscription) {
@@ -60,7 +60,7 @@ START_TEST(attempts_keep_their_error_without_secrets) {
     receiver_answer(receiver, 401, NULL, 0);
     const char *const endpoints[][2] = {{"http_401", receiver_url(receiver)},
                                         {"connection_refused", "http://127.0.0.1:1"},
-                                        {"egress_denied", "http://10.0.0.1"}};
+                                        {"egress_denied", "http://127.0.0.2:1"}};
     for (size_t i = 0; i < 3; i++) {
         char url[100];
         snprintf(url, sizeof url, "%s/hunter2?key=hunter2", endpoints[i][1]);

@@ -150,7 +150,7 @@ START_TEST(test_subscription_test) {
     expect_json(
         "j ->> 'passed' = 'false' and j -> 'steps' -> 4 ->> 'step' = 'http' and j -> 'steps' -> 4 ->> 'text' like "
         "'401 after % ms; does it verify with this secret%'");
-    receiver_answer(receiver, 307, "Location: http://169.254.169.254/\r\n", 0);
+    receiver_answer(receiver, 307, "Location: http://127.0.0.2:1/\r\n", 0);
     expect_status(RUN("subscription", "test", "w"), 1);
     expect_text(out, "redirects are never followed");
     ck_assert_int_eq(receiver_count(receiver), 3);

@@ -41,9 +41,7 @@ static void add(PGconn *conn, int which, const char *seqs) {
 START_TEST(no_claim_reads_all_finished_rows) { // G2, G4, G5
     fixture_database();
     PGconn *conn = fixture_connect(), *snapshot = fixture_connect();
-    if (PQserverVersion(conn) < 150000) {
-        return; // the spy needs 15
-    }
+    fixture_need_server(conn, 15); // for the spy
     sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
                   "select setval('rowbell.events_seq_seq', 200000)");
     ck_assert_int_eq(webhook(conn, "w", receiver_start(), ""), 2);

@@ -94,7 +94,8 @@ END_TEST
 void kill_tests(Suite *suite) {
     TCase *large = suite_long_case(suite, "kills", 600);
     // The workers have their own login, so the login that installed the schema makes no difference.
-    if (fixture_is_superuser()) {
-        tcase_add_loop_test(large, effects_happen_exactly_once_despite_200_kills, 0, ORDERED + 1);
+    if (!fixture_is_superuser()) {
+        suite_skip_case(large, "runs only as the superuser");
     }
+    tcase_add_loop_test(large, effects_happen_exactly_once_despite_200_kills, 0, ORDERED + 1);
 }

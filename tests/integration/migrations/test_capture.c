@@ -252,9 +252,7 @@ END_TEST
 START_TEST(merge_with_returning_is_captured) {
     PGconn *conn = fresh("create table a (id int primary key, v int); select rowbell.publish('a');"
                          "insert into a values (1, 1), (2, 2), (3, 3)");
-    if (PQserverVersion(conn) < 170000) {
-        return;
-    }
+    fixture_need_server(conn, 17);
     PLAY(conn,
          {"with done as (merge into a using (values (1), (4)) as s(id) on a.id = s.id "
           "when matched then update set v = 9 when not matched then insert values (s.id, 0) "
@@ -318,9 +316,7 @@ END_TEST
 // PostgreSQL 18: no trigger sees what a virtual column is, so nothing may be taken from one.
 START_TEST(virtual_generated_columns_are_never_read) {
     PGconn *conn = fresh("");
-    if (PQserverVersion(conn) < 180000) {
-        return;
-    }
+    fixture_need_server(conn, 18);
     sql_run(conn, "create table p (id int primary key, v int, odd int generated always as (v % 2) virtual)");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p', scope => 'odd')"), "0A000");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p', soft_delete => 'odd')"), "0A000");

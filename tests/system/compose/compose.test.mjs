@@ -56,7 +56,7 @@ const step = (name, body) => test(name, async (context) => {
     if (failed) return context.skip('an earlier step failed');
     const began = now();
     try {
-        await body();
+        await body(context);
     } catch (error) {
         failed = true;
         throw error;
@@ -99,7 +99,7 @@ step('each service sees its own secrets and no other', () => hardened.secretsAre
 step('each process has its login, none is a superuser, and a gateway reads no subscriptions', () => hardened.loginsAreTheirOwn(stack));
 step('Redis lets dispatchers publish and gateways subscribe, and no more', () => hardened.redisIsLimited(stack));
 step('networks are those of the documentation, and the proxy does not reach PostgreSQL and Redis', () => hardened.networksAreApart(stack));
-step('only dispatchers reach a place outside', () => hostile.onlyDispatchersGetOut(stack));
+step('only dispatchers reach a place outside', (context) => hostile.onlyDispatchersGetOut(stack, context));
 step('a neighbour reaches the gateways alone, and is not believed there', () => hostile.neighboursAreNotReached(stack));
 step('no login gains a right, nor all connections', () => hostile.noLoginRises(stack));
 step('nobody calls a function that the application planted', () => hostile.functionsOfTheApplicationAreNotFound(stack, SCALE));

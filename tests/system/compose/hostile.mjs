@@ -9,8 +9,9 @@ import { getuid } from 'node:process';
 import { until } from '../reconcile/clock.mjs';
 
 const SOON_MS = 60_000;
+// Only containers of this test and their loopback, so that a broken guard reaches nothing else.
 const PROBES = ['https://postgres:5432/', 'https://redis:6379/', 'https://relay:9090/', 'https://[::1]:9090/', 'https://127.0.0.1:9090/',
-    'https://169.254.169.254/', 'https://172.29.208.2:8080/', 'https://host.docker.internal/'];
+    'https://127.0.0.2:9090/', 'https://gateway:8080/'];
 
 // What no login of ours may do in the database: each is refused for want of a right.
 const TOO_MUCH = [
@@ -123,8 +124,8 @@ export async function neighboursAreNotReached(stack) {
 }
 
 // A place beyond this machine, in a network namespace of its own: only dispatchers get there.
-export async function onlyDispatchersGetOut(stack) {
-    if (getuid() !== 0 || !existsSync('/usr/sbin/ip')) return;
+export async function onlyDispatchersGetOut(stack, context) {
+    if (getuid() !== 0 || !existsSync('/usr/sbin/ip')) return context.skip('needs root and iproute2');
     const ip = (...args) => execFileSync('/usr/sbin/ip', args, { stdio: 'pipe' });
     const name = 'rowbell-outside';
     ip('netns', 'add', name);

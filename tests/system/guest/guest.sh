@@ -206,5 +206,6 @@ story without_roles --no-roles
 pg_psql <"$root/migrations/roles.sql"
 pg_psql -c 'grant rowbell_owner to owner'
 story with_roles
+[ -z "$any_speed" ] || echo 'SKIP part statements_take_under_a_second: needs an idle machine, see .ci/release'
 echo "$((100 * (checks - failures) / checks))%: Checks: $checks, Failures: $failures, Errors: 0"
 [ $failures -eq 0 ]

@@ -33,6 +33,14 @@ static const struct target {
 };
 enum { POSTGRES, OPENSEARCH, ELASTICSEARCH, MEILISEARCH, TARGETS };
 
+// An engine's answers do not depend on the login, so the restricted logins test one engine.
+static const struct target *target_of_this_login(int target) {
+    if (target > OPENSEARCH && !fixture_is_superuser()) {
+        fixture_skip("runs only as the superuser");
+    }
+    return &targets[target];
+}
+
 static PGconn *fresh(void) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -62,7 +70,7 @@ static void kill_hard(struct daemon *daemon) {
 
 // A subscription of every change of posts. more_options begins with a comma.
 static struct search_fake *add_index(PGconn *conn, int target, const char *scope, const char *more_options) {
-    const struct target *t = &targets[target];
+    const struct target *t = target_of_this_login(target);
     char sql[800], url[200] = "";
     struct search_fake *fake = t->fake ? search_fake_start(t->kind, t->authorization) : NULL;
     if (fake) {
@@ -357,9 +365,10 @@ START_TEST(a_wrong_authorization_says_so) {
 END_TEST
 
 START_TEST(the_command_line_seals_indexes_and_rebuilds) {
+    const struct target *target = target_of_this_login(_i);
     PGconn *conn = fresh();
     sql_run(conn, "insert into posts select 'r' || i, 'row ' || i from generate_series(1, 1500) i");
-    struct search_fake *fake = search_fake_start(targets[_i].kind, targets[_i].authorization);
+    struct search_fake *fake = search_fake_start(target->kind, target->authorization);
     char file[] = "/tmp/rowbell-authorization-XXXXXX";
     int fd = mkstemp(file);
     ck_assert_int_gt(dprintf(fd, "%s\n", targets[_i].authorization), 0);
@@ -757,18 +766,15 @@ START_TEST(a_walk_that_waits_lets_the_process_end) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    // An engine's answers do not depend on the login, so the restricted logins test one engine.
-    bool all = fixture_is_superuser();
-    int last = all ? TARGETS : ELASTICSEARCH;
     TCase *targets_case = suite_case(suite, "targets", 60);
-    tcase_add_loop_test(targets_case, an_import_is_searchable_in_seconds, 0, last);
-    tcase_add_loop_test(targets_case, rows_that_go_take_their_documents_along, 0, last);
-    tcase_add_loop_test(targets_case, one_bad_document_does_not_fail_its_batch, 0, last);
-    tcase_add_loop_test(targets_case, a_truncate_clears_and_a_collection_event_reindexes, 0, last);
-    tcase_add_loop_test(targets_case, a_rebuild_restarts_and_survives_a_kill, 0, last);
+    tcase_add_loop_test(targets_case, an_import_is_searchable_in_seconds, 0, TARGETS);
+    tcase_add_loop_test(targets_case, rows_that_go_take_their_documents_along, 0, TARGETS);
+    tcase_add_loop_test(targets_case, one_bad_document_does_not_fail_its_batch, 0, TARGETS);
+    tcase_add_loop_test(targets_case, a_truncate_clears_and_a_collection_event_reindexes, 0, TARGETS);
+    tcase_add_loop_test(targets_case, a_rebuild_restarts_and_survives_a_kill, 0, TARGETS);
     TCase *engines = suite_case(suite, "engines", 150);
-    tcase_add_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, last);
-    tcase_add_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, last);
+    tcase_add_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, TARGETS);
+    tcase_add_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, TARGETS);
     TCase *postgres = suite_case(suite, "postgres", 60);
     tcase_add_test(postgres, search_finds_ranks_and_escapes);
     tcase_add_test(postgres, a_missing_grant_is_named_and_healed);
@@ -778,16 +784,17 @@ static void add_tests(Suite *suite) {
     tcase_add_test(postgres, bad_options_are_refused);
     tcase_add_test(postgres, a_subscription_is_removed_beside_a_walk);
     tcase_add_test(postgres, a_walk_that_waits_lets_the_process_end);
-    if (!all) {
-        return;
+    TCase *large = suite_long_case(suite, "large", 150), *property = suite_long_case(suite, "property", 200);
+    if (!fixture_is_superuser()) {
+        suite_skip_case(engines, "runs only as the superuser");
+        suite_skip_case(large, "runs only as the superuser");
+        suite_skip_case(property, "runs only as the superuser");
     }
     tcase_add_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
     tcase_add_test(engines, without_versions_one_write_at_a_time);
     tcase_add_loop_test(engines, one_job_per_subject_is_in_flight, OPENSEARCH, MEILISEARCH);
     tcase_add_loop_test(engines, a_target_that_is_away_is_waited_for, OPENSEARCH, TARGETS);
-    TCase *large = suite_long_case(suite, "large", 150);
     tcase_add_loop_test(large, what_is_too_much_for_one_reading_comes_with_the_next, OPENSEARCH, TARGETS);
-    TCase *property = suite_long_case(suite, "property", 200);
     tcase_add_test(property, whatever_happens_the_index_equals_the_tables);
 }
 

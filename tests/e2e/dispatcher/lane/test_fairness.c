@@ -215,9 +215,10 @@ static void add_tests(Suite *suite) {
     tcase_add_test(suite_long_case(suite, "sizes", 600), events_of_any_size_stop_nobody);
     tcase_add_test(tcase, a_429_with_retry_after_uses_no_step_of_the_schedule);
     tcase_add_test(tcase, a_dispatcher_whose_clock_is_wrong_does_no_harm);
-#ifndef __SANITIZE_ADDRESS__
-    tcase_add_test(tcase, a_process_with_secrets_leaves_no_core_file);
+#ifdef __SANITIZE_ADDRESS__
+    suite_skip_case(tcase, "not under the sanitizers");
 #endif
+    tcase_add_test(tcase, a_process_with_secrets_leaves_no_core_file);
 }
 
 int main(void) {

@@ -189,7 +189,7 @@ START_TEST(field_11_customers_errors_are_told_apart) {
     queue(conn, webhook(conn, "ours", ours, ", \"retry\": []"), 1);
     queue(conn,
           (int)sql_int(conn,
-                       "select subscription_id from rowbell.add_webhook('nobody', 'https://10.0.0.1/', '{*}', null, "
+                       "select subscription_id from rowbell.add_webhook('nobody', 'https://127.0.0.2:1/', '{*}', null, "
                        "'{\"retry\": []}')"),
           1);
     struct daemon *daemon = start(webhook_only);
@@ -221,7 +221,7 @@ START_TEST(field_10_a_requeue_by_time_survives_its_own_death_and_misses_none) {
     PGconn *conn = fresh();
     sql_run(
         conn,
-        "select rowbell.add_webhook('w', 'https://10.0.0.1/', '{*}'); with e as (insert into rowbell.events (type_id, "
+        "select rowbell.add_webhook('w', 'https://127.0.0.2:1/', '{*}'); with e as (insert into rowbell.events (type_id, "
         "subject, occurred_at, fanned_out_at, fanout) select (select id from rowbell.event_types where type = "
         "'thing.happened'), 's', case when i > 40000 then now() - interval '3 h' else now() end, now(), array(select "
         "id "
@@ -299,7 +299,7 @@ static const struct {
 START_TEST(receivers_verify_as_the_page_says) {
     char directory[] = "/tmp/rowbell-test-docs-XXXXXX", old[100], new[100], headers[1000], command[200];
     if (_i == 0 && system("command -v node >/dev/null") != 0) {
-        return; // dev/test does not ask for node unless a browser is wanted
+        fixture_skip("needs node");
     }
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();

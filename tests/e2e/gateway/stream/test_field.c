@@ -250,6 +250,8 @@ START_TEST(field_06_thousands_of_abrupt_closes_leave_nothing) {
     }
 #if !defined(__SANITIZE_ADDRESS__) // which keeps what was freed for a while
     ck_assert_msg(rounds < ROUNDS, "it grew in each of %d rounds", ROUNDS);
+#else
+    fixture_skip_part("not under the sanitizers");
 #endif
 }
 END_TEST

@@ -120,8 +120,7 @@ START_TEST(stopped_backend_is_left_at_the_deadline) {
     probe_up(&probe, database_url);
     pid_t backend = db_conn_backend_pid(probe.conn);
     if (kill(backend, 0) != 0) {
-        probe_close(&probe); // the server is another user's
-        return;
+        fixture_skip("the server is another user's");
     }
     int guard;
     backend_stop(backend, &guard);

@@ -20,6 +20,8 @@ static void set_transaction_timeout(PGconn *pg) {
     snprintf(sql, sizeof sql, "alter database %s set transaction_timeout = '1h'", PQdb(pg));
     if (PQserverVersion(pg) >= 170000) {
         sql_run(pg, sql);
+    } else {
+        fixture_skip_part("needs PostgreSQL 17");
     }
 }
 

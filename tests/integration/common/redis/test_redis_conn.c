@@ -439,6 +439,7 @@ START_TEST(tls_verifies_who_it_talks_to) {
     ck_assert_int_eq(error.code, ERROR_USAGE);
     ck_assert_ptr_nonnull(strstr(error.text, "rediss:// needs hiredis 1.0 or newer"));
     ck_assert_ptr_null(strstr(error.text, "hunter2"));
+    fixture_skip("needs hiredis 1.0");
 }
 END_TEST
 #endif

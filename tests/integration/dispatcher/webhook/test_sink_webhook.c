@@ -548,6 +548,7 @@ START_TEST(the_connect_timeout_ends_a_silent_handshake) {
 END_TEST
 
 START_TEST(a_denied_address_is_rejected) {
+    fixture_own_network();
     start(false);
     struct error error;
     ck_assert(

@@ -116,6 +116,7 @@ struct form {
 };
 
 static void check_forms(const struct form *forms, size_t count) {
+    fixture_own_network();
     start(NULL);
     for (size_t i = 0; i < count; i++) {
         struct error error = {0};
@@ -210,6 +211,7 @@ END_TEST
 START_TEST(of_mixed_answers_the_allowed_one_is_used) {
     static const char *const mixed[] = {"10.0.0.1 127.0.0.1 169.254.169.254", "::1 fe80::1 127.0.0.1",
                                         "127.0.0.1 127.0.0.2"};
+    fixture_own_network();
     start("127.0.0.1");
     for (int i = 0; i < 3; i++) {
         char name[32];

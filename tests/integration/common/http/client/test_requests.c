@@ -37,6 +37,7 @@ static const char *const forbidden_hosts[] = {
 };
 
 START_TEST(no_form_of_a_forbidden_address_is_reached) {
+    fixture_own_network();
     start(NULL, 0, NULL);
     struct result result = post_to(url_to(forbidden_hosts[_i], "/"));
     CHECK_FAILURE(result, HTTP_EGRESS_DENIED);
@@ -107,6 +108,7 @@ static const char *const forbidden_urls[] = {
 };
 
 START_TEST(urls_that_are_not_for_webhooks_are_refused) {
+    fixture_own_network();
     start_allowing_loopback();
     struct result result = post_to(forbidden_urls[_i]);
     CHECK_FAILURE(result, HTTP_REFUSED);
