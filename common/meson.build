@@ -13,6 +13,7 @@ endif
 
 math = cc.find_library('m', required: false)
 common_library = static_library('rowbell-common',
+  'base/aliases.c',
   'base/backoff.c',
   'base/buffer.c',
   'base/clock.c',

@@ -1,9 +1,10 @@
 #include "cli/line/arguments.h"
-#include "common/base/config.h"
+#include "common/base/aliases.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
 #include "common/rules/settings.h"
 #include <assert.h>
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -32,6 +33,9 @@ static const struct command_option *find_option(const struct command *command, c
 
 static bool read_flag(struct cli *cli, struct flags *flags, struct error *ret_error) {
     const struct command_option *option = find_option(cli->command, flags->name);
+    if (!option && aliases_resolve(flags)) {
+        option = find_option(cli->command, flags->name);
+    }
     if (!option) {
         return flags_unknown(flags, ret_error);
     }
@@ -267,8 +271,10 @@ bool option_integer(const struct cli *cli, const char *flag, int64_t least, int6
     if (!text) {
         return true;
     }
-    long value = 0;
-    if (!config_parse_integer(text, &value, NULL) || value < least || value > most) {
+    char *end = NULL;
+    errno = 0;
+    long long value = strtoll(text, &end, 10);
+    if (errno != 0 || end == text || *end != '\0' || value < least || value > most) {
         return error_set(ret_error, ERROR_USAGE, "--%s %s: expected a whole number from %lld to %lld", flag, text,
                          (long long)least, (long long)most);
     }

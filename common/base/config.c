@@ -1,4 +1,5 @@
 #include "common/base/config.h"
+#include "common/base/aliases.h"
 #include "common/base/buffer.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
@@ -35,8 +36,8 @@ static size_t option_total(const struct config_program *program) {
 
 enum { VARIABLE_SIZE = 80 };
 
-static void variable_name(const struct config_option *option, const char *prefix, char ret_name[VARIABLE_SIZE]) {
-    int length = snprintf(ret_name, VARIABLE_SIZE, "%s%s", prefix, option->flag);
+static void variable_name(const char *flag, const char *prefix, char ret_name[VARIABLE_SIZE]) {
+    int length = snprintf(ret_name, VARIABLE_SIZE, "%s%s", prefix, flag);
     assert(length > 0 && length < VARIABLE_SIZE);
     for (char *c = ret_name; *c != '\0'; c++) {
         *c = *c == '-' ? '_' : (char)toupper((unsigned char)*c);
@@ -53,16 +54,20 @@ static bool has_plain_variable(const struct config_option *option) {
 }
 
 // An empty variable counts as unset: compose files pass `${REDIS_URL:-}` on.
-static const char *variable_value(const struct config_option *option, char ret_name[VARIABLE_SIZE]) {
-    static const char *const prefixes[] = {"ROWBELL_", ""};
-    for (size_t i = 0; i < (has_plain_variable(option) ? 2 : 1); i++) {
-        variable_name(option, prefixes[i], ret_name);
-        const char *value = getenv(ret_name);
-        if (value && value[0] != '\0') {
-            return value;
-        }
+static const char *variable_read(const char *flag, const char *prefix, char ret_name[VARIABLE_SIZE]) {
+    variable_name(flag, prefix, ret_name);
+    const char *value = getenv(ret_name);
+    return value && value[0] != '\0' ? value : NULL;
+}
+
+static const char *variable_value(const struct config_program *program, const struct config_option *option,
+                                  char ret_name[VARIABLE_SIZE]) {
+    const char *value = variable_read(option->flag, "ROWBELL_", ret_name);
+    if (!value && has_plain_variable(option)) {
+        value = variable_read(option->flag, "", ret_name);
     }
-    return NULL;
+    const char *old = aliases_old_name(program->name, option->flag);
+    return !value && old ? variable_read(old, "ROWBELL_", ret_name) : value;
 }
 
 // Reports a bad value. A user may give a password to the wrong flag, so only a short, harmless value is repeated.
@@ -244,9 +249,10 @@ static void set_zero(void *config, const struct config_option *option) {
     memset(field_of(config, option), 0, sizes[option->kind]);
 }
 
-static bool set_from_variable(void *config, const struct config_option *option, struct error *ret_error) {
+static bool set_from_variable(const struct config_program *program, void *config, const struct config_option *option,
+                              struct error *ret_error) {
     char name[VARIABLE_SIZE];
-    const char *value = variable_value(option, name);
+    const char *value = variable_value(program, option, name);
     const char *source = value ? name : "default";
     if (!value) {
         value = option->fallback;
@@ -261,17 +267,38 @@ static bool set_from_variable(void *config, const struct config_option *option, 
     return set_scalar(config, option, value, ret_error) || error_wrap(ret_error, "%s", source);
 }
 
+// Returns option_total if there is no such flag.
+static size_t option_index(const struct config_program *program, const char *flag) {
+    size_t index = 0;
+    while (index < option_total(program) && strcmp(option_at(program, index)->flag, flag) != 0) {
+        index++;
+    }
+    return index;
+}
+
+// A flag that sets nothing is valid only as a FIXED row of aliases.def.
+static bool accept_fixed(struct flags *flags, struct error *ret_error) {
+    const char *only = aliases_fixed_value(flags->program, flags->name);
+    if (!only) {
+        return flags_unknown(flags, ret_error);
+    }
+    return flags_take_value(flags, only, ret_error) &&
+           (strcmp(flags->value, only) == 0 ||
+            error_set(ret_error, ERROR_USAGE, "--%s is always %s: remove the flag", flags->name, only));
+}
+
 // seen[i] is true if option i was given earlier on the command line.
 static bool set_from_flag(const struct config_program *program, struct flags *flags, bool *seen, void *config,
                           struct error *ret_error) {
     if (!flags->is_flag) {
         return refuse(flags->value, "not", "a flag or the value of a flag", ret_error);
     }
-    size_t index = 0;
-    while (strcmp(option_at(program, index)->flag, flags->name) != 0) {
-        if (++index == option_total(program)) {
-            return flags_unknown(flags, ret_error);
-        }
+    size_t index = option_index(program, flags->name);
+    if (index == option_total(program) && aliases_resolve(flags)) {
+        index = option_index(program, flags->name);
+    }
+    if (index == option_total(program)) {
+        return accept_fixed(flags, ret_error);
     }
     const struct config_option *option = option_at(program, index);
     if (option->kind != CONFIG_FLAG && !flags_take_value(flags, option->argument, ret_error)) {
@@ -301,10 +328,10 @@ static void help_option(struct buffer *out, const struct config_option *option) 
         buffer_format(&text, "default %s; ", option->fallback);
     }
     char name[VARIABLE_SIZE];
-    variable_name(option, "ROWBELL_", name);
+    variable_name(option->flag, "ROWBELL_", name);
     buffer_text(&text, name);
     if (has_plain_variable(option)) {
-        variable_name(option, "", name);
+        variable_name(option->flag, "", name);
         buffer_format(&text, " or %s", name);
     }
     buffer_char(&text, ']');
@@ -372,7 +399,7 @@ bool config_parse(const struct config_program *program, int argc, char **argv, v
     }
     bool ok = true;
     for (size_t i = 0; ok && i < option_total(program); i++) {
-        ok = set_from_variable(config, option_at(program, i), ret_error);
+        ok = set_from_variable(program, config, option_at(program, i), ret_error);
     }
     bool *seen = memory_alloc(option_total(program) * sizeof *seen);
     struct flags flags = {.next = argv + 1, .end = argv + argc, .program = program->name};

@@ -1,14 +1,15 @@
 // flags: the command line syntax and the help layout of all programs.
 //
 // A flag is `--name`, `--name VALUE` or `--name=VALUE`. A value that starts with `--` needs the last form. Names cannot
-// be abbreviated. All words after `--` are arguments. These errors never repeat a value, because it may be a password.
+// be abbreviated, except as aliases.def allows. All words after `--` are arguments. These errors never repeat a value,
+// because it may be a password.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"
 
 struct flags {
     char **next, **end;  // the words that are not read yet
-    const char *program; // for "see PROGRAM --help"
+    const char *program; // for "see PROGRAM --help", and the key of aliases.def
     bool ended;          // `--` was read
     // The current word:
     bool is_flag;

@@ -3,6 +3,7 @@
 #include "cli/line/parameters.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/cli/tests.h"
+#include <getopt.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,6 +80,65 @@ START_TEST(test_refusals) {
 }
 END_TEST
 
+static const struct {
+    const char *program, *flags;
+} abbreviated[] = {
+#define RENAMED(...)
+#define FIXED(...)
+#define ABBREVIATED(program, flags) {program, flags},
+#include "common/base/aliases.def"
+};
+
+// The flag that getopt_long, the parser of the first release, reads a word as. NULL if it refuses the word.
+static const char *getopt_reads(const struct option *options, char *word) {
+    optind = opterr = 0;
+    int found = getopt_long(2, (char *[]){"rowbell", word, NULL}, "", options, NULL);
+    return found == '?' ? NULL : options[found - 1].name;
+}
+
+// Fails if a new flag takes a name that was an abbreviation, or if an abbreviated flag is gone.
+START_TEST(test_abbreviations_of_the_first_release) {
+    char names[400];
+    snprintf(names, sizeof names, "%s %s", abbreviated[0].flags, _i > 0 ? abbreviated[_i].flags : "");
+    struct option options[32] = {0};
+    int count = 0;
+    for (const char *name = strtok(names, " "); name; name = strtok(NULL, " "), count++) {
+        options[count] = (struct option){.name = name, .val = count + 1};
+    }
+    ck_assert_int_ge(count, 4);
+    for (int i = 0; i < count; i++) {
+        for (int length = 1; length <= (int)strlen(options[i].name); length++) {
+            char word[50], text[150];
+            snprintf(word, sizeof word, "--%.*s", length, options[i].name);
+            const char *flag = getopt_reads(options, word);
+            if (!flag) {
+                continue;
+            }
+            // Both errors name the flag that was understood: one of them applies to every flag.
+            snprintf(text, sizeof text, "%s %s=x %s", abbreviated[_i].program, word, word);
+            char expected[50];
+            snprintf(expected, sizeof expected, "--%s ", flag);
+            ck_assert(!parse(text));
+            ck_assert_msg(strncmp(error.text, expected, strlen(expected)) == 0, "%s %s must mean --%s, but: %s",
+                          abbreviated[_i].program, word, flag, error.text);
+        }
+    }
+}
+END_TEST
+
+START_TEST(test_only_old_abbreviations_work) {
+    ck_assert(parse("rowbell --d A requeue jobs --sub customer --dry --j"));
+    ck_assert_str_eq(option_value(&cli, "database-url"), "A");
+    ck_assert_str_eq(option_value(&cli, "subscription"), "customer"); // although --subject exists now
+    ck_assert(option_given(&cli, "dry-run") && cli.json);
+    refuse("rowbell requeue jobs --d", "unknown flag --d:"); // it was ambiguous
+    refuse("rowbell requeue jobs --subj x", "unknown flag --subj:");
+    refuse("rowbell migrate --unin", "unknown flag --unin:");
+    refuse("rowbell history --js", "unknown flag --js:");
+    refuse("rowbell status --=x", "unknown flag --:");
+}
+END_TEST
+
 START_TEST(test_arrays) {
     struct buffer buffer = {0};
     ck_assert(parse("rowbell publish posts --watch a,b --watch q\"\\x"));
@@ -101,6 +161,9 @@ START_TEST(test_integers_and_choices) {
         ck_assert(!option_integer(&cli, "limit", 1, 10, &value, &error));
         ck_assert_ptr_nonnull(strstr(error.text, "from 1 to 10"));
     }
+    ck_assert(parse("rowbell tail --count +3000000000"));
+    ck_assert(option_integer(&cli, "count", 1, INT64_MAX, &value, &error));
+    ck_assert_int_eq(value, 3000000000);
     static const char *const states[] = {"good", "fine", NULL};
     ck_assert(parse("rowbell event list --state fine"));
     ck_assert(option_choice(&cli, "state", states, &error));
@@ -127,6 +190,8 @@ void add_arguments_tests(Suite *suite) {
     tcase_add_test(tcase, test_options_anywhere);
     tcase_add_test(tcase, test_double_dash);
     tcase_add_test(tcase, test_refusals);
+    tcase_add_loop_test(tcase, test_abbreviations_of_the_first_release, 0, sizeof abbreviated / sizeof abbreviated[0]);
+    tcase_add_test(tcase, test_only_old_abbreviations_work);
     tcase_add_test(tcase, test_arrays);
     tcase_add_test(tcase, test_integers_and_choices);
     tcase_add_test(tcase, test_events);
