@@ -44,6 +44,7 @@ function_files = files(
   'status/doctor_delivery.sql',
   'status/doctor_system.sql',
   'status/doctor.sql',
+  'base/comments.sql',
   'access/closed.sql',
 )
 grants_file = files('access/grants.sql')

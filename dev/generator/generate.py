@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 import signatures
+import tables
 from database import query
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -33,6 +34,7 @@ def from_database(url: str) -> dict[Path, str]:
     page = ROOT / "docs/reference/sql.md"
     return {
         page: signatures.render(url, page.read_text()),
+        ROOT / "schema/tables.sql": tables.render(url),
         ROOT / "tests/hostile/rights.txt": query(url, (ROOT / "tests/hostile/rights.sql").read_text()),
     }
 

@@ -1,5 +1,5 @@
-// Prints a part of the docs, the SQL or the console that is made from a table (*.def, the table of commands). Without an
-// argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
+// Prints a part of the docs, the SQL or the console that is made from a table (*.def, the table of commands). Without
+// an argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
 #include "cli/line/arguments.h"
 #include "common/base/buffer.h"
 #include "common/rules/settings.h"

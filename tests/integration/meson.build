@@ -85,6 +85,10 @@ test_programs += {'capture-integration': {
   'logins': 'short',
 }}
 
+test_programs += {'comments-integration': {
+  'sources': files('migrations/test_comments.c'),
+}}
+
 test_programs += {'guest-integration': {
   'sources': files('migrations/test_guest.c'),
   'logins': 'short',

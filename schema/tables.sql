@@ -1,0 +1,389 @@
+-- The present tables, for reading. dev/generate writes this file from a migrated database, and nothing loads it.
+-- To change a table, add a migration. To change a comment, edit schema/base/comments.sql.
+-- docs/reference/sql.md says which tables are public.
+
+-- One row: settings and identity of this installation.
+create table rowbell.installation (
+  id                text not null default replace(gen_random_uuid()::text, '-', ''),
+                                                        -- Names its Redis channel. Give a copy of the database a new one.
+  wake              text not null default case when current_setting('max_prepared_transactions') = '0' then 'notify' else 'poll' end check
+                      (wake in ('notify', 'poll')),
+                                                        -- How relays learn of events. A transaction that sent NOTIFY cannot be prepared.
+  receipt_key       text not null default replace(gen_random_uuid()::text || gen_random_uuid()::text, '-', ''),
+                                                        -- Signs receipts.
+  singleton         boolean default true primary key check (singleton),
+                                                        -- Allows only one row.
+  timeline          text not null,                      -- The WAL timeline that external indexes follow. A change means a failover.
+  system_identifier bigint not null,                    -- The cluster that external indexes follow. A change means a restore.
+  event_bytes       int not null default 262144 check (event_bytes >= 1024 and event_bytes <= 16777216),
+                                                        -- The largest data that rowbell.record accepts.
+  most_per_owner    int not null default 10000 check (most_per_owner >= 0)
+                                                        -- How many subscriptions, and how many types, a role other than an operator may
+                                                        -- own.
+);
+
+-- The types of events: three for each published table, declared types, and Rowbell's own.
+create table rowbell.event_types (
+  id           int generated always as identity primary key,
+                                                        -- The number that events store.
+  type         text not null unique check (type <> '' and length(type) <= 200 and type !~ '[\s*]'),
+                                                        -- The name, such as posts.update or order.paid.
+  relation     regclass check (relation is null),       -- Unused. See published_id.
+  description  text not null default '',                -- For people.
+  webhook      boolean not null,                        -- Whether its events may be sent to webhooks.
+  owner        name not null default current_user,      -- The role that declared it, or the owner of its table.
+  published_id int                                      -- The table of a row change; NULL for a domain event.
+);
+create index event_types_owner on rowbell.event_types (owner) where published_id is null;
+create index event_types_published on rowbell.event_types (published_id) where published_id is not null;
+
+-- The published tables and their options, from which the capture functions are generated. Read it through rowbell.published_tables().
+create table rowbell.published (
+  relation        regclass check (relation is null),    -- Stored as NULL; rowbell.published_tables() fills it in.
+  name            text not null unique,                 -- The name in events and types.
+  key             name[] not null,                      -- The columns that identify a row. Empty: each event names the whole table.
+  scope           name,                                 -- The column with the tenant; NULL if there is none.
+  soft_delete     name,                                 -- The column that is not NULL in a deleted row.
+  watch           name[],                               -- An update is captured only if it changes one of these columns. NULL: any column.
+  attnums         jsonb not null,                       -- The numbers of all these columns, to follow renames.
+  webhook         boolean not null,                     -- Whether its events may be sent to webhooks.
+  id              int generated always as identity primary key,
+                                                        -- The number in the names of its capture functions.
+  relation_schema name,                                 -- The schema of the table. A dump keeps names, but not numbers.
+  relation_name   name,                                 -- The name of the table; NULL if no table is known.
+  relation_oid    oid,                                  -- The OID of the table, to follow renames.
+  function_oid    oid,                                  -- The OID of capture_<id>_insert. If it differs, the stored numbers are from
+                                                        -- another database.
+  parts           jsonb,                                -- Number and name of the partitions and children that subscribers know; NULL if not
+                                                        -- noted yet.
+  capture         text not null default 'rows' check (capture in ('rows', 'collection')),
+                                                        -- One event for each row, or events that name the whole table.
+  lastval         boolean,                              -- Whether capture preserves lastval(). NULL: if a column uses a sequence.
+  subscope        name[]                                -- The columns of the scope after the first. A NULL element is a dropped column.
+);
+
+-- The outbox. Capture and rowbell.record insert into it in the application's transaction; relays mark the rows.
+create table rowbell.events (
+  seq             bigint generated always as identity primary key with (fillfactor = 50),
+                                                        -- Assigned before the commit, so events do not appear in this order.
+  occurred_at     timestamptz not null default clock_timestamp(),
+                                                        -- When it was inserted. With seq, it makes the event's id.
+  xact            xid8 not null default pg_current_xact_id(),
+                                                        -- The transaction that wrote it, for receipts.
+  type_id         int not null,                         -- See event_types.
+  scope           text,                                 -- The tenant, as rowbell.scope_of stores it; chr(31) joins parts. '*': all tenants.
+                                                        -- NULL: none.
+  key             text,                                 -- The key of the changed row. NULL: the whole table, or a domain event.
+  op              text,                                 -- create, update or delete; NULL for a domain event. A CHECK would slow every
+                                                        -- write.
+  subject         text,                                 -- What it is about: table/key for a row. Order and coalescing are by subject.
+  data            jsonb,                                -- The payload of a domain event; NULL for a row change.
+  fanned_out_at   timestamptz,                          -- When its jobs were created; NULL until then. With poisoned_at: it was cancelled.
+  fanout          int[],                                -- The subscriptions that got a job.
+  fanout_via      bigint[],                             -- The later events whose jobs stand for it in coalescing subscriptions.
+  fanout_attempts smallint not null default 0,          -- How often its fan-out has failed.
+  retry_at        timestamptz,                          -- Set while it is in events_set_aside: when its fan-out is tried again, unless it
+                                                        -- is poisoned.
+  poisoned_at     timestamptz,                          -- When the relay gave it up.
+  last_error      text                                  -- Why its fan-out failed last.
+);
+create index events_claim on rowbell.events (seq) where fanned_out_at is null and poisoned_at is null and retry_at is null;
+
+-- Who gets which events, and how.
+create table rowbell.subscriptions (
+  id              int generated always as identity primary key,
+                                                        -- Also decides the shard of its jobs.
+  name            text not null unique check (name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$'),
+                                                        -- The name in commands and functions.
+  kind            text not null check (kind in ('webhook', 'index', 'sse', 'worker')),
+                                                        -- How its jobs are delivered. The stream has the kind sse.
+  state           text not null default 'active' check (state in ('active', 'paused', 'disabled')),
+                                                        -- Unless it is active, its jobs are held.
+  types           text[] not null check (cardinality(types) > 0),
+                                                        -- Patterns of the event types that it wants.
+  scope           text,                                 -- The tenant, as rowbell.scope_of stores it; NULL for all.
+  condition       jsonpath,                             -- Only events whose data satisfies it get a job.
+  "coalesce"      boolean not null default false,       -- Whether the last event of a subject in a batch stands for the earlier ones.
+  ordered         boolean not null default false,       -- Whether the jobs of a subject are delivered one at a time, in order.
+  settings        jsonb not null default '{}',          -- The options of its kind. They may contain credentials.
+  secrets         text[] not null default '{}',         -- Newest first: plain:... or sealed:..., after until=<time>; if it is being
+                                                        -- replaced.
+  created_at      timestamptz not null default now(),   -- When it was added.
+  condition_aside boolean not null default false,       -- The condition was too slow or is not allowed, and is no longer evaluated.
+  seal_id         uuid not null default gen_random_uuid() unique,
+                                                        -- Sealed secrets open only with this id. It never changes.
+  owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
+  chosen_by       name                                  -- The role that chose a worker's types and scope; NULL for an operator.
+);
+create index subscriptions_owner on rowbell.subscriptions (owner);
+
+-- Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.
+create table rowbell.routes (
+  type_id         int not null references rowbell.event_types(id) on delete cascade,
+                                                        -- A type that matches the subscription's patterns.
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription.
+  scope           text,                                 -- A copy of its scope; NULL for all.
+  primary key (type_id, subscription_id)
+);
+create index routes_match on rowbell.routes (type_id, scope);
+create index routes_subscription on rowbell.routes (subscription_id);
+
+-- What changes often about a subscription: its health, and where its ordered claims start.
+create table rowbell.subscription_state (
+  subscription_id   int primary key references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription.
+  not_before        timestamptz,                        -- The receiver has asked for a pause until then (Retry-After).
+  failing_since     timestamptz,                        -- When the current outage began; NULL after a success.
+  last_success_at   timestamptz,                        -- The last delivery. A success updates it at most once a second.
+  last_failure_at   timestamptz,                        -- The last failed attempt.
+  last_error        text,                               -- The error of that attempt.
+  alerted_at        timestamptz,                        -- The last alert about its poisoned jobs.
+  order_mark        bigint not null default 0,          -- No job below this seq is open, or will be.
+  order_sample      bigint not null default 0,          -- The newest seq at the last sample: the limit for the next top.
+  order_sample_xact xid8,                               -- Only transactions before this one can add an event below order_sample.
+  order_top         bigint not null default 0,          -- No job below this seq is ready or running, until a parked seq moves or a writer
+                                                        -- ends.
+  order_parked      bigint[] not null default '{}',     -- The seqs below the top that wait or are set aside, ascending.
+  order_writers     xid8[] not null default '{}',       -- The running transactions that can add an event below the top.
+  order_floors      bigint[] not null default '{}'      -- For each of these writers, the lowest seq that it may have taken.
+) with (fillfactor = 50);
+
+-- Ready and running jobs. A delivered job is deleted. It has only a primary key, so that a claim is a HOT update
+-- (docs/decisions/0002-jobs.md).
+create table rowbell.jobs (
+  subscription_id int not null,                         -- The subscription to deliver to.
+  event_seq       bigint not null,                      -- The event to deliver.
+  lease_until     timestamptz,                          -- The job is running until then. NULL or in the past: it is ready.
+  lease_token     bigint,                               -- Identifies the claim. Only its holder can end the attempt.
+  attempts        smallint not null default 0,          -- How many attempts have begun.
+  uncounted       smallint not null default 0,          -- How many of them use up no retry, such as lost and manual ones.
+  lost            smallint not null default 0,          -- How many attempts in a row ended with an expired lease.
+  lost_alone      smallint not null default 0,          -- How many of those were the only delivery of their process.
+  primary key (subscription_id, event_seq)
+) with (fillfactor = 40);
+
+-- Jobs that cannot be claimed now. They have their own table, so that claims never read them.
+create table rowbell.jobs_waiting (
+  subscription_id int not null,                         -- The subscription to deliver to.
+  event_seq       bigint not null,                      -- The event to deliver.
+  state           text not null check (state in ('waiting', 'held', 'poisoned', 'cancelled')),
+                                                        -- Why it is here: see docs/reference/settings.md.
+  run_at          timestamptz,                          -- When a waiting job becomes ready.
+  attempts        smallint not null default 0,          -- How many attempts were made.
+  last_class      text,                                 -- The class of the last attempt.
+  uncounted       smallint not null default 0,          -- How many of the attempts use up no retry.
+  subject         text,                                 -- The event's subject, for ordered subscriptions only.
+  blocked         boolean not null default false,       -- It is held behind an earlier job of its subject.
+  primary key (subscription_id, event_seq)
+);
+create index jobs_waiting_blocked on rowbell.jobs_waiting (subscription_id, subject) where blocked;
+create index jobs_waiting_due on rowbell.jobs_waiting (run_at) where state = 'waiting';
+create index jobs_waiting_event on rowbell.jobs_waiting (event_seq);
+create index jobs_waiting_held on rowbell.jobs_waiting (subscription_id, event_seq) where state = 'held' and not blocked;
+create index jobs_waiting_state on rowbell.jobs_waiting (state) where state <> 'waiting';
+create index jobs_waiting_subject on rowbell.jobs_waiting (subscription_id, subject, event_seq) where subject is not null;
+
+-- One row for each attempt to deliver a job, including lost ones. It has no key, which would slow every delivery.
+create table rowbell.attempts (
+  subscription_id int not null,                         -- The job's subscription.
+  event_seq       bigint not null,                      -- The job's event.
+  attempt         smallint not null,                    -- Its number within the job, from 1.
+  manual          boolean not null default false,       -- Whether a person asked for it.
+  started_at      timestamptz not null,                 -- When it began. For a lost attempt: when the loss was noticed.
+  dns_ms          real,                                 -- Time for the name lookup. Each time is NULL if its step was not reached.
+  connect_ms      real,                                 -- Time for connecting; 0 on a connection that was kept.
+  tls_ms          real,                                 -- Time for the TLS handshake; 0 on a connection that was kept.
+  first_byte_ms   real,                                 -- Time from the start to the first byte of the answer.
+  total_ms        real,                                 -- Time from the start to the end.
+  status          smallint,                             -- The HTTP status; NULL if there was no answer.
+  class           text not null,                        -- How it ended: see docs/reference/settings.md.
+  peer            text,                                 -- The receiver's address and port.
+  response_head   text,                                 -- The beginning of the answer's body, as text.
+  alone           boolean not null default false,       -- For a lost attempt: it was the only delivery of its process.
+  error           text,                                 -- One line for people; NULL after a success.
+  code            text                                  -- The exact failure, if class and status do not tell it. Read it with
+                                                        -- rowbell.attempt_code.
+);
+create index attempts_event on rowbell.attempts (event_seq, subscription_id);
+create index attempts_started on rowbell.attempts using brin (started_at) with (autosummarize='on');
+alter table rowbell.attempts replica identity full;
+
+-- The stream that gateways serve. Its row has the id 1.
+create table rowbell.streams (
+  id                int primary key,                    -- The number that stream_log stores.
+  name              text not null unique,               -- For people.
+  subscription_id   int not null unique references rowbell.subscriptions(id),
+                                                        -- The subscription whose jobs are appended to it.
+  timeline          text not null,                      -- The WAL timeline of the last append. After a change, positions jump ahead.
+  system_identifier bigint not null                     -- The cluster of the last append. After a change, positions jump ahead.
+);
+
+-- The row changes in the order in which clients get them. Gateways replay from it. It is never empty.
+create table rowbell.stream_log (
+  stream_id   int not null,                             -- See streams.
+  "position"  bigint not null,                          -- The id that clients see: rising, with gaps, and based on the clock in
+                                                        -- microseconds.
+  prev        bigint not null,                          -- The position of the entry before it, so that a gateway notices a missing entry.
+  event_seq   bigint not null,                          -- The event that it was made from.
+  scope       text,                                     -- The event's scope.
+  name        text not null,                            -- The published name of the table.
+  key         text,                                     -- The key of the row; NULL for the whole table.
+  op          text not null,                            -- create, update or delete.
+  appended_at timestamptz not null default now(),       -- When it was appended, for pruning.
+  primary key (stream_id, "position")
+);
+create index stream_log_scope on rowbell.stream_log (stream_id, scope, "position");
+create index stream_log_subject on rowbell.stream_log (((name || '/') || coalesce(key, '')) collate "C", ("position" + 0));
+create index stream_log_tenant on rowbell.stream_log (split_part(scope, chr(31), 1), ("position" + 0)) where strpos(scope, chr(31)) > 0;
+
+-- The documents of index subscriptions with the target postgres, one for each row.
+create table rowbell.search (
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The index subscription.
+  name            text not null,                        -- The published name of the table.
+  key             text not null,                        -- The key of the row, as in events.
+  scope           text,                                 -- The scope of the row.
+  document        jsonb not null,                       -- The chosen columns.
+  content         tsvector not null,                    -- The words that are searched.
+  event_seq       bigint not null,                      -- The document includes every change up to this event.
+  indexed_at      timestamptz not null default now(),   -- When it was written.
+  primary key (subscription_id, name, key)
+);
+create index search_content on rowbell.search using gin (content);
+
+-- The progress of indexing a whole table. Each step commits, so that another process can continue.
+create table rowbell.index_walks (
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The index subscription.
+  name            text not null,                        -- The published name of the table.
+  phase           text not null check (phase in ('waiting', 'rows', 'sweep', 'done')),
+                                                        -- Waiting for older transactions, indexing the rows, removing stale documents, or
+                                                        -- done.
+  mark            bigint not null,                      -- The newest seq when it began. The walk includes every change up to this event.
+  mark_xact       xid8 not null,                        -- The walk waits until all transactions before this one have ended.
+  after_key       text,                                 -- The rows or documents up to this key are done.
+  rows_done       bigint not null default 0,            -- How many rows are done.
+  rows_expected   bigint not null default 0,            -- The planner's estimate of the table's rows.
+  started_at      timestamptz not null default now(),   -- When it began.
+  updated_at      timestamptz not null default now(),   -- When it last made progress.
+  covered_to      bigint not null default 0,            -- The mark of the last finished walk. Events up to it need no new one.
+  refused         bigint not null default 0,            -- How many rows got no document.
+  refused_rows    text[] not null default '{}',         -- Key and reason of the first 20 of them.
+  primary key (subscription_id, name)
+);
+
+-- The events whose fan-out has failed and is still open. As an index of events, this would slow every write.
+create table rowbell.events_set_aside (
+  event_seq bigint primary key,                         -- See events.
+  subject   text,                                       -- The event's subject. Ordered subscriptions hold its later jobs.
+  retry_at  timestamptz                                 -- When a relay tries again; NULL if the event is poisoned.
+);
+create index events_set_aside_due on rowbell.events_set_aside (retry_at) where retry_at is not null;
+create index events_set_aside_subject on rowbell.events_set_aside (subject, event_seq) where subject is not null;
+
+-- A TRUNCATE of a table tree that is running now, so that it makes only one event. A setting would not do: a writer could change it.
+create table rowbell.truncating (
+  published_id int not null,                            -- See published.
+  xact         xid8 not null,                           -- The transaction that truncates.
+  left_to_skip int not null,                            -- How many triggers of partitions and children are still to fire.
+  primary key (published_id, xact)
+);
+
+-- The keys that sign messages on Redis, so that access to Redis is not enough to forge one.
+create table rowbell.stream_keys (
+  id         int generated always as identity primary key,
+                                                        -- The number by which a message names its key.
+  key        bytea not null default sha256((uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())) || uuid_send(gen_random_uuid()))
+               check (octet_length(key) = 32),
+                                                        -- The secret.
+  created_at timestamptz not null default clock_timestamp()
+                                                        -- When it was added. It signs only after all processes have had time to read it.
+);
+
+-- One row: the key for the tickets of rowbell.caller. No role is granted access.
+create table rowbell.caller_key (
+  key       text not null default replace(gen_random_uuid()::text || gen_random_uuid()::text, '-', ''),
+                                                        -- The secret.
+  singleton boolean default true primary key check (singleton)
+                                                        -- Allows only one row.
+);
+
+-- One row for each chore of the housekeeper that fails, until it succeeds. rowbell.doctor() shows them.
+create table rowbell.housekeeping (
+  chore         text primary key,                       -- Its name.
+  failing_since timestamptz not null,                   -- The first failure.
+  failed_at     timestamptz not null,                   -- The last failure.
+  failures      bigint not null,                        -- How many there were.
+  error         text not null                           -- The last error.
+);
+
+-- A worker subscription with max_in_flight has that many slots. A slot is in use while the lease that it names is valid.
+create table rowbell.worker_slots (
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription.
+  slot            int not null,                         -- Its number within the subscription.
+  event_seq       bigint not null default 0,            -- The job that took it last.
+  lease_token     bigint not null default 0,            -- The lease of that job.
+  primary key (subscription_id, slot)
+) with (fillfactor = 30);
+
+-- At most one row: defaults for rowbell.publish. Writers read installation, so adding a column there would make them wait.
+create table rowbell.publish_defaults (
+  webhook   boolean not null,                           -- Whether events of newly published tables may be sent to webhooks.
+  singleton boolean default true primary key check (singleton)
+                                                        -- Allows only one row.
+);
+
+-- Poisoned jobs that no alert has reported yet. Processes only append, so they never wait for each other.
+create table rowbell.alerts_pending (
+  subscription_id int not null,                         -- The subscription of the jobs.
+  data            jsonb not null                        -- As in the alert: jobs, class and seqs.
+);
+create index alerts_pending_subscription on rowbell.alerts_pending (subscription_id);
+alter table rowbell.alerts_pending replica identity full;
+
+-- The last heartbeat of each process. Read it through rowbell.processes. Delivery does not depend on it.
+create table rowbell.heartbeats (
+  program              text not null,                   -- rowbell-relay, rowbell-dispatcher or rowbell-gateway.
+  id                   bigint not null,                 -- Random, because host and pid are not unique among containers.
+  host                 text not null,                   -- Its host name.
+  pid                  int not null,                    -- Its process id on that host.
+  version              text not null,                   -- Its version.
+  started_at           timestamptz not null default now(),
+                                                        -- Its first heartbeat.
+  seen_at              timestamptz not null default now(),
+                                                        -- Its last heartbeat.
+  backend_pid          int,                             -- The process id of its session; NULL behind a pooler.
+  clock_offset_seconds bigint not null,                 -- How far its clock is ahead of the database's.
+  gauges               text not null,                   -- A few lines of its metrics.
+  primary key (program, id)
+) with (fillfactor = 50);
+
+-- The backlog alerts of the last hour, so that they are not repeated.
+create table rowbell.backlog_alerts (
+  subject    text primary key,                          -- The subject of the alert.
+  alerted_at timestamptz not null default now()         -- When it was recorded.
+);
+
+-- One sample for each minute of the last hour, for `rowbell history` and the console.
+create table rowbell.history (
+  sampled_at         timestamptz primary key,           -- When it was taken.
+  oldest_due_seconds bigint not null,                   -- How long the oldest due event or job had waited.
+  failing            bigint not null,                   -- How many subscriptions were failing.
+  backlog            bigint not null,                   -- How many events and jobs were still to be delivered.
+  delivered          bigint not null,                   -- Successful attempts that ended in the minute before.
+  failed             bigint not null,                   -- Other attempts that ended in that minute.
+  p99_ms             real,                              -- The 99th percentile of the durations of both; NULL if there were none.
+  events_per_second  real,                              -- Since the previous sample; NULL if there is none.
+  last_seq           bigint not null                    -- The newest event.
+);
+
+-- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
+create table rowbell.migrations (
+  name            text primary key,                     -- The name of the file, without its extension.
+  version         int unique,                           -- The number of a migration; NULL for a file that is applied again when it changes.
+  compatible_from int,                                  -- Programs built for this schema version or a later one can run on it.
+  checksum        text not null,                        -- SHA-256 of the file.
+  applied_at      timestamptz not null default now()    -- When it was last applied.
+);
