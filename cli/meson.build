@@ -78,7 +78,7 @@ cli_sql = custom_target('cli-sql',
   command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 
 cli_migrations = custom_target('cli-migrations',
-  input: migration_files + function_files + grants_file,
+  input: migration_files,
   output: ['migrations.c', 'migrations.h'],
   command: [embed, 'files', 'migrations', '@OUTPUT@', '@INPUT@'])
 

@@ -12,6 +12,8 @@ if not llhttp.found()
 endif
 
 math = cc.find_library('m', required: false)
+db_sql = custom_target('db-sql', input: 'db/sql/schema_check.sql', output: ['db_sql.c', 'db_sql.h'],
+  command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 common_library = static_library('rowbell-common',
   'base/aliases.c',
   'base/backoff.c',
@@ -69,6 +71,7 @@ common_library = static_library('rowbell-common',
   'webhook/webhook_settings.c',
   'webhook/webhook_header.c',
   'webhook/webhook_signature.c',
+  db_sql,
   include_directories: root, c_args: strict,
   dependencies: [uv, cares, pq, hiredis, hiredis_tls, json, curl, crypto, ssl, llhttp, math])
 common = declare_dependency(link_with: common_library, include_directories: root,

@@ -3,7 +3,6 @@
 -- rights before. Otherwise the migrating role is the owner. verify.sql has already checked the existing objects.
 do $$
 declare
-  f     record;
   roles constant boolean := current_setting('rowbell.no_roles', true) is distinct from 'on';
 begin
   if to_regnamespace('rowbell') is null then
@@ -29,17 +28,4 @@ begin
     select r.n[1], r.n[2]::int, r.n[3]::int, r.n[4]
       from regexp_matches(obj_description('rowbell.migrations'::regclass, 'pg_class'), '^([0-9]{4}_[a-z0-9_]+) ([0-9]+) ([0-9]+) ([0-9a-f]{64})$', 'gn') as r(n)
      where not exists (select from rowbell.migrations);
-  -- 0007 drops what was made of two columns, in no order, and fails where one function needs another. These go first; all are made again.
-  if exists (select from rowbell.migrations m having max(m.version) < 7) then
-    for attempt in 1 .. 10 loop
-      for f in select p.oid::regprocedure as name from pg_proc p
-                where p.pronamespace = 'rowbell'::regnamespace and 'rowbell.published'::regtype = any (p.proargtypes) loop
-        begin
-          execute format('drop function %s', f.name);
-        exception when dependent_objects_still_exist then
-          null;
-        end;
-      end loop;
-    end loop;
-  end if;
 end $$;

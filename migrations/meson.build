@@ -1,7 +1,4 @@
-# Order matters: roles, bootstrap, then the table migrations by number. The files of schema/ follow.
-migration_files = files(
-  'roles.sql',
-  'bootstrap.sql',
+table_migrations = [
   '0001_outbox.sql',
   '0002_search.sql',
   '0003_dispatch.sql',
@@ -26,4 +23,15 @@ migration_files = files(
   '0022_history.sql',
   '0023_cheaper_jobs.sql',
   '0024_order_window.sql',
-)
+  '0025_replaced_functions.sql',
+]
+add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
+
+# What `rowbell migrate` runs, in this order.
+migration_files = [
+  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', table_migrations),
+  function_files,
+  files('upgrade_after.sql'),
+  grants_file,
+  files('upgrade_owners.sql'),
+]

@@ -1,6 +1,5 @@
 # In the order of loading: a function with an SQL body needs what it names. closed.sql is the last.
 function_files = files(
-  'base/replace.sql',
   'base/lastval.sql',
   'access/calls.sql',
   'access/caller.sql',
@@ -9,6 +8,7 @@ function_files = files(
   'base/urls.sql',
   'base/event_id.sql',
   'access/owners.sql',
+  'access/unowned.sql',
   'subscriptions/routes.sql',
   'base/seed.sql',
   'capture/record.sql',
@@ -23,6 +23,7 @@ function_files = files(
   'jobs/ordering.sql',
   'jobs/requeue.sql',
   'index/index_read.sql',
+  'index/index_faults.sql',
   'index/index_write.sql',
   'index/indexes.sql',
   'index/failover.sql',

@@ -166,7 +166,7 @@ static bool read_search_path(struct cli *cli, struct error *ret_error) {
 }
 
 static bool check_schema(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
-    static const char *const before[] = {settings_sql, schema_owner_sql, NULL};
+    const char *const before[] = {settings_sql, sql_schema_check.sql, NULL};
     PGresult *result = run(cli->conn, before, schema_version_sql, 0, NULL);
     bool ok = PQresultStatus(result) == PGRES_TUPLES_OK;
     struct error sql_error = {0};

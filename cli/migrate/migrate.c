@@ -1,7 +1,7 @@
 // migrate: updates a database to this program's schema. --print writes the same statements instead of running them.
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
-// then runs roles, bootstrap, the missing table migrations, and all functions and grants. A failure changes nothing; a
+// then runs the files in the order of migrations/meson.build. A failure changes nothing; a
 // lock timeout is retried. No statement names an object of the schema before verify.sql has passed, because another
 // user's view or function would run with the rights of the migrating login.
 #include "cli/line/arguments.h"
@@ -65,16 +65,25 @@ static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
 static const char lock_timeout[] = "set local lock_timeout = '400ms';\n";
 enum { BUSY_MOST_MS = 60000, BUSY_PAUSE_MS = 1000 };
 
-// The inputs of verify.sql. `trusted` is a list of roles, or NULL.
-static void append_mode(struct buffer *sql, bool roles, const char *trusted) {
-    buffer_format(sql, "set local rowbell.no_roles = '%s';\nset local rowbell.trusted = '", roles ? "off" : "on");
-    for (const char *c = trusted ? trusted : ""; *c != 0; c++) {
+enum { OWNERS_VERSION = 11 }; // see migrations/upgrade_owners.sql
+
+// `value` may be NULL.
+static void append_setting(struct buffer *sql, const char *name, const char *value) {
+    buffer_format(sql, "set local rowbell.%s = '", name);
+    for (const char *c = value ? value : ""; *c != 0; c++) {
         if (*c == '\'') {
             buffer_char(sql, '\'');
         }
         buffer_char(sql, *c);
     }
     buffer_text(sql, "';\n");
+}
+
+// The flags that verify.sql and the checks read.
+static void append_mode(struct buffer *sql, const struct cli *cli, bool roles) {
+    append_setting(sql, "no_roles", roles ? "off" : "on");
+    append_setting(sql, "trusted", option_value(cli, "trust"));
+    append_setting(sql, "owner", option_value(cli, "owner"));
 }
 
 static const char after_bootstrap[] = "lock table rowbell.migrations in share row exclusive mode;\n";
@@ -84,7 +93,7 @@ static bool step_runs(const struct migration_plan *plan, const struct migration_
     if (step->kind == MIGRATION_ROLES) {
         return roles;
     }
-    return step->kind == MIGRATION_BOOTSTRAP || migration_plan_runs(plan, step, roles) ||
+    return !migration_step_is_recorded(step) || migration_plan_runs(plan, step, roles) ||
            // Restores revoked rights, even if the file was applied before.
            (step->kind == MIGRATION_GRANTS && roles) ||
            (step->state == MIGRATION_UNKNOWN && step->kind == MIGRATION_FUNCTIONS && plan->functions_pending);
@@ -113,8 +122,11 @@ static bool run_step(struct cli *cli, const struct migration_step *step, struct 
         error_set(ret_error, ERROR_CONNECT, "migrate: the connection was lost: run it again");
     } else if (!ok) {
         cli_error_from_result(result, ret_error);
-        // Characters, counted from 1; our files are ASCII, so they are bytes.
-        if (position && step->file) {
+        if (step->kind == MIGRATION_CHECK && strcmp(ret_error->sqlstate, "55000") == 0) {
+            ret_error->code = ERROR_SCHEMA; // the check has listed what needs a decision
+            error_wrap(ret_error, "migrate");
+        } else if (position && step->file) {
+            // Characters, counted from 1; our files are ASCII, so they are bytes.
             error_wrap(ret_error, "migrate: %s line %d", step->file->name,
                        line_at(step->file->bytes, strtoul(position, NULL, 10) - 1));
         } else {
@@ -200,7 +212,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
 
 static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     struct buffer sql = {0};
-    append_mode(&sql, roles, option_value(cli, "trust"));
+    append_mode(&sql, cli, roles);
     PGresult *problems = NULL;
     bool ok =
         cli_script(cli, buffer_cstr(&sql), ret_error) && cli_query(cli, &sql_verify, 0, NULL, &problems, ret_error);
@@ -259,7 +271,7 @@ static void print_status(const struct migration_plan *plan, bool json) {
     }
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
-        if (step->kind == MIGRATION_ROLES || step->kind == MIGRATION_BOOTSTRAP) {
+        if (!migration_step_is_recorded(step)) {
             continue;
         }
         char at[40] = "-";
@@ -351,14 +363,14 @@ static void append_plan_check(struct buffer *sql, const struct migration_plan *p
 }
 
 // A psql conditional skips a migration that is already applied.
-static void print_sql(const struct migration_plan *plan, bool roles, const char *trusted) {
+static void print_sql(const struct cli *cli, const struct migration_plan *plan, bool roles) {
     printf("-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
            "\\set ON_ERROR_STOP on\n"
            "begin isolation level read committed read write;\n"
            "%sselect pg_advisory_xact_lock(32210705887620204) as locked \\gset\n%s",
            plan->version, settings, lock_timeout);
     struct buffer sql = {0};
-    append_mode(&sql, roles, trusted);
+    append_mode(&sql, cli, roles);
     buffer_format(
         &sql,
         "do $verify$\ndeclare\n  problems text;\nbegin\n"
@@ -464,6 +476,10 @@ static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
     if (ok && changes) {
         ok = apply(cli, &plan, roles, ret_error);
     }
+    if (ok && !changes && plan.database_version > 0 && plan.database_version < OWNERS_VERSION) {
+        fputs("rowbell: migrate: this upgrade introduces owners. If it needs --owner, it lists why and changes nothing\n",
+              stderr);
+    }
     if (ok) {
         int count = print_steps(&plan, roles, cli->json, changes ? "applied" : "pending");
         if (!cli->json && count == 0) {
@@ -509,7 +525,7 @@ bool run_migrate(struct cli *cli, struct error *ret_error) {
     }
     struct migration_plan plan;
     migration_plan_init(&plan, migrations, migrations_count, NULL, 0);
-    print_sql(&plan, roles, option_value(cli, "trust"));
+    print_sql(cli, &plan, roles);
     migration_plan_close(&plan);
     return true;
 }

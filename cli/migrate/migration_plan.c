@@ -33,6 +33,9 @@ static enum migration_kind kind_of(const char *name) {
     if (strcmp(name, "bootstrap.sql") == 0) {
         return MIGRATION_BOOTSTRAP;
     }
+    if (strcmp(name, "upgrade_before.sql") == 0 || strcmp(name, "upgrade_owners.sql") == 0) {
+        return MIGRATION_CHECK;
+    }
     if (strcmp(name, "grants.sql") == 0) {
         return MIGRATION_GRANTS;
     }
@@ -74,8 +77,8 @@ static struct migration_step step_of(const struct embedded_file *file, const str
     return step;
 }
 
-static bool is_recorded(const struct migration_step *step) {
-    return step->kind != MIGRATION_ROLES && step->kind != MIGRATION_BOOTSTRAP;
+bool migration_step_is_recorded(const struct migration_step *step) {
+    return step->kind != MIGRATION_ROLES && step->kind != MIGRATION_BOOTSTRAP && step->kind != MIGRATION_CHECK;
 }
 
 void migration_plan_init(struct migration_plan *plan, const struct embedded_file *files, size_t file_count,
@@ -87,7 +90,9 @@ void migration_plan_init(struct migration_plan *plan, const struct embedded_file
         if (step.version > plan->version) {
             plan->version = step.version;
         }
-        plan->functions_pending |= step.kind == MIGRATION_FUNCTIONS && step.state != MIGRATION_APPLIED;
+        // A table migration may drop or rename functions.
+        plan->functions_pending |=
+            (step.kind == MIGRATION_FUNCTIONS || step.kind == MIGRATION_TABLES) && step.state != MIGRATION_APPLIED;
         plan->grants_pending |= step.kind == MIGRATION_GRANTS && step.state != MIGRATION_APPLIED;
         plan->steps[plan->count++] = step;
     }
@@ -136,14 +141,14 @@ bool migration_plan_check(const struct migration_plan *plan, struct error *ret_e
 }
 
 bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles) {
-    if (step->state == MIGRATION_UNKNOWN || !is_recorded(step)) {
+    if (step->state == MIGRATION_UNKNOWN || !migration_step_is_recorded(step)) {
         return false;
     }
     if (step->kind == MIGRATION_FUNCTIONS) {
         return plan->functions_pending;
     }
     if (step->kind == MIGRATION_GRANTS) {
-        return roles && (plan->functions_pending || plan->grants_pending || plan->database_version < plan->version);
+        return roles && (plan->functions_pending || plan->grants_pending);
     }
     return step->state == MIGRATION_PENDING;
 }

@@ -6,8 +6,16 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-// By file name: roles.sql, bootstrap.sql, NNNN_*.sql, grants.sql, and everything else is a function file.
-enum migration_kind { MIGRATION_ROLES, MIGRATION_BOOTSTRAP, MIGRATION_TABLES, MIGRATION_FUNCTIONS, MIGRATION_GRANTS };
+// By file name: roles.sql, bootstrap.sql, upgrade_before.sql and upgrade_owners.sql (checks, which run every time),
+// NNNN_*.sql, grants.sql, and everything else is a function file.
+enum migration_kind {
+    MIGRATION_ROLES,
+    MIGRATION_BOOTSTRAP,
+    MIGRATION_CHECK,
+    MIGRATION_TABLES,
+    MIGRATION_FUNCTIONS,
+    MIGRATION_GRANTS
+};
 
 // UNKNOWN: recorded in the database, not in this program.
 enum migration_state { MIGRATION_PENDING, MIGRATION_APPLIED, MIGRATION_CHANGED, MIGRATION_UNKNOWN };
@@ -47,5 +55,7 @@ void migration_plan_init(struct migration_plan *plan, const struct embedded_file
 void migration_plan_close(struct migration_plan *plan);
 // ERROR_SCHEMA: the database is newer than this program, or an applied table migration was edited.
 bool migration_plan_check(const struct migration_plan *plan, struct error *ret_error);
+// False for the steps that run every time: they have no row in rowbell.migrations.
+bool migration_step_is_recorded(const struct migration_step *step);
 // True if this step runs.
 bool migration_plan_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles);

@@ -1,6 +1,5 @@
 -- Finds manual changes to Rowbell's tables. Reads only the catalog, because rowbell.doctor() may be unable to read the
--- tables. Programs refuse the first three problems, which can hide rows (schema_owner_sql in
--- common/db/schema_version.c).
+-- tables. Programs refuse the first three problems, which can hide rows (common/db/sql/schema_check.sql).
 -- Rows: one per problem, as in doctor.sql. Locks: none.
 with found as (
   select 'row security' as problem, c.oid::regclass::text as subject, 'it hides rows from programs of ours' || case when c.relforcerowsecurity then ', and from the owner' else '' end as detail,

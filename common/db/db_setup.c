@@ -249,7 +249,7 @@ void db_setup_start(struct db_conn *conn) {
     struct db_batch *batch = batch_begin(conn);
     const struct db_statement statements[] = {[LOOK_SETTINGS] = {NULL, db_server_settings_sql},
                                               [LOOK_SERVER] = {NULL, db_server_sql},
-                                              [LOOK_OWNER] = {NULL, schema_owner_sql},
+                                              [LOOK_OWNER] = {NULL, sql_schema_check.sql},
                                               [LOOK_VERSION] = {NULL, schema_version_sql}};
     int count = conn->options.skip_schema_check ? LOOK_OWNER : LOOK_VERSION + 1;
     for (int i = 0; i < count; i++) {

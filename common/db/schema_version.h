@@ -1,12 +1,11 @@
-// schema_version: may this program work on this schema? A process refuses only a schema whose compatible_from is above
-// its own version, so that rolling deploys work (migrations expand first and contract one release later).
+// schema_version: may this program work on this schema? SCHEMA_VERSION, from migrations/meson.build, is the newest table
+// migration of this build. An older schema is refused. A newer one is accepted unless its compatible_from is above
+// SCHEMA_VERSION, so that rolling deploys work (migrations expand first and contract one release later).
 #pragma once
 #include "common/base/error.h"
+#include "common/db/db_statement.h"
 #include <libpq-fe.h>
 #include <stdbool.h>
-
-// The newest table migration that this build knows: the number of migrations/NNNN_*.sql compiled in.
-#define SCHEMA_VERSION 22
 
 // Runs before any statement that names an object of the schema, in the same batch or script: it fails where the schema
 // is missing, or belongs to a role whose code must not run with the rights of this login; and, with
@@ -14,7 +13,7 @@
 // row security, rules, or another owner of a table. `rowbell doctor` (schema/status/doctor.sql) reports each of
 // these with its remedy.
 #define SCHEMA_IS_DISTURBED "55000"
-extern const char schema_owner_sql[];
+extern const struct db_statement sql_schema_check;
 extern const char schema_version_sql[]; // one row: version int, compatible_from int; fails when there is no schema
 // From the answer (or the error, result NULL) of the two. ERROR_SCHEMA names `rowbell migrate` as the
 // remedy.

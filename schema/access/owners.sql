@@ -31,6 +31,9 @@ begin
     select * into found_row from rowbell.subscriptions s
      where s.name = subscription_find.name and rowbell.may_manage(caller, s.owner);
   end if;
+  if not found then
+    perform rowbell.refuse_unowned(name);
+  end if;
   return found_row;
 end $$;
 

@@ -422,8 +422,7 @@ begin
   return answer;
 end $$;
 
-drop function if exists rowbell.published_now(oid[]);   -- had fewer columns
-create function rowbell.published_now(relations oid[])
+create or replace function rowbell.published_now(relations oid[])
 returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
                subscope name[])
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -533,25 +532,3 @@ begin
     create event trigger rowbell_follow_drop on sql_drop execute function rowbell.on_drop();
   end if;
 end $$;
-
--- Before version 17, a table's types belonged to the schema's owner, so the workers of the table's owner could not get private ones.
-update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
-  from rowbell.published_tables() p join pg_class c on c.oid = p.relation
- where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
-
--- Regenerates the capture functions of this installation, and drops the objects that publish used before version 7.
-do $$
-begin
-  perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
-  perform rowbell.published_follow();
-end $$;
-select rowbell.replace_function(old, 'rowbell.publish(regclass, name, name, name[], name[], text, boolean, text, boolean, name[])')
-  from unnest(array['rowbell.publish(regclass, name, name, name[], name[], text, boolean)',
-                    'rowbell.publish(regclass, name, name, name[], name[], text, boolean, text, boolean)']) as old;
-drop function if exists rowbell.publish_begin(oid, text, name[], name, name, name[], boolean, name);
-drop function if exists rowbell.publish_end(oid, name, boolean);
-drop function if exists rowbell.publish_proof();
-drop function if exists rowbell.truncate_is_covered(oid, text, text);
-drop function if exists rowbell.capture_functions(oid);
-drop function if exists rowbell.capture_text_sql(oid, text);
-drop function if exists rowbell.column_is(oid, name, oid);   -- used by earlier capture functions

@@ -46,13 +46,6 @@ begin
   return body || '.' || rowbell.receipt_hash(body);
 end $$;
 
--- An earlier receipt_status had fewer columns. Only that one is dropped, because a drop also removes the grants.
-do $$
-begin
-  if (select 'first_seq' <> all (f.proargnames) from pg_proc f where f.oid = to_regprocedure('rowbell.receipt_status(text)')) then
-    drop function rowbell.receipt_status(text);
-  end if;
-end $$;
 
 -- The events that a receipt or an event's id stands for: those of the transaction `writer` with low < seq <= newest.
 -- state: as in receipt_status. The other columns are valid only if it is committed.

@@ -105,4 +105,3 @@ begin
   end if;
   return recorded;
 end $$;
-select rowbell.replace_function('rowbell.record(text, text, jsonb, text)', 'rowbell.record(text, text, jsonb, text, bigint)');

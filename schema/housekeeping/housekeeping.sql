@@ -181,6 +181,13 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   corrected bigint;
 begin
+  -- A new installation applies all migrations at one time, and has had no such relay.
+  if not exists (select from rowbell.migrations m
+                  where m.version = 6 and m.applied_at > now() - interval '30 days'
+                    and m.applied_at > (select f.applied_at from rowbell.migrations f where f.version = 1)) then
+    return query select 0::bigint, null::bigint;
+    return;
+  end if;
   update rowbell.events_set_aside a set retry_at = null
    where a.ctid = any (array(select o.ctid from rowbell.events_set_aside o
                               where o.retry_at < now() - interval '1 minute' order by o.retry_at limit 1000))
@@ -193,7 +200,6 @@ begin
        and e.seq < coalesce((select c.seq from rowbell.events c
                               where c.seq > after_seq and c.fanned_out_at is null and c.poisoned_at is null and c.retry_at is null
                               order by c.seq limit 1), 9223372036854775807)
-       and exists (select from rowbell.migrations m where m.version = 6 and m.applied_at > now() - interval '30 days')
      order by e.seq limit most),
   added as (
     insert into rowbell.events_set_aside (event_seq, subject, retry_at)

@@ -14,19 +14,6 @@
 --   * Values are rendered by their type's output function, which only a superuser can define. Only built-in types are converted to
 --     JSON or compared directly. Other types are treated as text.
 
--- Before version 12, these had other signatures or results. Only those are dropped, because a drop also removes the grants.
-do $$
-begin
-  if to_regproc('rowbell.index_reading_max_bytes') is null then
-    drop function if exists rowbell.index_read(int, bigint[]), rowbell.index_read_keys(int, text, text[]),
-      rowbell.index_walk_rows(int, text, text, int), rowbell.index_read_rows(rowbell.subscriptions, rowbell.published, text[]),
-      rowbell.index_next_keys(rowbell.published, text, int), rowbell.index_rows_sql(rowbell.published, text[]),
-      rowbell.index_next_keys_sql(rowbell.published, boolean), rowbell.index_document_sql(rowbell.published, text[]),
-      rowbell.index_table_sql(rowbell.published), rowbell.index_column_sql(oid, name), rowbell.index_plain_type(oid),
-      rowbell.index_document_sql(text[]), rowbell.index_problem(text, text, rowbell.published);
-  end if;
-end $$;
-
 create or replace function rowbell.index_columns(settings jsonb) returns text[]
 language sql immutable
 return case when settings -> 'columns' is null then null

@@ -1,15 +1,5 @@
 -- Writing rowbell.search, and walks over whole tables.
 
--- Before version 12, these had other signatures or results. Only those are dropped, because a drop also removes the grants.
-do $$
-begin
-  if to_regproc('rowbell.index_write_rows') is null then
-    drop function if exists rowbell.index_write_keys(rowbell.subscriptions, rowbell.published, text[], bigint[]),
-      rowbell.index_write(int, bigint[]), rowbell.index_walk_step(int, bigint, text, int),
-      rowbell.index_walk_save(int, text, bigint, text, text, bigint);
-  end if;
-end $$;
-
 -- The text search configuration of an index. Only built-in ones are allowed, because a dictionary can run untrusted code.
 create or replace function rowbell.index_language(settings jsonb) returns regconfig
 language sql stable

@@ -186,7 +186,6 @@ end $$;
 --   max_in_flight  1 to 1000: how many changes one batch may take; default 200
 --   coalesce       false: one job for each change; by default, changes of a row that are fanned out together share one job
 -- scope: only rows of this scope; all_scopes: of every scope (rowbell.subscription_scope says who must give which).
-drop function if exists rowbell.add_index(text, text[], text, jsonb);   -- had no all_scopes
 create or replace function rowbell.add_index(name text, types text[], scope text default null, options jsonb default '{}',
                                             all_scopes boolean default false) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$

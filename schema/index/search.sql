@@ -1,10 +1,16 @@
 -- Full-text search over rowbell.search.
 
--- Searches the indexes whose owner the caller is a member of, as long as that owner may read the indexed columns.
+-- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
+-- Indexes of other owners are left out without a word.
 create or replace function rowbell.search_documents_of(caller name, ticket text, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 #variable_conflict use_column
+declare
+  ids    int[];
+  names  text[];
+  denied text;
+  hides  boolean;   -- documents exist that may not be read
 begin
   if not rowbell.caller_is(caller, ticket) then
     raise exception 'permission denied for function rowbell.search_documents' using errcode = 'insufficient_privilege';
@@ -16,14 +22,32 @@ begin
   elsif "limit" is null or "limit" not between 0 and 1000 then
     raise exception 'rowbell.search_documents: limit must be 0 to 1000' using errcode = 'invalid_parameter_value';
   end if;
+  select array_agg(i.id) filter (where i.denied is null), array_agg(i.name) filter (where i.denied is null), min(i.denied),
+         bool_or(i.denied is not null and exists (select from rowbell.search d where d.subscription_id = i.id and d.name = i.name))
+    into ids, names, denied, hides
+    from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)) as denied
+            from rowbell.subscriptions s cross join rowbell.published_tables() p
+           where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and p.relation is not null
+             and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))
+             and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                          where t.published_id = p.id and r.subscription_id = s.id) offset 0) i;
+  if ids is null and denied is null then
+    perform rowbell.refuse_unowned(s.name) from rowbell.subscriptions s where s.kind = 'index' and s.settings ->> 'target' = 'postgres';
+    -- Operators can list every index, so this reveals nothing.
+    select min(format('index %s belongs to %I, and %I is not a member of that role', s.name, s.owner, caller)) into denied
+      from rowbell.subscriptions s
+     where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and rowbell.is_operator(caller)
+       and not exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'));
+  end if;
+  if denied is not null and (ids is null or hides) then
+    raise exception 'rowbell.search_documents: %', denied using errcode = 'insufficient_privilege';
+  elsif denied is not null then   -- a pattern such as * also matches a stranger's table, which must not stop the search
+    raise warning 'rowbell.search_documents: %', denied;
+  end if;
   return query
   with readable as materialized (
-    select s.id, p.name, rowbell.index_language(s.settings) as language
-      from rowbell.subscriptions s cross join rowbell.published_tables() p
-     where s.kind = 'index' and s.settings ->> 'target' = 'postgres'
-       and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))
-       and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
-       and rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)) is null),
+    select i.id, i.name, (select rowbell.index_language(s.settings) from rowbell.subscriptions s where s.id = i.id) as language
+      from unnest(ids, names) as i (id, name)),
   queries as materialized (
     select l.language, websearch_to_tsquery(l.language, query) as words from (select distinct r.language from readable r) as l),
   best as materialized (

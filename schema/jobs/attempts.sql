@@ -26,7 +26,6 @@ begin
                  from jsonb_to_recordset(answer) as l (subscription text, seq bigint, attempt smallint, manual boolean, started_at timestamptz,
                                                        class text, status smallint, total_ms numeric, peer text, code text, error text);
 end $$;
-select rowbell.replace_function('rowbell.attempt_log(text, text, int)', 'rowbell.attempt_log(text, text, int, timestamptz)');
 
 create or replace function rowbell.attempt_log_as(caller name, arguments jsonb) returns jsonb
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = on as $$

@@ -4,8 +4,6 @@
 -- skips delivered jobs that vacuum cannot remove yet. docs/decisions/0006 explains why it misses none.
 -- Workers fetch their jobs themselves and have no mark.
 
-drop function if exists rowbell.lowest_open_seq;   -- until version 23
-
 -- The top, unless work may have appeared below it: a writer has ended, or a parked seq has moved on. The function is STABLE, so it
 -- decides in the snapshot in which its caller reads the jobs and events.
 create or replace function rowbell.order_start(h rowbell.subscription_state) returns bigint
@@ -160,4 +158,3 @@ begin atomic
     select f.subscription_id, f.event_seq, f.attempts, f.uncounted from free f on conflict do nothing)
   select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
 end;
-select rowbell.replace_function('rowbell.unblock_subjects(int)', 'rowbell.unblock_subjects(text, int)');

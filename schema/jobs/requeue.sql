@@ -1,10 +1,5 @@
 -- Requeue, retry, cancel and replay, for operators and applications.
 
--- Signatures of earlier versions.
-drop function if exists rowbell.requeue_events(bigint[], timestamptz, timestamptz, boolean);
-drop function if exists rowbell.requeue_jobs(text, bigint[], timestamptz, timestamptz, boolean);
-drop function if exists rowbell.job_is_requeuable(rowbell.jobs_waiting, rowbell.subscriptions, text[]);
-
 -- Requeues poisoned events, selected by seq or by the time of poisoning. Takes at most `most` (NULL: all), lowest seq first. Returns
 -- their number. dry_run only counts.
 create or replace function rowbell.requeue_events(ids bigint[] default null, since timestamptz default null,
@@ -391,8 +386,6 @@ begin
   looked_at := answer ->> 'looked_at';
   return next;
 end $$;
-select rowbell.replace_function('rowbell.replay(text, timestamptz, timestamptz, bigint, int, boolean)',
-  'rowbell.replay(text, timestamptz, timestamptz, bigint, int, boolean, boolean, text[], float8, timestamptz)');
 
 -- True if the subscription has a job of this event, in any state.
 create or replace function rowbell.job_exists(subscription int, seq bigint) returns boolean

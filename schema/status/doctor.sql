@@ -1,13 +1,5 @@
 -- rowbell.doctor ranks the findings of the checks in doctor_*.sql.
 
--- Until version 16 it had four columns, and PostgreSQL cannot replace a function by one with another result.
-do $$
-begin
-  if (select cardinality(f.proargnames) = 4 from pg_proc f where f.oid = to_regprocedure('rowbell.doctor()')) then
-    alter function rowbell.doctor() rename to doctor_16;
-  end if;
-end $$;
-
 -- The problems of this installation that the database can see, one row each, the worst first. `rowbell doctor` prints them.
 --   severity  critical: writes fail, changes are missed, or delivery has stopped for everyone
 --             warning: some work is late or waits for an operator
@@ -43,6 +35,7 @@ begin atomic
     ('failing', 'warning', 'Rowbell keeps retrying. When the receiver is back, this sends the waiting jobs at once.'),
     ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/poison.md.'),
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
+    ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
     ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
     ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
     ('housekeeping fails', 'warning', 'Fix the cause of the error. A dispatcher retries within a minute.'),
@@ -65,5 +58,3 @@ begin atomic
     from findings f left join kinds k on k.problem = f.problem
    order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
 end;
-select rowbell.replace_function('rowbell.doctor_16()', 'rowbell.doctor()');
-drop function if exists rowbell.publish_triggers(int, oid);   -- used by doctor until version 16

@@ -96,12 +96,11 @@ begin atomic
          format('select rowbell.set_subscription_owner(%L, current_user)', s.name)
     from rowbell.subscriptions s where not exists (select from pg_roles r where r.rolname = s.owner)
   union all
-  select 'index is not read', 'subscription ' || s.name, f.fault, 'rowbell index status ' || s.name
-    from rowbell.subscriptions s cross join rowbell.published_tables() p
-   cross join lateral (
-     select coalesce(rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)),
-                     (select format('the owner of %s, %s, is not trusted', c.what, pg_get_userbyid(c.owner))
-                        from rowbell.index_code(p.relation) as c where not rowbell.index_trusts(c.owner) limit 1)) as fault) f
-   where s.kind = 'index' and f.fault is not null
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id);
+  select 'no owner', u.kind || ' ' || u.name, 'it is from before there were owners, so no application can use or change it',
+         'rowbell migrate --owner ' || case when a.role ~ '^[a-z0-9_]+$' then a.role else '''' || replace(a.role, '''', '''\''''') || '''' end
+    from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a where a.role is not null
+  union all
+  (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription ' || f.subscription, f.fault,
+          'rowbell index status ' || f.subscription
+     from rowbell.index_faults() f order by f.subscription, f.relation, f.untrusted nulls first);
 end;

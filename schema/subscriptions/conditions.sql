@@ -243,22 +243,3 @@ begin
                         jsonb_build_object('subscription', slow.name, 'reason', 'its condition is too slow', 'condition', slow.condition::text));
   return true;
 end $$;
-
--- Sets aside stored conditions that are outside the current subset. They must never be evaluated: a comparison of two paths can run for
--- minutes and cannot be cancelled.
-do $$
-declare
-  outside rowbell.subscriptions;
-begin
-  for outside in
-    update rowbell.subscriptions s set state = 'disabled', condition_aside = true
-     where s.condition is not null and not s.condition_aside and rowbell.condition_problem(s.condition) is not null
-    returning s.*
-  loop
-    insert into rowbell.events (type_id, subject, data)
-      select t.id, 'subscription/' || outside.name,
-             jsonb_build_object('subscription', outside.name, 'reason', 'its condition cannot be used: '
-                                || rowbell.condition_problem(outside.condition), 'condition', outside.condition::text)
-        from rowbell.event_types t where t.type = 'rowbell.subscription.disabled';
-  end loop;
-end $$;

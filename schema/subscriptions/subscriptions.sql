@@ -182,7 +182,6 @@ return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_r
 -- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference.md,
 -- and ordered (boolean), condition (a jsonpath on the event's data) and secret (plain:...). Sealed values need an existing
 -- subscription: pass them to rotate_secret or set_webhook (client_key) afterwards.
-drop function if exists rowbell.add_webhook(text, text, text[], text, jsonb);   -- had no all_scopes
 create or replace function rowbell.add_webhook(name text, url text, types text[], scope text default null,
                                               options jsonb default '{}', all_scopes boolean default false)
 returns table (subscription_id int, secret text)
@@ -517,4 +516,3 @@ begin atomic
       on conflict do nothing returning 1)
   select count(*) from held;
 end;
-select rowbell.replace_function('rowbell.hold_jobs(int)', 'rowbell.hold_jobs(int, int)');

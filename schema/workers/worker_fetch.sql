@@ -220,5 +220,3 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   return query select * from rowbell.worker_next(subscription, '{}', qty, lease, ticket, kept);
 end $$;
-
-drop function if exists rowbell.worker_lease, rowbell.worker_lock_heads, rowbell.worker_release_held;   -- until version 23

@@ -292,6 +292,7 @@ START_TEST(a_condition_of_before_the_rules_is_put_aside_by_migrate) {
                    "update rowbell.migrations set checksum = 'of before' where name = 'functions/conditions'");
     const char *out, *err;
     ck_assert_int_eq(program_run("rowbell", (const char *const[]){"migrate", NULL}, &out, &err), 0);
+    ck_assert_ptr_nonnull(strstr(err, "disables the webhook old, because its condition cannot be used"));
     ck_assert_str_eq(
         sql_text(admin, "select string_agg(name || ' ' || state || ' ' || condition_aside, ', ' order by name) from "
                         "rowbell.subscriptions where kind = 'webhook'"),

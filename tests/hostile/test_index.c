@@ -101,10 +101,10 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
                               "select subject || ': ' || detail from rowbell.doctor() where problem = 'index is not "
                               "read'"),
                      doctor);
-    ck_assert_str_eq(sql_text(mallory, search), "");
+    ck_assert_str_eq(sql_error(mallory, search), "42501");
     give(admin, "grant select on salaries to %s", mallory);
     sql_run(admin, "alter table salaries enable row level security");
-    ck_assert_str_eq(sql_text(mallory, search), "");
+    ck_assert_str_eq(sql_error(mallory, search), "42501");
     give(admin, "alter role %s bypassrls", dispatcher); // not the group: tests that run beside this one share it
     ck_assert_ptr_nonnull(strstr(index_all(dispatcher), "row level security restricts what role"));
     PQfinish(mallory);
@@ -127,7 +127,7 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
     static const char *const found = "select count(*) from rowbell.search_documents('secret')";
     ck_assert_int_eq(sql_int(ada, found), 1);
     ck_assert_int_eq(sql_int(bob, found), 0);
-    ck_assert_int_eq(sql_int(operator, found), 0);
+    ck_assert_str_eq(sql_error(operator, found), "42501"); // it can list the index, so no rows would be a lie
     static const char *const refused[] = {
         "select * from rowbell.search",
         "select * from rowbell.caller_key",

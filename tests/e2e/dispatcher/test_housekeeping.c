@@ -77,6 +77,9 @@ START_TEST(what_nobody_would_notice_is_noticed) {
 }
 END_TEST
 
+static const char upgraded_from_5[] =
+    "update rowbell.migrations set applied_at = applied_at - interval '1 day' where version < 6";
+
 // A relay of before version 6 that stayed connected writes nothing into events_set_aside.
 START_TEST(what_an_older_relay_set_aside_is_retried_and_can_be_requeued) {
     PGconn *conn = fresh();
@@ -85,6 +88,7 @@ START_TEST(what_an_older_relay_set_aside_is_retried_and_can_be_requeued) {
             "update rowbell.events set retry_at = now() - interval '1 h', fanout_attempts = 1 where key <> '4';"
             "update rowbell.events set poisoned_at = now(), fanout_attempts = 5 where key in ('2', '3');"
             "insert into rowbell.events_set_aside select seq, subject, retry_at from rowbell.events where key = '3'");
+    sql_run(conn, upgraded_from_5);
     ck_assert_int_eq(sql_int(conn, "select rowbell.requeue_events(dry_run => true)"), 0);
     struct daemon *daemon = start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 3 from rowbell.events_set_aside");
@@ -116,6 +120,8 @@ START_TEST(the_look_for_events_of_older_relays_is_bounded) {
     sql_run(conn, "insert into posts select generate_series(0, 5);"
                   "update rowbell.events set fanned_out_at = now() where key in ('0', '1', '2');"
                   "update rowbell.events set retry_at = now() where key in ('3', '5')");
+    ck_assert_str_eq(list_after(conn, 0), "0"); // a new installation reads nothing
+    sql_run(conn, upgraded_from_5);
     ck_assert_str_eq(list_after(conn, 0), "0 2");
     ck_assert_str_eq(list_after(conn, 2), "1"); // 4 waits for its first pass: what is to become of it is not known yet
     sql_run(conn, "update rowbell.events set fanned_out_at = now() where key = '4'");

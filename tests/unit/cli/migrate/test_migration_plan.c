@@ -76,9 +76,9 @@ START_TEST(test_changed_grants_alone) {
 }
 END_TEST
 
-START_TEST(test_new_tables_need_grants) {
+START_TEST(test_new_tables_need_functions_and_grants) {
     const struct migration_record records[] = {all[0], all[2], all[3], all[4]};
-    ck_assert_str_eq(runs(records, 4, true), "0002_second grants ");
+    ck_assert_str_eq(runs(records, 4, true), "0002_second functions/publish functions/views grants ");
 }
 END_TEST
 
@@ -113,7 +113,7 @@ void add_migration_plan_tests(Suite *suite) {
     tcase_add_test(tcase, test_current_database_gets_nothing);
     tcase_add_test(tcase, test_changed_function_brings_all_functions_and_grants);
     tcase_add_test(tcase, test_changed_grants_alone);
-    tcase_add_test(tcase, test_new_tables_need_grants);
+    tcase_add_test(tcase, test_new_tables_need_functions_and_grants);
     tcase_add_test(tcase, test_changed_table_migration_is_refused_by_name);
     tcase_add_test(tcase, test_newer_database_is_refused);
 }

@@ -92,15 +92,18 @@ static bool check(const char *version, const char *compatible_from, struct error
     return good;
 }
 
-START_TEST(schema_is_refused_only_when_it_needs_a_newer_program) {
-    char own[12], next[12];
+START_TEST(schema_is_refused_when_it_is_older_or_needs_a_newer_program) {
+    char previous[12], own[12], next[12];
+    snprintf(previous, sizeof previous, "%d", SCHEMA_VERSION - 1);
     snprintf(own, sizeof own, "%d", SCHEMA_VERSION);
     snprintf(next, sizeof next, "%d", SCHEMA_VERSION + 1);
     struct error error = {0};
     ck_assert(check(own, own, &error));
     ck_assert(check(own, "1", &error));
     ck_assert(check("9999", own, &error)); // a rolling deploy: the schema has been expanded, not contracted
-    ck_assert(check("1", NULL, &error));
+    ck_assert(!check(previous, "1", &error));
+    ck_assert_int_eq(error.code, ERROR_SCHEMA);
+    ck_assert_ptr_nonnull(strstr(error.text, "run `rowbell migrate`"));
     ck_assert(!check("9999", next, &error));
     ck_assert_int_eq(error.code, ERROR_SCHEMA);
     ck_assert_ptr_nonnull(strstr(error.text, "upgrade rowbell"));
@@ -134,6 +137,6 @@ void db_error_tests(Suite *suite) {
     tcase_add_test(tcase, faults_of_the_system_are_told_from_faults_of_the_row);
     tcase_add_test(tcase, result_without_sqlstate_is_a_lost_connection);
     TCase *schema = suite_case(suite, "schema_version", 10);
-    tcase_add_test(schema, schema_is_refused_only_when_it_needs_a_newer_program);
+    tcase_add_test(schema, schema_is_refused_when_it_is_older_or_needs_a_newer_program);
     tcase_add_test(schema, schema_that_cannot_be_read_names_the_remedy);
 }

@@ -1,0 +1,78 @@
+-- The steps of an upgrade that need today's functions. Runs whenever the files of schema/ do, after them.
+
+-- A table migration renames a function that it cannot replace to NAME_before_VERSION. Its grants go to the function NAME. Then it is
+-- dropped, unless a view or a function of the application depends on it: in that case it calls NAME, with the caller's rights.
+do $$
+declare
+  earlier   record;
+  successor regprocedure;
+  granted   record;
+  dependent text;
+  unused    text[] := '{}';
+begin
+  for earlier in
+      select f.*, f.oid::regprocedure as signature, substring(f.proname from '^(.+)_before_[0-9]+$') as name from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '_before_[0-9]+$' loop
+    successor := to_regproc(format('rowbell.%I', earlier.name));
+    for granted in
+        select a.grantee::regrole as role, a.is_grantable from aclexplode(earlier.proacl) a
+         where successor is not null and a.grantee not in (0, earlier.proowner) loop
+      execute format('grant execute on function %s to %s %s', successor, granted.role, case when granted.is_grantable then 'with grant option' end);
+      execute format('revoke execute on function %s from %s cascade', earlier.signature, granted.role);
+    end loop;
+
+    select min(pg_describe_object(d.classid, d.objid, d.objsubid)) into dependent from pg_depend d
+     where d.refclassid = 'pg_proc'::regclass and d.refobjid = earlier.oid
+       and (pg_identify_object(d.classid, d.objid, 0)).schema is distinct from 'rowbell';
+    if dependent is null then
+      unused := unused || earlier.signature::text;
+      continue;
+    end if;
+    begin
+      execute format('create or replace function rowbell.%I(%s) returns %s language sql set search_path = pg_catalog, pg_temp as %L',
+        earlier.proname, pg_get_function_arguments(earlier.oid), pg_get_function_result(earlier.oid),
+        format('select %s from rowbell.%I(%s) as f',
+               coalesce((select string_agg(format('f.%I', c), ', ') from unnest(earlier.proargnames[earlier.pronargs + 1:]) c), 'f'),
+               earlier.name, (select string_agg('$' || n, ', ') from generate_series(1, earlier.pronargs) n)));
+    exception when syntax_error_or_access_rule_violation then
+      raise exception '% depends on rowbell.%, an internal function that has changed', dependent, earlier.name
+        using errcode = 'dependent_objects_still_exist', hint = 'drop that object, and migrate again';
+    end;
+    execute format('grant execute on function %s to public', earlier.signature);
+  end loop;
+  if unused <> '{}' then
+    execute 'drop function ' || array_to_string(unused, ', ');   -- together, because one may depend on another
+  end if;
+end $$;
+
+-- Before version 17, a table's types belonged to the schema's owner, so the workers of the table's owner could not get private ones.
+update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
+  from rowbell.published_tables() p join pg_class c on c.oid = p.relation
+ where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
+
+-- Each table gets the capture functions that today's generator writes.
+do $$
+begin
+  perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
+  perform rowbell.published_follow();
+end $$;
+
+-- A stored condition outside today's subset must never be evaluated: a comparison of two paths can run for minutes and cannot be
+-- cancelled.
+do $$
+declare
+  outside record;
+begin
+  for outside in
+    update rowbell.subscriptions s set state = 'disabled', condition_aside = true
+     where s.condition is not null and not s.condition_aside and rowbell.condition_problem(s.condition) is not null
+    returning s.name, s.kind, s.condition, 'its condition cannot be used: ' || rowbell.condition_problem(s.condition) as reason
+  loop
+    raise warning 'this upgrade disables the % %, because %. Its jobs are kept: set another condition, resume it, and requeue them',
+      outside.kind, outside.name, outside.reason;
+    insert into rowbell.events (type_id, subject, data)
+      select t.id, 'subscription/' || outside.name,
+             jsonb_build_object('subscription', outside.name, 'reason', outside.reason, 'condition', outside.condition::text)
+        from rowbell.event_types t where t.type = 'rowbell.subscription.disabled';
+  end loop;
+end $$;

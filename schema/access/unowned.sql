@@ -1,0 +1,34 @@
+-- Subscriptions and types from before there were owners. They belong to the schema's owner until `rowbell migrate --owner` gives them away.
+
+-- The logins that may own subscriptions or types, and are not operators.
+create or replace function rowbell.applications() returns name[]
+language sql stable set search_path = pg_catalog, pg_temp
+return array(select r.rolname from pg_roles r
+              where r.rolcanlogin and not rowbell.is_operator(r.rolname)
+                and (has_function_privilege(r.oid, 'rowbell.remove_subscription(text)'::text, 'execute')
+                     or has_function_privilege(r.oid, 'rowbell.declare_type(text, text, boolean)'::text, 'execute'))
+              order by r.rolname);
+
+-- kind is that of a subscription, or 'type'. With --no-roles the schema's owner is a login that may keep them, so they count only during
+-- the upgrade that introduces owners (`upgrading`).
+create or replace function rowbell.unowned(upgrading boolean default false) returns table (kind text, name text)
+language sql stable
+begin atomic
+  with owners as materialized (
+    select m.applied_at as since, case when upgrading then current_user else 'rowbell_owner' end as keeper from rowbell.migrations m
+     where m.version = 11 and m.applied_at > (select f.applied_at from rowbell.migrations f where f.version = 1))
+  select s.kind, s.name from owners o join rowbell.subscriptions s on s.owner = o.keeper where s.kind <> 'sse' and s.created_at < o.since
+  union all
+  select 'type', t.type from owners o join rowbell.event_types t on t.owner = o.keeper
+   where t.published_id is null and not starts_with(t.type, 'rowbell.');
+end;
+
+-- Raises an error for such a subscription. It is no other role's secret, and "not found" would look like a removal that succeeded.
+create or replace function rowbell.refuse_unowned(subscription text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if exists (select from rowbell.unowned() u where u.kind <> 'type' and u.name = subscription) then
+    raise exception 'rowbell: the subscription % has no owner yet', quote_literal(subscription) using errcode = 'insufficient_privilege',
+      hint = 'An administrator gives it one: rowbell migrate --owner ROLE.';
+  end if;
+end $$;
