@@ -33,7 +33,7 @@ begin atomic
     ('lock in other hands', 'critical', 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
     ('notification queue fills up', 'critical', 'Find and end the session that listens and stays in a transaction.'),
     ('failing', 'warning', 'Rowbell keeps retrying. When the receiver is back, this sends the waiting jobs at once.'),
-    ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/poison.md.'),
+    ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/conditions.md.'),
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
     ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),

@@ -5,8 +5,8 @@ import { readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
 
-test('README: use it with your database', { timeout: 300_000 }, async t => {
-  const section = readFileSync(`${root}README.md`, 'utf8').split('\n## Use it with your database\n')[1];
+test('docs/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
+  const section = readFileSync(`${root}docs/installing.md`, 'utf8').split('\n## By hand\n')[1];
   const [commands] = shellBlocks(section);
   const name = `t_docs_${process.pid}`;
   const url = `${server}/${name}`;
@@ -18,7 +18,7 @@ test('README: use it with your database', { timeout: 300_000 }, async t => {
   for (const [printed, here] of [
     ['postgres://you@host/app', url], ['redis://host', process.env.ROWBELL_TEST_REDIS], ['127.0.0.1:8080 &', `127.0.0.1:${port} &`],
   ]) {
-    assert.ok(script.includes(printed), `the README prints ${printed}`);
+    assert.ok(script.includes(printed), `the page prints ${printed}`);
     script = script.replace(printed, here);
   }
   // The update is for a gateway that is up: a person types slower than the processes start.

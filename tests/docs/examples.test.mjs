@@ -18,6 +18,7 @@ const OTHER_PAGES = {
   'runbook.md': 'tests/system/night',
 };
 const OTHER_BLOCKS = {
+  'rowbell-relay & ': 'tests/docs/commands.test.mjs',
   'systemctl ': 'tests/system/package/release',
   'docker compose ': 'tests/system/compose',
 };
@@ -29,7 +30,7 @@ const REPLACEMENTS = [
   [/JWT_SECRET=\.\.\./, `JWT_SECRET=${'0123456789abcdef'.repeat(4)}`],
   [/^.*rowbell-gateway .*/gm, serveUntil('gateway_started')],
   [/^rowbell console.*/gm, serveUntil('http://')],
-  [/rowbell subscription test partner/, '{ $& || true; } 2>&1 | grep partner.example'],
+  [/rowbell subscription test partner/, '{ $& || true; } 2>&1 | grep "no such name"'],
 ];
 
 const APPLICATION = `

@@ -34,6 +34,14 @@ test('every path that Markdown names exists', () => {
     /[*<{]|NAME|NNNN|node_modules/.test(path) || [path, `${path}.c`, join(dirname(file), path)].some(existsSync));
 });
 
+// The link test does not see messages and comments, which also send readers to the manual.
+test('every page that a source file cites exists', () => {
+  const cited = files.filter(file => /\.(c|h|def|sql|yml|yaml|conf|sh|js|mjs|py)$/.test(file))
+    .flatMap(file => [...readFileSync(file, 'utf8').matchAll(/\bdocs\/[\w/-]+\.md\b/g)].map(([page]) => [file, page]));
+  assert.ok(cited.length > 0);
+  assert.deepEqual(cited.filter(([, page]) => !existsSync(page)).map(pair => pair.join(': ')), []);
+});
+
 test('the index of docs/ links every page', () => {
   const index = prose('docs/README.md');
   assert.deepEqual(readdirSync('docs').filter(page => page.endsWith('.md') && page !== 'README.md' && !index.includes(`](${page}`)), []);

@@ -7,6 +7,7 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { after } from 'node:test';
+import { Worker } from 'node:worker_threads';
 
 export const root = new URL('../../', import.meta.url).pathname;
 export const bin = process.env.ROWBELL_TEST_BIN;
@@ -32,6 +33,12 @@ export async function until(what, condition) {
     await new Promise(resolve => setTimeout(resolve, 50));
   }
 }
+
+// The examples name hosts such as partner.example. The programs look them up on loopback only.
+const nameServer = new Worker(new URL('./name_server.mjs', import.meta.url));
+const [nameServerPort] = await once(nameServer, 'message');
+nameServer.unref();
+process.env.ROWBELL_DNS_SERVERS = `127.0.0.1:${nameServerPort}`;
 
 // The server stops when the script's input closes, so it also stops if this process is killed.
 const cluster = spawn('bash', ['-euc', `. dev/lib.sh

@@ -151,7 +151,7 @@ PGconn *fixture_admin(void) {
     return conn;
 }
 
-// What schema/access/grants.sql grants to a group, granted to a login: as docs/security.md says for --no-roles.
+// What schema/access/grants.sql grants to a group, granted to a login: as docs/roles.md says for --no-roles.
 static void grant_by_hand(const char *role, const char *login) {
     enum { MOST_BYTES = 65536 };
     char *grants = calloc(1, MOST_BYTES), *rest = grants, *statement;
