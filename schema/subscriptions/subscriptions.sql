@@ -179,7 +179,7 @@ return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_r
                                  || uuid_send(gen_random_uuid())), 'base64');
 
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied it. `scope`
--- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference.md,
+-- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference/settings.md,
 -- and ordered (boolean), condition (a jsonpath on the event's data) and secret (plain:...). Sealed values need an existing
 -- subscription: pass them to rotate_secret or set_webhook (client_key) afterwards.
 create or replace function rowbell.add_webhook(name text, url text, types text[], scope text default null,
