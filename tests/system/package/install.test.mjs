@@ -1,56 +1,10 @@
 // Installing, checking and removing Rowbell, as a database owner without other privileges.
 import assert from 'node:assert/strict';
-import { execFileSync, spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { bin, output, PROCESSES, root, server, world } from './world.mjs';
 
-const root = new URL('../../../', import.meta.url).pathname;
-const server = process.env.ROWBELL_TEST_PG;
-const bin = process.env.ROWBELL_TEST_BIN;
-const PROCESSES = ['relay', 'dispatcher', 'gateway'];
 const HANG = { timeout: 300_000 };
-
-const output = (program, ...words) => execFileSync(program, words, { encoding: 'utf8', stdio: 'pipe' }).trim();
-const psql = (url, sql) => output('psql', '-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql);
-
-let worlds = 0;
-// With `migrated`, the login is the superuser and Rowbell is installed with its roles.
-function world(t, { migrated = false } = {}) {
-  const name = `t_install_${process.pid}_${worlds++}`;
-  const url = migrated ? `${server}/${name}` : `postgres://${name}:x@${new URL(server).host}/${name}`;
-  psql(`${server}/postgres`, `create role ${name} login password 'x'`);
-  psql(`${server}/postgres`, `create database ${name} ${migrated ? 'template rowbell_template' : `owner ${name}`}`);
-  psql(url, 'create table posts (id int primary key, title text)');
-  const PATH = [...PROCESSES, 'cli'].map(part => `${bin}/${part}:`).join('') + process.env.PATH;
-  const env = { ...process.env, PATH, DATABASE_URL: url, ROWBELL_LISTEN: '127.0.0.1:0' };
-  const children = [];
-  t.after(() => {
-    for (const child of children) child.kill('SIGKILL');
-    psql(`${server}/postgres`, `drop database ${name} with (force)`);
-    psql(`${server}/postgres`, `drop role ${name}`);
-  });
-  return {
-    sql: statement => psql(url, statement),
-    run(command, status = 0, pattern = /^/) {
-      const result = spawnSync('bash', ['-ec', command], { env, encoding: 'utf8', timeout: 120_000 });
-      assert.equal(result.status, status, `${command}\n${result.stdout}${result.stderr}`);
-      assert.match(result.stdout + result.stderr, pattern);
-    },
-    start(command) {
-      const child = spawn('bash', ['-c', `exec 2>&1 ${command}`], { env });
-      children.push(child);
-      let text = '';
-      child.stdout.on('data', bytes => { text += bytes; });
-      child.ended = once(child, 'close').then(([status]) => status);
-      child.prints = async pattern => {
-        while (!pattern.test(text)) assert.ok(await Promise.race([once(child.stdout, 'data'), child.ended.then(() => false)]), text);
-        return pattern.exec(text);
-      };
-      return child;
-    },
-  };
-}
 
 test('install: the README leads to a verified webhook, and uninstall leaves only the application', HANG, async t => {
   const { sql, run, start } = world(t);
