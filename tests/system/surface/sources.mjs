@@ -1,0 +1,56 @@
+// What no single run shows, read from the sources of the build: log events, old spellings, the client and Compose.
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import ts from 'typescript';
+import { captures, readSources, source } from './build.mjs';
+
+const programFolders = ['cli', 'common', 'dispatcher', 'gateway', 'relay'];
+const read = path => readFileSync(path, 'utf8');
+const literals = text => captures(text, /"([^"]*)"/g);
+
+function* programLines() {
+  const c = readSources(programFolders, /\.c$/), tables = readSources(programFolders, /\.def$/);
+  // An event's name comes before its fields. A housekeeping chore is logged under the name in its row.
+  const events = captures(c, /\blog_(?:debug|info|warn|error|write)\(([^;]*?)(?:LOG_[A-Z]+\(|\);)/g).flatMap(literals);
+  for (const event of [...events, ...captures(c, /\] = \{"(\w+)",\s+&sql_/g)]) yield `log-event ${event}`;
+  for (const name of captures(c, /\b(?:getenv|environment)\("(\w+)"\)/g)) yield `variable read by name ${name}`;
+  for (const key of captures(tables, /^SETTING\((\w+),/gm)) yield `webhook-setting ${key}`;
+  for (const [, name, labels] of tables.matchAll(/^METRIC\([^"]*"(\w+)",\s+"([\w,]*)"/gm)) yield `metric-labels ${name}{${labels}}`;
+  for (const [, kind, row] of tables.matchAll(/^(RENAMED|FIXED|ABBREVIATED)\(([^)]*)\)/gm)) {
+    yield `alias ${kind.toLowerCase()} ${literals(row).join(' ').replace(/ +/g, ' ').trim()}`;
+  }
+}
+
+// The exported names of a module, with the members of its interfaces and the strings of its unions.
+function* exportsOf(path) {
+  for (const statement of ts.createSourceFile(path, read(path), ts.ScriptTarget.Latest).statements) {
+    for (const { name } of statement.exportClause?.elements ?? []) yield name.text;
+    if (!statement.modifiers?.some(modifier => modifier.kind === ts.SyntaxKind.ExportKeyword)) continue;
+    for (const { name, members, type } of statement.declarationList?.declarations ?? [statement]) {
+      yield name.text;
+      for (const member of members ?? []) yield `${name.text}.${member.name.text}`;
+      for (const { literal } of type?.types ?? []) if (literal?.text) yield `${name.text} "${literal.text}"`;
+    }
+  }
+}
+
+function* clientLines() {
+  const manifest = [`${source}/client/package.json`, `${source}/package.json`].find(existsSync);
+  const { name, exports } = JSON.parse(read(manifest));
+  for (const [entry, files] of Object.entries(exports)) {
+    for (const [kind, file] of [['javascript', files.default], ['typescript', files.types]]) {
+      for (const exported of exportsOf(`${dirname(manifest)}/${file}`)) yield `${kind} ${name}${entry.slice(1)} ${exported}`;
+    }
+  }
+}
+
+function* composeLines() {
+  const text = read(`${source}/docker-compose.yml`);
+  for (const [, kind, section] of text.matchAll(/^(service|volume)s:\n((?:[ #].*\n|\n)*)/gm)) {
+    for (const name of captures(section, /^ {2}([\w-]+):/gm)) yield `compose ${kind} ${name}`;
+  }
+  for (const name of captures(text, /profiles: \[(.*)\]/g).flatMap(list => list.match(/[\w-]+/g))) yield `compose profile ${name}`;
+  for (const [, name, value = ''] of text.matchAll(/(?<!\$)\$\{(\w+)(?::?-([^}]*))?/g)) yield `compose variable ${name}=${value}`;
+}
+
+export const sourceLines = () => [...programLines(), ...clientLines(), ...composeLines()];
