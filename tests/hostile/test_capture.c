@@ -286,6 +286,9 @@ END_TEST
 START_TEST(scopes_are_compared_byte_by_byte) {
     fixture_database();
     PGconn *admin = fixture_connect();
+    if (!fixture_has_icu(admin)) {
+        fixture_skip("needs a PostgreSQL with ICU");
+    }
     sql_run(admin, "create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false);"
                    "create table t (id text collate ci primary key, tenant text collate ci, v int);"
                    "select rowbell.publish('t', scope => 'tenant');"

@@ -25,6 +25,10 @@ void fixture_need_server(const PGconn *conn, int major) {
     }
 }
 
+bool fixture_has_icu(PGconn *conn) {
+    return sql_int(conn, "select count(*) from pg_catalog.pg_collation where collprovider = 'i'") > 0;
+}
+
 void fixture_own_network(void) {
     if (unshare(CLONE_NEWNET) != 0 && unshare(CLONE_NEWUSER | CLONE_NEWNET) != 0) {
         fixture_skip("needs a network namespace");

@@ -227,12 +227,16 @@ START_TEST(copy_on_conflict_merge_and_cascades_are_captured) {
           "a.create - 1\na.create - 2\nb.create - 10\nb.create - 20"},
          {"insert into a values (1, 5), (3, 3) on conflict (id) do update set v = excluded.v",
           "a.create - 3\na.update - 1"},
-         {"insert into a values (1, 5) on conflict do nothing", ""},
-         {"merge into a using (values (1), (3), (4)) as s(id) on a.id = s.id when matched and s.id = 1 then update set "
-          "v = 9 "
-          "when matched then delete when not matched then insert values (s.id, 0)",
-          "a.create - 4\na.update - 1\na.delete - 3"},
-         {"update a set id = 100 where id = 1", "a.delete - 1\na.create - 100\nb.update - 10"},
+         {"insert into a values (1, 5) on conflict do nothing", ""});
+    if (PQserverVersion(conn) >= 150000) {
+        PLAY(conn, {"merge into a using (values (1), (3), (4)) as s(id) on a.id = s.id when matched and s.id = 1 "
+                    "then update set v = 9 when matched then delete when not matched then insert values (s.id, 0)",
+                    "a.create - 4\na.update - 1\na.delete - 3"});
+    } else {
+        fixture_skip_part("needs PostgreSQL 15");
+        sql_run(conn, "insert into a values (4, 0)");
+    }
+    PLAY(conn, {"update a set id = 100 where id = 1", "a.delete - 1\na.create - 100\nb.update - 10"},
          {"delete from a where id = 2", "a.delete - 2\nb.delete - 20"},
          {"with x as (insert into a values (7, 7) returning id) delete from a where id = 4",
           "a.create - 7\na.delete - 4"});

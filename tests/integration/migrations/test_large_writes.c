@@ -6,6 +6,7 @@
 // Bytes of temporary files that the statements of this session have written.
 static int64_t temp_bytes(PGconn *conn, const char *sql) {
     static const char *const so_far = "select temp_bytes from pg_stat_database where datname = current_database()";
+    fixture_need_server(conn, 15); // for pg_stat_force_next_flush
     sql_run(conn, "select pg_stat_force_next_flush()");
     int64_t before = sql_int(conn, so_far);
     sql_run(conn, sql);
@@ -140,7 +141,10 @@ START_TEST(a_collection_of_any_table) {
         "(0) to (10); create table p2 partition of p for values from (10) to (20);"
         "select rowbell.publish(t::regclass, capture => 'collection') from unnest('{plain,keyless,p}'::text[]) t;"
         "insert into plain values (1); update keyless set n = 1; update p set id = 12 where id = 3; insert into p1 "
-        "values (1); merge into p using (values (1)) v(i) on p.id = v.i when matched then delete; truncate p");
+        "values (1)");
+    sql_run(conn, PQserverVersion(conn) < 150000
+                      ? "delete from p; truncate p"
+                      : "merge into p using (values (1)) v(i) on p.id = v.i when matched then delete; truncate p");
     ck_assert_str_eq(sql_text(conn, "select string_agg(concat_ws(' ', subject, op, coalesce(key, '-'), coalesce(scope, "
                                     "'-')), ', ' order by seq) "
                                     "from rowbell.events"),

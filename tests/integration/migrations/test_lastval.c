@@ -124,6 +124,10 @@ START_TEST(each_statement_leaves_lastval_as_it_would_be) {
         sql_run(conns[i], sql);
     }
     for (size_t s = 0; s < sizeof steps / sizeof *steps; s++) {
+        if (strncmp(steps[s], "merge ", 6) == 0 && PQserverVersion(owner) < 150000) {
+            fixture_skip_part("needs PostgreSQL 15");
+            continue;
+        }
         sql_run(conns[0], steps[s]);
         sql_run(conns[1], steps[s]);
         const char *expected = lastval(conns[0]), *got = lastval(conns[1]);

@@ -148,7 +148,12 @@ static const struct {
      "update t set v = 5", "update acme 1", false, "none", NULL},
 };
 
-static void move(PGconn *conn, size_t i) {
+// False: this server cannot make the move.
+static bool move(PGconn *conn, size_t i) {
+    if (strstr(moves[i].change, "provider = icu") && !fixture_has_icu(conn)) {
+        fixture_skip_part("needs a PostgreSQL with ICU");
+        return false;
+    }
     sql_run(conn, "reset all; select rowbell.unpublish(p.relation) from rowbell.published_tables() p; drop schema "
                   "public, app cascade; create schema public;"
                   "create schema app; create table t (id int primary key, tenant text, gone timestamptz, v int, w int, "
@@ -157,6 +162,7 @@ static void move(PGconn *conn, size_t i) {
                   "insert into t values (1, 'acme', null, 0, 0, 0)");
     sql_run(conn, moves[i].change);
     told(conn);
+    return true;
 }
 
 static PGconn *fresh(bool follow) {
@@ -176,7 +182,9 @@ static void expect(size_t i, const char *what, const char *got, const char *want
 START_TEST(what_drifted_is_named_and_mended) {
     PGconn *conn = fresh(false);
     for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
-        move(conn, i);
+        if (!move(conn, i)) {
+            continue;
+        }
         expect(i, "doctor", remedies(conn), moves[i].remedy);
         if (moves[i].fails) {
             expect(i, "error", sql_error(conn, moves[i].write), "42703");
@@ -198,7 +206,9 @@ END_TEST
 START_TEST(what_drifted_is_followed) {
     PGconn *conn = fresh(true);
     for (size_t i = 0; i < sizeof moves / sizeof *moves; i++) {
-        move(conn, i);
+        if (!move(conn, i)) {
+            continue;
+        }
         sql_run(conn, moves[i].write);
         expect(i, "events", told(conn), moves[i].followed ? moves[i].followed : moves[i].events);
         if (strncmp(moves[i].remedy, "select ", 7) == 0) {

@@ -35,6 +35,29 @@ static int64_t plan_blocks(const char *plan) {
     return blocks;
 }
 
+struct vacuum {
+    PGconn *conn;
+    const char *table;
+    int64_t xid; // newer than every dead row
+};
+
+static bool vacuum_removed_all(void *arg) {
+    const struct vacuum *vacuum = arg;
+    char sql[200];
+    snprintf(sql, sizeof sql, "vacuum (freeze, index_cleanup on) %s", vacuum->table);
+    sql_run(vacuum->conn, sql);
+    snprintf(sql, sizeof sql,
+             "select count(*) from pg_class where oid = '%s'::regclass and age(relfrozenxid) <= age('%ld')",
+             vacuum->table, (long)vacuum->xid);
+    return sql_int(vacuum->conn, sql) == 1;
+}
+
+// On PostgreSQL 14, a session that is just connecting to any database can keep a vacuum from removing dead rows.
+static void vacuum_fully(PGconn *conn, const char *table) {
+    struct vacuum vacuum = {conn, table, sql_int(conn, "select pg_current_xact_id()::xid")};
+    wait_for(vacuum_removed_all, &vacuum, HANG_MS, "a vacuum that leaves no dead row");
+}
+
 static const struct db_statement *const claims[] = {&sql_job_claim, &sql_job_claim_ordered};
 
 // Blocks that the dispatcher's own statement reads when it claims 16 of the jobs that are ready; nothing is kept of it.
@@ -53,7 +76,7 @@ static int64_t claim_blocks(PGconn *conn, int which, int subscription, const cha
              subscription);
     const char *plan = sql_text(conn, sql);
     sql_run(conn, "rollback; deallocate claim");
-    sql_run(conn, "vacuum (freeze, index_cleanup on) rowbell.jobs"); // the versions that it made
+    vacuum_fully(conn, "rowbell.jobs"); // the versions that it made
     return plan_blocks(plan);
 }
 
@@ -61,8 +84,8 @@ static int64_t claim_blocks(PGconn *conn, int which, int subscription, const cha
 // waits for a page that the background writer holds; another leaves its dead rows there.
 static void queue_vacuumed(PGconn *conn, int subscription, int count) {
     queue(conn, subscription, count);
-    sql_run(conn, "vacuum (freeze, index_cleanup on) rowbell.events");
-    sql_run(conn, "vacuum (freeze, index_cleanup on) rowbell.jobs");
+    vacuum_fully(conn, "rowbell.events");
+    vacuum_fully(conn, "rowbell.jobs");
 }
 
 // 10 million take minutes to make; a claim that read history would show with 300,000 already: its cost is counted in
