@@ -33,8 +33,9 @@ packages_for() {
     kubernetes) printf '%s\n' kubernetes-client ;;
     promtool) if package_known promtool; then echo promtool; else echo prometheus; fi ;; # Debian 13, 12
     on) printf '%s\n' debootstrap ;;
-    lint) printf '%s\n' clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
+    lint) printf '%s\n' git clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     checkers) printf '%s\n' shellcheck flake8 mypy jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
+    mutate) printf '%s\n' git ccache ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac
 }
