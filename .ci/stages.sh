@@ -1,0 +1,147 @@
+# shellcheck shell=bash
+# What .ci/run and .ci/release share. They declare their stages, then call stages_run.
+# Phases run one after the other, the lanes of a phase at the same time, and the stages of a lane in their order.
+# shellcheck source=dev/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../dev/lib.sh"
+cd "$root" || exit
+
+names=() commands=() phases=() lanes=() needs=()
+last_phase=0 last_lane=0
+logs=$state/ci/$(basename "$0")
+
+phase() { last_phase=$((last_phase + 1)) && lane; }
+lane() { last_lane=$((last_lane + 1)); }
+# stage NAME COMMAND...
+stage() {
+    names+=("$1") phases+=("$last_phase") lanes+=("$last_lane")
+    commands+=("$(printf '%q ' "${@:2}")")
+}
+
+# ---- for the commands of stages ------------------------------------------------------------------------------------
+
+# skip WHY: ends the stage, which then counts as skipped.
+skip() {
+    echo "skipped 1 ($1): the whole stage"
+    echo '0 passed, 0 failed, 1 skipped'
+    exit 0
+}
+
+# with_postgresql VERSION COMMAND...: with that server from conda-forge, which is installed once.
+with_postgresql() {
+    local link=$state/postgresql-$1 place=$state directory
+    if [ ! -x "$link/bin/initdb" ]; then
+        command -v micromamba >/dev/null || skip 'needs micromamba'
+        as_postgres test -x "$state" || place=/var/tmp
+        directory=$(mktemp -d "$place/rowbell-postgresql-$1.XXXXXX")
+        chmod 755 "$directory"
+        micromamba create --quiet --yes --prefix "$directory/prefix" --channel conda-forge "postgresql=$1" ||
+            { rm -rf "$directory" && die "micromamba could not install PostgreSQL $1"; }
+        ln -sfn "$directory/prefix" "$link"
+    fi
+    ROWBELL_PG_BIN=$(realpath "$link/bin") "${@:2}"
+}
+
+# with_mounts COMMAND...: for what uses dev/on.
+with_mounts() {
+    unshare --mount true 2>/dev/null || skip 'needs root and mounts'
+    "$@"
+}
+
+# reconcile ARGUMENT...: dev/reconcile as one test. Each fault that this machine cannot cause is a skip.
+reconcile() {
+    local output status=0
+    output=$(./dev/reconcile "$@" 2>&1) || status=$?
+    echo "$output"
+    sed -n 's/^\([a-z_]*\) *SKIPPED: it \(.*\)/skipped 1 (\2): \1/p' <<<"$output"
+    echo "$((status == 0)) passed, $((status != 0)) failed, $(grep -c ' SKIPPED: it ' <<<"$output") skipped"
+    return $status
+}
+
+# ---- running -------------------------------------------------------------------------------------------------------
+
+log_of() { echo "$logs/${names[$1]//[^A-Za-z0-9]/-}.log"; }
+
+# stage_run INDEX: leaves its output in its log, and `STATUS SECONDS` beside it.
+stage_run() {
+    local log begin=$SECONDS status
+    log=$(log_of "$1")
+    say "=== ${names[$1]}: started (${log#"$root"/})"
+    (set -e && eval "${commands[$1]}") >"$log" 2>&1 </dev/null
+    status=$?
+    echo "$status $((SECONDS - begin))" >"$log.result"
+    if [ $status -eq 0 ]; then
+        say "=== ${names[$1]}: ok, $((SECONDS - begin)) s"
+    else
+        say "$(tail -n 300 "$log")"$'\n'"=== ${names[$1]}: FAILED, $((SECONDS - begin)) s"
+    fi
+}
+
+# phase_run PHASE INDEX...: those of these stages that belong to the phase.
+phase_run() {
+    local index lane
+    local -A stages_of=()
+    for index in "${@:2}"; do
+        [ "${phases[index]}" -ne "$1" ] || stages_of[${lanes[index]}]+=" $index"
+    done
+    set -m # a process group for each lane, so that a signal reaches all of it
+    for lane in "${!stages_of[@]}"; do
+        (for index in ${stages_of[$lane]}; do stage_run "$index"; done) &
+    done
+    set +m
+    wait
+}
+
+stages_stop() {
+    local group
+    trap '' INT TERM HUP
+    for group in $(jobs -p); do kill -TERM -- "-$group" 2>/dev/null; done
+    wait
+    exit 130
+}
+
+# stages_report INDEX...: a stage counts as its last line says, or else as one test.
+stages_report() {
+    local index log status seconds good bad left passed=0 failed=0 skipped=0 skips=() failures=()
+    for index in "$@"; do
+        log=$(log_of "$index") status=1 seconds=0
+        read -r status seconds <"$log.result"
+        good=$((status == 0)) bad=0 left=0
+        if [[ $(tail -n 1 "$log") =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ skipped$ ]]; then
+            good=${BASH_REMATCH[1]} bad=${BASH_REMATCH[2]} left=${BASH_REMATCH[3]}
+        fi
+        [ "$status" -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
+        passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left))
+        printf '%5d s  %-26s %d passed, %d failed, %d skipped\n' "$seconds" "${names[index]}" "$good" "$bad" "$left"
+        mapfile -t -O ${#skips[@]} skips < <(sed -n "s/^skipped [0-9]* (/${names[index]}: &/p" "$log")
+        if [ "$bad" -gt 0 ]; then
+            failures+=("FAILED: ${names[index]} (${log#"$root"/})")
+            mapfile -t -O ${#failures[@]} failures < <(grep -E '^failed( [0-9]+ of [0-9]+ times)?: ' "$log")
+        fi
+    done
+    printf '%5d s  in all\n' "$SECONDS"
+    # Failures come last, because often only the end of the output is read.
+    printf '%s\n' "${skips[@]}" "${failures[@]}" "$passed passed, $failed failed, $skipped skipped"
+    [ $failed -eq 0 ]
+}
+
+# stages_run [--list | WORD...]: all stages, or those whose name has one of the words.
+stages_run() {
+    local index word phase chosen=()
+    case ${1:-} in
+    --list) printf '%s\n' "${names[@]}" && return ;;
+    -h | --help) echo "$0 [--list | WORD...]: runs all stages, or those whose name has one of the words" && return ;;
+    esac
+    [ $# -gt 0 ] || set -- ''
+    for word in "$@"; do
+        grep -qF -e "$word" < <(printf '%s\n' "${names[@]}") || die "no stage has '$word' in its name; $0 --list shows them" 2
+        for index in "${!names[@]}"; do [[ ${names[index]} != *"$word"* ]] || chosen[index]=$index; done
+    done
+    mkdir -p "$logs"
+    exec 5>"$logs.lock"
+    flock -n 5 || die "$0 runs already in this checkout" 2
+    rm -f "$logs"/*
+    packages_need "${needs[@]}"
+    trap stages_stop INT TERM HUP
+    for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done
+    stages_report "${chosen[@]}"
+}
