@@ -63,17 +63,15 @@ log_of() { echo "$logs/${names[$1]//[^A-Za-z0-9]/-}.log"; }
 
 # stage_run INDEX: leaves its output in its log, and `STATUS SECONDS` beside it.
 stage_run() {
-    local log begin=$SECONDS status
+    local log begin=$SECONDS outcome=ok status
     log=$(log_of "$1")
     say "=== ${names[$1]}: started (${log#"$root"/})"
     (set -e && eval "${commands[$1]}") >"$log" 2>&1 </dev/null
     status=$?
     echo "$status $((SECONDS - begin))" >"$log.result"
-    if [ $status -eq 0 ]; then
-        say "=== ${names[$1]}: ok, $((SECONDS - begin)) s"
-    else
-        say "$(tail -n 300 "$log")"$'\n'"=== ${names[$1]}: FAILED, $((SECONDS - begin)) s"
-    fi
+    [[ $(tail -n 1 "$log") != '0 passed, 0 failed, '* ]] || outcome=skipped
+    [ $status -eq 0 ] || { outcome=FAILED && tail -n 300 "$log" >&2; }
+    say "=== ${names[$1]}: $outcome, $((SECONDS - begin)) s"
 }
 
 # phase_run PHASE INDEX...: those of these stages that belong to the phase.

@@ -23,3 +23,22 @@ test('dev/test: a misspelt filter or suite is an error that names it', { timeout
   assert.match(filter.text, /--filter no_such_test: no test of unit has this in its name/);
   for (const { text } of [suite, filter]) assert.doesNotMatch(text, /passed/);
 });
+
+test('dev/test: a test that needs a newer server is named and counted as skipped', { timeout: 300_000 }, () => {
+  const name = 'a_transaction_timeout_of_the_database_does_not_end_a_migration';
+  const { status, text } = devTest('--suite', 'hostile_migrate', '--filter', name);
+  assert.equal(status, 0, text);
+  if (Number(/\(PostgreSQL\) (\d+)/.exec(text)[1]) >= 17) {
+    assert.match(text, /^1 passed, 0 failed, 0 skipped$/m);
+  } else {
+    assert.ok(text.includes(`skipped 1 (needs PostgreSQL 17): hostile_migrate-e2e ${name}\n0 passed, 0 failed, 1 skipped\n`), text);
+  }
+});
+
+test('CI: a word that names no stage is an error', () => {
+  for (const script of ['run', 'release']) {
+    const { status, stderr } = spawnSync(`${root}.ci/${script}`, ['no such stage'], { encoding: 'utf8' });
+    assert.equal(status, 2, stderr);
+    assert.match(stderr, /no stage has 'no such stage' in its name/);
+  }
+});
