@@ -47,7 +47,7 @@ static bool vacuum_removed_all(void *arg) {
     snprintf(sql, sizeof sql, "vacuum (freeze, index_cleanup on) %s", vacuum->table);
     sql_run(vacuum->conn, sql);
     snprintf(sql, sizeof sql,
-             "select count(*) from pg_class where oid = '%s'::regclass and age(relfrozenxid) <= age('%ld')",
+             "select count(*) from pg_class where oid = '%s'::regclass and age(relfrozenxid) <= age('%ld'::xid)",
              vacuum->table, (long)vacuum->xid);
     return sql_int(vacuum->conn, sql) == 1;
 }
