@@ -8,7 +8,7 @@
 // at core_due_ms.
 #pragma once
 #include "gateway/stream/stream.h"
-#include "gateway/subscribers/subscriber.h"
+#include "gateway/subscribers/subscribers.h"
 
 struct core {
     struct stream_source source;  // set by the owner before core_init

@@ -55,6 +55,7 @@ gateway_library = static_library('rowbell-gateway',
   'stream/stream.c',
   'subscribers/row_index.c',
   'subscribers/subscriber.c',
+  'subscribers/subscribers.c',
   gateway_sql, gateway_files,
   include_directories: root, dependencies: common, c_args: strict)
 gateway = declare_dependency(link_with: gateway_library, sources: gateway_sql[1], dependencies: common)

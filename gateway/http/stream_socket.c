@@ -94,7 +94,7 @@ static void port_hold(struct subscriber *subscriber, const char *bytes, size_t l
 }
 
 static void on_closed(uv_handle_t *tcp) {
-    subscriber_release(tcp->data);
+    subscribers_release(tcp->data);
     free(tcp->data);
     free(tcp);
 }
@@ -139,5 +139,5 @@ void stream_socket_open(struct stream_sockets *sockets, uv_tcp_t *tcp, const str
     tcp->data = socket;
     uv_fileno((uv_handle_t *)tcp, &socket->fd);
     uv_read_start((uv_stream_t *)tcp, on_alloc, on_read);
-    subscriber_open(&socket->subscriber, sockets->subscribers, request, clock_ms());
+    subscribers_open(sockets->subscribers, &socket->subscriber, request, clock_ms());
 }

@@ -2,7 +2,7 @@
 // bytes for stall_ms.
 #pragma once
 #include "gateway/http/admission.h"
-#include "gateway/subscribers/subscriber.h"
+#include "gateway/subscribers/subscribers.h"
 #include <uv.h>
 
 struct stream_sockets {

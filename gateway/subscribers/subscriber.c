@@ -12,43 +12,7 @@
 #include "gateway/subscribers/subscriber.h"
 #include "common/base/backoff.h"
 #include "common/base/log.h"
-#include "common/base/memory.h"
 #include "gateway/metrics.h"
-#include "gateway/subscribers/row_index.h"
-#include <assert.h>
-#include <stdlib.h>
-#include <string.h>
-#include <utlist.h>
-
-enum { FRAMES_PER_WRITE = 256, TICK_MS = 200, GRANT_SCAN_MS = 1000 };
-enum subscriber_state { JOINING, LIVE, LEAVING, CLOSED };
-
-// A frame of the current flush that one subscriber may see.
-struct visible_frame {
-    struct subscriber *subscriber; // set only in the first frame of its list
-    uint32_t offset;               // from batch_begin
-    uint32_t next;                 // of the same subscriber, counted from 1; 0 ends the list
-};
-
-struct subscribers {
-    struct subscribers_options options;
-    const struct ring *ring;
-    struct replay *replay;
-    struct scope_index *index;      // subscribers that are not by_row
-    struct row_index rows;          // the others, for events of one row
-    struct scope_index *row_scopes; // the same others, for events without a key
-    struct subscriber *list;
-    size_t count, by_row_count;
-    uint64_t flushed;         // every LIVE subscriber was offered the frames before this sequence
-    int64_t flushed_position; // the head at that time
-    struct buffer batch;      // the frames of the current flush in one piece, which is faster to send than many
-    uint64_t batch_begin, batch_end;
-    struct visible_frame *visible;
-    uint32_t visible_count, visible_capacity;
-    uint64_t matched_sequence; // the frame whose audience is being collected
-    uint64_t tick_due_ms, grant_scan_due_ms;
-    uint64_t drain_end_ms; // UINT64_MAX: not draining
-};
 
 // ---- what a subscriber may see ----
 
@@ -59,7 +23,7 @@ static bool subscriber_sees(const struct subscriber *subscriber, const struct fr
 
 // How many entries of [begin, end) it may see; *ret_first is the first of them.
 static size_t count_visible(const struct subscriber *subscriber, uint64_t begin, uint64_t end, uint64_t *ret_first) {
-    const struct ring *ring = subscriber->subscribers->ring;
+    const struct ring *ring = subscriber->shared->ring;
     *ret_first = begin;
     if (begin == end ||
         (!subscriber->filter && !subscriber->rights && ring_at(ring, begin)->position > subscriber->position)) {
@@ -77,55 +41,42 @@ static size_t count_visible(const struct subscriber *subscriber, uint64_t begin,
 // ---- the connection ----
 
 void subscriber_close(struct subscriber *subscriber, const char *reason) {
-    struct subscribers *subscribers = subscriber->subscribers;
-    if (subscriber->state == CLOSED) {
+    const struct subscriber_shared *shared = subscriber->shared;
+    if (subscriber->state == SUBSCRIBER_CLOSED) {
         return;
     }
     replay_cancel(subscriber->joining);
     subscriber->joining = NULL;
-    subscriber->state = CLOSED;
-    DL_DELETE(subscribers->list, subscriber);
-    subscribers->count--;
-    subscribers->by_row_count -= subscriber->by_row;
+    subscriber->state = SUBSCRIBER_CLOSED;
+    shared->on_closed(shared->set, subscriber);
     metric_add(METRIC_STREAM_DISCONNECTS, reason, NULL, 1);
     log_debug("stream_closed", LOG_TEXT("reason", reason), LOG_INT("position", subscriber->position));
-    subscribers->options.port.close(subscriber);
-}
-
-void subscriber_release(struct subscriber *subscriber) {
-    assert(subscriber->state == CLOSED);
-    if (subscriber->by_row) {
-        row_index_remove(&subscriber->subscribers->rows, subscriber);
-    }
-    event_filter_free(subscriber->filter);
-    scope_rights_free(subscriber->rights);
+    shared->port.close(subscriber);
 }
 
 static void subscriber_hold(struct subscriber *subscriber, const char *bytes, size_t length) {
     subscriber->held_writes++;
-    subscriber->subscribers->options.port.hold(subscriber, bytes, length);
+    subscriber->shared->port.hold(subscriber, bytes, length);
 }
 
-// Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
-static bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
+bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length) {
     ssize_t written = 0;
     if (subscriber->held_writes == 0 && length > 0) {
-        written = subscriber->subscribers->options.port.write(subscriber, &(struct iovec){(char *)bytes, length}, 1);
+        written = subscriber->shared->port.write(subscriber, &(struct iovec){(char *)bytes, length}, 1);
     }
     if (written < 0) {
         subscriber_close(subscriber, "client");
     } else if ((size_t)written < length) {
         subscriber_hold(subscriber, bytes + written, length - (size_t)written);
     }
-    return subscriber->state != CLOSED;
+    return subscriber->state != SUBSCRIBER_CLOSED;
 }
 
-// Tells the client when to reconnect, if its socket has room, and closes.
-static void subscriber_dismiss(struct subscriber *subscriber, const char *reason) {
-    const struct subscribers_options *options = &subscriber->subscribers->options;
+void subscriber_dismiss(struct subscriber *subscriber, const char *reason) {
+    const struct subscriber_shared *shared = subscriber->shared;
     if (subscriber->held_writes == 0) {
         struct buffer text = {0};
-        frame_append_retry(&text, jitter_ms(options->retry_ms, 0.5, random_next(options->random)));
+        frame_append_retry(&text, jitter_ms(shared->retry_ms, 0.5, random_next(shared->random)));
         subscriber_send(subscriber, text.bytes, text.length);
         buffer_free(&text);
     }
@@ -136,40 +87,29 @@ static void subscriber_dismiss(struct subscriber *subscriber, const char *reason
 
 static void subscriber_join(struct subscriber *subscriber);
 
-static bool is_batch(const struct subscribers *subscribers, const uint64_t *sequences, unsigned count) {
-    return count > 1 && count == subscribers->batch_end - subscribers->batch_begin &&
-           sequences[0] == subscribers->batch_begin && sequences[count - 1] == subscribers->batch_end - 1;
-}
-
-static void batch_make(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
-    buffer_clear(&subscribers->batch);
-    subscribers->batch_begin = begin;
-    subscribers->batch_end = end - begin > 1 && end - begin <= FRAMES_PER_WRITE ? end : begin;
-    for (uint64_t sequence = begin; sequence < subscribers->batch_end; sequence++) {
-        const struct frame *frame = ring_at(subscribers->ring, sequence);
-        buffer_append(&subscribers->batch, frame->bytes, frame->length);
-    }
+static bool is_batch(const struct subscriber_shared *shared, const uint64_t *sequences, unsigned count) {
+    return count > 1 && count == shared->batch_end - shared->batch_begin && sequences[0] == shared->batch_begin &&
+           sequences[count - 1] == shared->batch_end - 1;
 }
 
 // Writes the first pending frames, as far as the socket takes them. Returns false if it is full or closed.
 static bool subscriber_write_frames(struct subscriber *subscriber, const uint64_t *sequences, unsigned count) {
-    const struct subscribers *subscribers = subscriber->subscribers;
+    const struct subscriber_shared *shared = subscriber->shared;
     struct iovec pieces[FRAMES_PER_WRITE];
     for (unsigned i = 0; i < count; i++) {
-        const struct frame *frame = ring_at(subscribers->ring, sequences[i]);
+        const struct frame *frame = ring_at(shared->ring, sequences[i]);
         pieces[i] = (struct iovec){(char *)frame->bytes, frame->length};
     }
-    struct iovec batch = {subscribers->batch.bytes, subscribers->batch.length};
-    ssize_t written = is_batch(subscribers, sequences, count)
-                          ? subscribers->options.port.write(subscriber, &batch, 1)
-                          : subscribers->options.port.write(subscriber, pieces, count);
+    struct iovec batch = {shared->batch.bytes, shared->batch.length};
+    ssize_t written = is_batch(shared, sequences, count) ? shared->port.write(subscriber, &batch, 1)
+                                                         : shared->port.write(subscriber, pieces, count);
     if (written < 0) {
         subscriber_close(subscriber, "client");
         return false;
     }
     size_t left = (size_t)written;
     for (unsigned i = 0; i < count; i++) {
-        subscriber->position = ring_at(subscribers->ring, sequences[i])->position;
+        subscriber->position = ring_at(shared->ring, sequences[i])->position;
         subscriber->cursor = sequences[i] + 1;
         subscriber->pending--;
         if (left < pieces[i].iov_len) {
@@ -186,7 +126,7 @@ static bool subscriber_write_some(struct subscriber *subscriber) {
     uint64_t sequences[FRAMES_PER_WRITE];
     unsigned count = 0;
     for (uint64_t sequence = subscriber->cursor; count < FRAMES_PER_WRITE && count < subscriber->pending; sequence++) {
-        if (subscriber_sees(subscriber, ring_at(subscriber->subscribers->ring, sequence))) {
+        if (subscriber_sees(subscriber, ring_at(subscriber->shared->ring, sequence))) {
             sequences[count++] = sequence;
         }
     }
@@ -194,9 +134,9 @@ static bool subscriber_write_some(struct subscriber *subscriber) {
 }
 
 static void subscriber_write(struct subscriber *subscriber) {
-    const struct subscribers *subscribers = subscriber->subscribers;
-    while (subscriber->state == LIVE && subscriber->pending > 0 && subscriber->held_writes == 0) {
-        if (subscriber->cursor < ring_begin(subscribers->ring)) {
+    const struct subscriber_shared *shared = subscriber->shared;
+    while (subscriber->state == SUBSCRIBER_LIVE && subscriber->pending > 0 && subscriber->held_writes == 0) {
+        if (subscriber->cursor < ring_begin(shared->ring)) {
             subscriber_join(subscriber); // its pending frames have left the ring
             return;
         }
@@ -204,14 +144,14 @@ static void subscriber_write(struct subscriber *subscriber) {
             break;
         }
     }
-    if (subscriber->state == LIVE && subscriber->pending > subscribers->options.buffer) {
+    if (subscriber->state == SUBSCRIBER_LIVE && subscriber->pending > shared->buffer) {
         subscriber_close(subscriber, "slow");
     }
 }
 
 void subscriber_on_written(struct subscriber *subscriber) {
     subscriber->held_writes--;
-    if (subscriber->state == LEAVING && subscriber->held_writes == 0) {
+    if (subscriber->state == SUBSCRIBER_LEAVING && subscriber->held_writes == 0) {
         subscriber_dismiss(subscriber, "drain");
     } else {
         subscriber_write(subscriber);
@@ -222,7 +162,7 @@ void subscriber_on_written(struct subscriber *subscriber) {
 static bool subscriber_add_pending(struct subscriber *subscriber, uint64_t first, size_t count) {
     bool was_idle = subscriber->pending == 0;
     if (was_idle) {
-        int64_t before = ring_at(subscriber->subscribers->ring, first)->prev;
+        int64_t before = ring_at(subscriber->shared->ring, first)->prev;
         subscriber->cursor = first;
         // No visible frame lies in between. If the ring overruns it, the replay starts here.
         subscriber->position = before > subscriber->position ? before : subscriber->position;
@@ -231,7 +171,7 @@ static bool subscriber_add_pending(struct subscriber *subscriber, uint64_t first
     return was_idle;
 }
 
-static void subscriber_advance(struct subscriber *subscriber, uint64_t begin, uint64_t end) {
+void subscriber_offer(struct subscriber *subscriber, uint64_t begin, uint64_t end) {
     uint64_t first;
     size_t count = count_visible(subscriber, begin, end, &first);
     if (count > 0) {
@@ -240,167 +180,55 @@ static void subscriber_advance(struct subscriber *subscriber, uint64_t begin, ui
     }
 }
 
-// More frames were appended since the last flush than the ring holds. They are read from the log.
-static void subscriber_overrun(struct subscriber *subscriber) {
+void subscriber_overrun(struct subscriber *subscriber, int64_t offered) {
     if (subscriber->pending > 0) {
         return; // subscriber_write does this when the socket has room
     }
-    if (subscriber->position < subscriber->subscribers->flushed_position) {
-        subscriber->position = subscriber->subscribers->flushed_position;
+    if (subscriber->position < offered) {
+        subscriber->position = offered;
     }
     subscriber_join(subscriber);
 }
 
-// A damage marker resets every subscriber.
-static void count_damage_markers(const struct subscribers *subscribers, uint64_t begin, uint64_t end) {
-    for (uint64_t sequence = begin; sequence < end; sequence++) {
-        if (!ring_at(subscribers->ring, sequence)->address.table) {
-            metric_add(METRIC_STREAM_RESETS, reset_reason_name(RESET_STREAM_DAMAGED), NULL, (double)subscribers->count);
-        }
-    }
-}
-
-static void flush_to_everybody(struct subscribers *subscribers, uint64_t begin, uint64_t end, bool overrun) {
-    struct subscriber *subscriber, *following;
-    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
-        __builtin_prefetch(following); // loads it while the kernel writes for this one
-        if (subscriber->state == LIVE && overrun) {
-            subscriber_overrun(subscriber);
-        } else if (subscriber->state == LIVE && !subscriber->by_row) {
-            subscriber_advance(subscriber, begin, end);
-        }
-    }
-}
-
-static void on_audience(void *arg, void *member) {
-    struct subscribers *subscribers = arg;
-    struct subscriber *subscriber = member;
-    const struct frame *frame = ring_at(subscribers->ring, subscribers->matched_sequence);
-    if (subscriber->state != LIVE || frame->position <= subscriber->position ||
-        !event_filter_holds(subscriber->filter, &frame->address)) {
-        return;
-    }
-    if (subscribers->visible_count == subscribers->visible_capacity) {
-        subscribers->visible_capacity = subscribers->visible_capacity > 0 ? 2 * subscribers->visible_capacity : 64;
-        subscribers->visible =
-            memory_resize(subscribers->visible, subscribers->visible_capacity, sizeof *subscribers->visible);
-    }
-    uint32_t offset = (uint32_t)(subscribers->matched_sequence - subscribers->batch_begin);
-    subscribers->visible[subscribers->visible_count++] = (struct visible_frame){.offset = offset};
-    if (subscriber->first_visible == 0) {
-        subscriber->first_visible = subscribers->visible_count;
-        subscribers->visible[subscribers->visible_count - 1].subscriber = subscriber;
-    } else {
-        subscribers->visible[subscriber->last_visible - 1].next = subscribers->visible_count;
-    }
-    subscriber->last_visible = subscribers->visible_count;
-}
-
-// Any client may ask for any row, so the grant is checked here (G7).
-static void on_row_audience(void *arg, void *member) {
-    const struct subscribers *subscribers = arg;
-    const struct subscriber *subscriber = member;
-    if (scope_rights_see(subscriber->rights, &ring_at(subscribers->ring, subscribers->matched_sequence)->address)) {
-        on_audience(arg, member);
-    }
-}
-
-static void collect_audience(struct subscribers *subscribers, uint64_t sequence) {
-    const struct event_address *event = &ring_at(subscribers->ring, sequence)->address;
-    subscribers->matched_sequence = sequence;
-    scope_index_each(subscribers->index, event, on_audience, subscribers);
-    if (event->key) {
-        row_index_each(&subscribers->rows, event, on_row_audience, subscribers);
-    } else {
-        scope_index_each(subscribers->row_scopes, event, on_audience, subscribers);
-    }
-}
-
-// Its visible frames are known, so the ring is not searched while its socket keeps up.
-static void subscriber_write_visible(struct subscriber *subscriber) {
-    const struct subscribers *subscribers = subscriber->subscribers;
-    uint64_t sequences[FRAMES_PER_WRITE];
-    unsigned gathered = 0;
-    size_t count = 0;
-    for (uint32_t at = subscriber->first_visible; at != 0; at = subscribers->visible[at - 1].next) {
-        if (count++ < FRAMES_PER_WRITE) {
-            sequences[gathered++] = subscribers->batch_begin + subscribers->visible[at - 1].offset;
-        }
-    }
-    subscriber->first_visible = subscriber->last_visible = 0;
-    if (subscriber->state != LIVE || gathered == 0) {
+void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *sequences, size_t count) {
+    if (subscriber->state != SUBSCRIBER_LIVE || count == 0) {
         return;
     }
     bool up_to_date = subscriber_add_pending(subscriber, sequences[0], count);
     if (up_to_date && subscriber->held_writes == 0) {
-        subscriber_write_frames(subscriber, sequences, gathered);
+        subscriber_write_frames(subscriber, sequences, count < FRAMES_PER_WRITE ? (unsigned)count : FRAMES_PER_WRITE);
     }
     subscriber_write(subscriber);
-}
-
-// Collects the visible frames of each subscriber, then writes once to each. Other subscribers cost nothing.
-static void flush_by_index(struct subscribers *subscribers, uint64_t begin, uint64_t end) {
-    subscribers->visible_count = 0;
-    for (uint64_t sequence = begin; sequence < end; sequence++) {
-        collect_audience(subscribers, sequence);
-    }
-    for (size_t i = 0; i < subscribers->visible_count; i++) {
-        if (subscribers->visible[i].subscriber) {
-            subscriber_write_visible(subscribers->visible[i].subscriber);
-        }
-    }
-}
-
-void subscribers_flush(struct subscribers *subscribers) {
-    const struct ring *ring = subscribers->ring;
-    uint64_t begin = subscribers->flushed;
-    uint64_t end = ring_end(ring);
-    if (begin == end) {
-        subscribers->flushed_position = ring_head(ring); // an empty ring has a head too
-        return;
-    }
-    bool overrun = begin < ring_begin(ring);
-    subscribers->flushed = end;
-    count_damage_markers(subscribers, overrun ? ring_begin(ring) : begin, end);
-    batch_make(subscribers, overrun ? end : begin, end);
-    if (overrun || (!subscribers->options.scoped && subscribers->count > subscribers->by_row_count)) {
-        flush_to_everybody(subscribers, begin, end, overrun);
-    }
-    if (!overrun) {
-        flush_by_index(subscribers, begin, end);
-    }
-    subscribers->batch_begin = subscribers->batch_end;
-    subscribers->flushed_position = ring_head(ring);
 }
 
 // ---- opening, resuming ----
 
 // The client has every event up to `position`. The ring continues at `sequence`.
 static void subscriber_go_live(struct subscriber *subscriber, int64_t position, uint64_t sequence) {
-    subscriber->state = LIVE;
+    subscriber->state = SUBSCRIBER_LIVE;
     subscriber->position = position;
     subscriber->pending = 0;
-    subscriber_advance(subscriber, sequence, ring_end(subscriber->subscribers->ring));
+    subscriber_offer(subscriber, sequence, ring_end(subscriber->shared->ring));
 }
 
-static void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
-    const struct ring *ring = subscriber->subscribers->ring;
+void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason) {
+    const struct ring *ring = subscriber->shared->ring;
     struct buffer text = {0};
     metric_add(METRIC_STREAM_RESETS, reset_reason_name(reason), NULL, 1);
     frame_append_reset(&text, ring_head(ring), reset_reason_name(reason));
     subscriber_send(subscriber, text.bytes, text.length);
     buffer_free(&text);
-    if (subscriber->state != CLOSED) {
+    if (subscriber->state != SUBSCRIBER_CLOSED) {
         subscriber_go_live(subscriber, ring_head(ring), ring_end(ring));
     }
 }
 
 static void on_replay(void *arg, const struct replay_answer *answer, const struct error *error) {
     struct subscriber *subscriber = arg;
-    struct subscribers *subscribers = subscriber->subscribers;
-    const struct ring *ring = subscribers->ring;
+    const struct subscriber_shared *shared = subscriber->shared;
+    const struct ring *ring = shared->ring;
     subscriber->joining = NULL;
-    subscribers_flush(subscribers); // the next flush must not offer it the frames that are in the ring now
+    shared->flush(shared->set); // the next flush must not offer it the frames that are in the ring now
     if (error) {
         log_warn("replay_failed", LOG_TEXT("error", error->text));
         subscriber_dismiss(subscriber, "replay_failed");
@@ -426,19 +254,19 @@ static void on_replay(void *arg, const struct replay_answer *answer, const struc
 
 // Asks the log for the events between `position` and the head. The answer covers them, so `position` moves now.
 static void subscriber_join(struct subscriber *subscriber) {
-    int64_t head = ring_head(subscriber->subscribers->ring);
+    int64_t head = ring_head(subscriber->shared->ring);
     int64_t after = subscriber->position;
-    subscriber->state = JOINING;
+    subscriber->state = SUBSCRIBER_JOINING;
     subscriber->pending = 0;
     subscriber->position = after > head ? after : head;
-    subscriber->joining = replay_start(subscriber->subscribers->replay, after, head, subscriber->filter,
-                                       subscriber->rights, on_replay, subscriber);
+    subscriber->joining = replay_start(subscriber->shared->replay, after, head, subscriber->filter, subscriber->rights,
+                                       on_replay, subscriber);
 }
 
 // The ring holds the position, or the log is asked. The log also answers for pruned positions, so all gateways agree.
 static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
-    const struct subscribers *subscribers = subscriber->subscribers;
-    const struct ring *ring = subscribers->ring;
+    const struct subscriber_shared *shared = subscriber->shared;
+    const struct ring *ring = shared->ring;
     uint64_t sequence;
     subscriber->position = position;
     if (position < ring_retained(ring) || !ring_find(ring, position, &sequence)) {
@@ -448,54 +276,23 @@ static void subscriber_resume(struct subscriber *subscriber, int64_t position) {
     }
     metric_add(METRIC_STREAM_OPENED, "ring", NULL, 1);
     uint64_t first;
-    if (count_visible(subscriber, sequence, ring_end(ring), &first) > subscribers->options.max_replay) {
+    if (count_visible(subscriber, sequence, ring_end(ring), &first) > shared->max_replay) {
         subscriber_reset(subscriber, RESET_REPLAY_LIMIT);
     } else {
         subscriber_go_live(subscriber, position, sequence);
     }
 }
 
-// A subscriber of rows is found only through the indexes, so it needs a seat there even with an open grant.
-static struct scope_rights *row_rights_new(struct subscribers *subscribers, const struct grant *grant, void *member) {
-    static const struct grant everything = {.every_scope = true};
-    return scope_rights_new(subscribers->row_scopes, grant->open ? &everything : grant, member);
-}
-
-void subscriber_open(struct subscriber *subscriber, struct subscribers *subscribers,
-                     const struct subscriber_request *request, uint64_t now_ms) {
-    const struct ring *ring = subscribers->ring;
-    const struct grant *grant = request->grant;
-    assert(subscribers->options.scoped != grant->open); // otherwise a client would see every scope by mistake
-    bool by_row = request->filter && request->filter->row_count == request->filter->count;
-    *subscriber = (struct subscriber){
-        .subscribers = subscribers,
-        .filter = request->filter,
-        .rights = by_row ? row_rights_new(subscribers, grant, subscriber)
-                         : scope_rights_new(subscribers->index, grant, subscriber),
-        .by_row = by_row,
-        .state = JOINING,
-        .ping = request->ping,
-        .heartbeat_due_ms = now_ms + subscribers->options.heartbeat_ms,
-    };
-    if (grant->end_ms > 0 && grant->end_ms < subscribers->grant_scan_due_ms) {
-        subscribers->grant_scan_due_ms = grant->end_ms;
+void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct resume_ask ask) {
+    const struct ring *ring = subscriber->shared->ring;
+    frame_append_opening(head, subscriber->shared->retry_ms);
+    if (ask.kind == RESUME_ASK_FRESH) {
+        frame_append_position(head, ring_head(ring), subscriber->ping);
     }
-    subscribers_flush(subscribers); // the next flush must not offer it the frames that are in the ring now
-    DL_APPEND(subscribers->list, subscriber);
-    subscribers->count++;
-    if (by_row) {
-        subscribers->by_row_count++;
-        row_index_add(&subscribers->rows, subscriber->filter, subscriber);
-    }
-
-    frame_append_opening(request->head, subscribers->options.retry_ms);
-    if (request->ask.kind == RESUME_ASK_FRESH) {
-        frame_append_position(request->head, ring_head(ring), request->ping);
-    }
-    if (!subscriber_send(subscriber, request->head->bytes, request->head->length)) {
+    if (!subscriber_send(subscriber, head->bytes, head->length)) {
         return;
     }
-    switch (request->ask.kind) {
+    switch (ask.kind) {
     case RESUME_ASK_FRESH:
         metric_add(METRIC_STREAM_OPENED, "fresh", NULL, 1);
         subscriber_go_live(subscriber, ring_head(ring), ring_end(ring));
@@ -505,129 +302,13 @@ void subscriber_open(struct subscriber *subscriber, struct subscribers *subscrib
         subscriber_reset(subscriber, RESET_ID_UNREADABLE);
         break;
     case RESUME_ASK_POSITION:
-        subscriber_resume(subscriber, request->ask.position);
+        subscriber_resume(subscriber, ask.position);
         break;
     }
 }
 
-void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum reset_reason reason) {
-    const struct ring *ring = subscribers->ring;
-    struct subscriber *subscriber, *following;
-    bool skipped = held > subscribers->flushed_position; // the ring restarted beyond entries that were never sent
-    subscribers->flushed = ring_end(ring);
-    subscribers->flushed_position = held;
-    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
-        if (subscriber->held_writes > 0 || subscriber->state == JOINING) {
-            // Its replay or its pending frames may belong to the lost history. It reconnects, and the log decides.
-            subscriber_close(subscriber, "rewound");
-        } else if (skipped || subscriber->position > held) {
-            subscriber_reset(subscriber, reason);
-        }
-    }
-}
-
-// ---- time ----
-
-static void send_heartbeats(struct subscribers *subscribers, uint64_t now) {
-    struct subscriber *subscriber;
-    // The count bounds the loop, because each subscriber moves to the end of the same list.
-    for (size_t left = subscribers->count;
-         left > 0 && (subscriber = subscribers->list) && subscriber->heartbeat_due_ms <= now; left--) {
-        DL_DELETE(subscribers->list, subscriber);
-        subscriber->heartbeat_due_ms = now + subscribers->options.heartbeat_ms;
-        DL_APPEND(subscribers->list, subscriber);
-        if (subscriber->held_writes == 0) {
-            const char *text = subscriber->ping ? frame_ping : frame_heartbeat;
-            subscriber_send(subscriber, text, strlen(text));
-        }
-    }
-}
-
-// Scans every subscriber, but only when a grant has ended, and at most once per GRANT_SCAN_MS.
-static void close_ended_grants(struct subscribers *subscribers, uint64_t now) {
-    struct subscriber *subscriber, *following;
-    if (now < subscribers->grant_scan_due_ms) {
-        return;
-    }
-    uint64_t next = UINT64_MAX;
-    DL_FOREACH_SAFE(subscribers->list, subscriber, following) {
-        uint64_t end = scope_rights_end_ms(subscriber->rights);
-        if (end > now && end < next) {
-            next = end;
-        } else if (end > 0 && end <= now) {
-            subscriber_dismiss(subscriber, "grant_ended");
-        }
-    }
-    subscribers->grant_scan_due_ms = next < now + GRANT_SCAN_MS ? now + GRANT_SCAN_MS : next;
-}
-
-size_t drain_quota(size_t left, uint64_t left_ms) {
-    uint64_t steps = left_ms / DRAIN_STEP_MS;
-    return steps == 0 ? left : (size_t)((left + steps - 1) / steps);
-}
-
-static void drain_step(struct subscribers *subscribers, uint64_t now_ms) {
-    uint64_t left_ms = now_ms < subscribers->drain_end_ms ? subscribers->drain_end_ms - now_ms : 0;
-    size_t quota = drain_quota(subscribers->count, left_ms);
-    struct subscriber *following;
-    for (struct subscriber *subscriber = subscribers->list; subscriber && quota > 0; subscriber = following) {
-        following = subscriber->next;
-        if (subscriber->held_writes == 0 || left_ms < DRAIN_STEP_MS) {
-            subscriber_dismiss(subscriber, "drain");
-            quota--;
-        } else if (subscriber->state != LEAVING) {
-            replay_cancel(subscriber->joining);
-            subscriber->joining = NULL;
-            subscriber->state = LEAVING;
-            quota--;
-        }
-    }
-}
-
-uint64_t subscribers_due_ms(const struct subscribers *subscribers) {
-    return subscribers->tick_due_ms;
-}
-
-void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms) {
-    if (now_ms < subscribers->tick_due_ms) {
-        return;
-    }
-    close_ended_grants(subscribers, now_ms);
-    send_heartbeats(subscribers, now_ms);
-    subscribers->tick_due_ms = now_ms + TICK_MS;
-    if (subscribers->drain_end_ms != UINT64_MAX) {
-        drain_step(subscribers, now_ms);
-        subscribers->tick_due_ms = now_ms + DRAIN_STEP_MS;
-    }
-}
-
-void subscribers_drain(struct subscribers *subscribers, uint64_t now_ms, uint64_t window_ms) {
-    subscribers->drain_end_ms = now_ms + window_ms;
-    subscribers->tick_due_ms = now_ms;
-}
-
-// ---- the set ----
-
-struct subscribers *subscribers_new(const struct ring *ring, struct replay *replay,
-                                    const struct subscribers_options *options) {
-    struct subscribers *subscribers = memory_alloc(sizeof *subscribers);
-    *subscribers = (struct subscribers){.options = *options, .ring = ring, .replay = replay};
-    subscribers->index = scope_index_new(options->unscoped);
-    subscribers->row_scopes = scope_index_new(options->unscoped || !options->scoped);
-    subscribers->grant_scan_due_ms = subscribers->drain_end_ms = UINT64_MAX;
-    return subscribers;
-}
-
-size_t subscribers_count(const struct subscribers *subscribers) {
-    return subscribers->count;
-}
-
-void subscribers_free(struct subscribers *subscribers) {
-    if (subscribers) {
-        scope_index_free(subscribers->index);
-        scope_index_free(subscribers->row_scopes);
-        free(subscribers->visible);
-        buffer_free(&subscribers->batch);
-        free(subscribers);
-    }
+void subscriber_leave(struct subscriber *subscriber) {
+    replay_cancel(subscriber->joining);
+    subscriber->joining = NULL;
+    subscriber->state = SUBSCRIBER_LEAVING;
 }

@@ -1,19 +1,20 @@
-// subscriber: the open streams. Decides what each client is sent, and when it resumes, is reset or is disconnected.
-// Pure: time and random numbers are given, and bytes leave through a port.
+// subscriber: one open stream. Decides what its client is sent, and when it resumes, is reset or is too slow.
+// Pure: random numbers are given, and bytes leave through a port.
 //
-// A subscriber is a cursor over the shared ring and has no queue. subscribers_flush sends each subscriber its new
-// frames in one write. If its socket is full, the port holds the rest of one frame, and later frames stay in the ring.
+// A subscriber is a cursor over the shared ring and has no queue. If its socket is full, the port holds the rest of one
+// frame, and later frames stay in the ring.
 #pragma once
 #include "common/base/random.h"
 #include "gateway/stream/replay.h"
 #include "gateway/stream/ring.h"
 #include <sys/uio.h>
 
-enum { DRAIN_STEP_MS = 50 };
+enum { FRAMES_PER_WRITE = 256 };
+enum subscriber_state { SUBSCRIBER_JOINING, SUBSCRIBER_LIVE, SUBSCRIBER_LEAVING, SUBSCRIBER_CLOSED };
 
-// The port embeds it in its connection, so that both are one allocation. The fields are private.
+// The port embeds it in its connection, so that both are one allocation. The fields are private to this folder.
 struct subscriber {
-    struct subscribers *subscribers;
+    const struct subscriber_shared *shared;
     struct subscriber *prev, *next; // ordered by heartbeat_due_ms
     struct event_filter *filter;    // owned; NULL: no filter
     struct scope_rights *rights;    // owned; NULL: all events
@@ -34,43 +35,44 @@ struct subscriber_port {
     ssize_t (*write)(struct subscriber *subscriber, const struct iovec *pieces, unsigned count);
     // Copies the bytes and sends them in order when there is room. Then it calls subscriber_on_written.
     void (*hold)(struct subscriber *subscriber, const char *bytes, size_t length);
-    // Ends the connection. Later, never from inside this call, it calls subscriber_release.
+    // Ends the connection. Later, never from inside this call, it calls subscribers_release.
     void (*close)(struct subscriber *subscriber);
 };
 
-struct subscribers_options {
+// What the subscribers of one set have in common. The set owns it; its options explain the first fields.
+struct subscriber_shared {
     struct subscriber_port port;
-    struct random *random; // keeps
-    uint64_t heartbeat_ms, retry_ms;
-    size_t buffer; // a subscriber that is more events behind is disconnected
-    size_t max_replay;
-    bool scoped;   // every grant is by scope; otherwise every grant is `open`
-    bool unscoped; // events without a scope go to every subscriber that has a scope
+    struct random *random;
+    uint64_t retry_ms;
+    size_t buffer, max_replay;
+    const struct ring *ring;
+    struct replay *replay;
+    struct buffer batch; // the frames of the current flush in one piece, which is faster to send than many
+    uint64_t batch_begin, batch_end;
+    void *set;
+    void (*flush)(void *set); // offers the ring's new frames to every LIVE subscriber
+    void (*on_closed)(void *set, struct subscriber *subscriber);
 };
 
-struct subscriber_request {
-    struct buffer *head; // the HTTP response head; the opening frames are appended to it
-    struct resume_ask ask;
-    const struct grant *grant;   // borrows; gives the scopes and the end of the stream
-    struct event_filter *filter; // takes; already narrowed to the grant's tables
-    bool ping;                   // heartbeats and the opening position are events that a script sees
-};
+// ---- for the port
 
-// Keeps ring and replay.
-struct subscribers *subscribers_new(const struct ring *ring, struct replay *replay,
-                                    const struct subscribers_options *options);
-void subscribers_free(struct subscribers *subscribers); // release every subscriber first; NULL is allowed
-size_t subscribers_count(const struct subscribers *subscribers);
-void subscribers_flush(struct subscribers *subscribers);
-void subscribers_rewound(struct subscribers *subscribers, int64_t held, enum reset_reason reason); // see stream.h
-uint64_t subscribers_due_ms(const struct subscribers *subscribers);
-void subscribers_tick(struct subscribers *subscribers, uint64_t now_ms);
-// Disconnects a few subscribers in each step, and all within window_ms, so that they do not reconnect at the same time.
-void subscribers_drain(struct subscribers *subscribers, uint64_t now_ms, uint64_t window_ms);
-size_t drain_quota(size_t left, uint64_t left_ms); // how many one step disconnects: an equal share, rounded up
-
-void subscriber_open(struct subscriber *subscriber, struct subscribers *subscribers,
-                     const struct subscriber_request *request, uint64_t now_ms);
 void subscriber_on_written(struct subscriber *subscriber);
 void subscriber_close(struct subscriber *subscriber, const char *reason); // no effect if it is closed
-void subscriber_release(struct subscriber *subscriber);                   // frees what a closed subscriber owns
+
+// ---- for the set. Each call may close the subscriber.
+
+// Appends the opening frames to `head`, sends it, and continues where the client asked.
+void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct resume_ask ask);
+// Sends a LIVE subscriber the frames of [begin, end) that it may see.
+void subscriber_offer(struct subscriber *subscriber, uint64_t begin, uint64_t end);
+// The same for `count` frames that are known to be visible. `sequences` has the first FRAMES_PER_WRITE of them, so the
+// ring is not searched while the socket keeps up.
+void subscriber_offer_visible(struct subscriber *subscriber, const uint64_t *sequences, size_t count);
+// More frames came after the position `offered` than the ring holds. They are read from the log.
+void subscriber_overrun(struct subscriber *subscriber, int64_t offered);
+void subscriber_reset(struct subscriber *subscriber, enum reset_reason reason); // it continues at the head
+// Sends bytes that are not in the ring, after any held bytes. Returns false if that closed the subscriber.
+bool subscriber_send(struct subscriber *subscriber, const char *bytes, size_t length);
+// Tells the client when to reconnect, if its socket has room, and closes.
+void subscriber_dismiss(struct subscriber *subscriber, const char *reason);
+void subscriber_leave(struct subscriber *subscriber); // it is dismissed once its held bytes are written

@@ -130,14 +130,14 @@ static void client_connect(void *arg) {
     story->behind_head = request.ask.position > ring_head(gateway->core.ring) ? ring_head(gateway->core.ring) : 0;
     sim_trace("client %d, at entry %d, connects to gateway %td", story->client, story->last, gateway - world.gateways);
     client->gateway = gateway;
-    subscriber_open(&client->subscriber, gateway->core.subscribers, &request, sim_now());
+    subscribers_open(gateway->core.subscribers, &client->subscriber, &request, sim_now());
     grant_free(&grant);
     buffer_free(&head);
 }
 
 static void client_disconnect(struct client *client) {
     subscriber_close(&client->subscriber, "client");
-    subscriber_release(&client->subscriber);
+    subscribers_release(&client->subscriber);
     buffer_free(&client->held);
     buffer_free(&client->story.partial);
     client->gateway = NULL;
