@@ -4,17 +4,19 @@
 // order.
 //
 // The failure modes are: the handshake fails or takes too long, the set-up is refused, the peer goes away, a batch's
-// deadline passes, the owner resets. All end in db_conn_drop, which closes the socket at once and runs no callback:
+// deadline passes, the owner resets. All end in conn_drop, which closes the socket at once and runs no callback:
 // callbacks and on_down are delivered by `soon` in the loop's next turn. So no owner is ever called from inside its own
 // call.
 #include "common/db/db_conn.h"
+#include "common/base/backoff.h"
 #include "common/base/clock.h"
 #include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
-#include "common/db/db_conn_inside.h"
+#include "common/db/db_batch.h"
 #include "common/db/db_error.h"
+#include "common/db/db_setup.h"
 #include "common/db/db_target.h"
 #include "common/net/socket_watch.h"
 #include <assert.h>
@@ -33,6 +35,44 @@ enum {
 };
 #define NEVER UINT64_MAX
 
+//   waiting --timer--> starting --socket--> connecting --handshake--> setting up --> up
+//      ^                   |                     |                         |         |
+//      +-------------------+---------------------+--------conn_drop--------+---------+
+//   any but closing --db_conn_close--> closing
+enum conn_state { STATE_WAITING, STATE_STARTING, STATE_CONNECTING, STATE_SETTING_UP, STATE_UP, STATE_CLOSING };
+
+struct db_conn {
+    uv_loop_t *loop;
+    struct db_conn_options options; // url is owned and is the URL in use; direct_url is only tested for NULL
+    struct db_target *target;
+    struct db_setup setup;
+    struct witness *witness; // only while the set-up needs one
+    enum conn_state state;
+    PGconn *pg;
+    struct watch *watch;
+    uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: the next deadline
+    uv_timer_t keepalive;
+    uv_idle_t soon;        // runs deferred callbacks
+    uint64_t timer_due_ms; // of the deadline that the timer is set for
+    struct backoff backoff;
+    struct db_batch_list in_flight;
+    struct db_batch_list failed; // their callbacks are pending
+    struct db_prepared_set prepared;
+    uint64_t up_since_ms;
+    uint64_t answered_ms;
+    uint64_t sent_ms;
+    bool ever_up;
+    struct error refused;      // a statement error that makes the connection unusable, or ERROR_NONE
+    struct error refusal_told; // the last one that was logged
+    struct error fatal_notice; // a FATAL message that came between batches: the reason for the loss that follows
+    // The pending call of on_down.
+    bool down_owed;
+    bool down_told; // in this outage
+    struct error down_error;
+    void (*on_closed)(void *arg);
+    void *closed_arg;
+};
+
 #define FROM(state) (1u << (state))
 static const unsigned allowed_from[] = {
     [STATE_WAITING] = FROM(STATE_STARTING) | FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
@@ -50,6 +90,14 @@ struct watch {
     struct db_conn *conn;
 };
 
+// A second connection for the set-up. It lives until it is closed, so it may outlive the connection under test.
+struct witness {
+    struct db_conn *of; // NULL: the answer is no longer needed
+    struct db_conn *conn;
+    bool was_up;
+};
+
+static void conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; copies why first
 static void conn_start(struct db_conn *conn);
 static void conn_event(struct db_conn *conn);
 static void on_soon(uv_idle_t *soon);
@@ -89,7 +137,7 @@ static void watch_set(struct db_conn *conn, int events) {
             free(watch);
             struct error error;
             error_set(&error, ERROR_IO, "watch the database's socket: %s", uv_strerror(status));
-            db_conn_drop(conn, &error);
+            conn_drop(conn, &error);
             return;
         }
         watch->conn = conn;
@@ -111,7 +159,7 @@ static void on_timer(uv_timer_t *timer) {
     struct error error;
     if (conn->state != STATE_UP) {
         error_set(&error, ERROR_TIMEOUT, "no answer within %d ms", CONNECT_TIMEOUT_MS);
-        db_conn_drop(conn, &error);
+        conn_drop(conn, &error);
         return;
     }
     // After the process was suspended, answers may be waiting although deadlines have passed. Read them first.
@@ -124,7 +172,7 @@ static void on_timer(uv_timer_t *timer) {
     for (const struct db_batch *batch = conn->in_flight.first; batch; batch = batch->next) {
         if (batch->due_ms <= now) {
             error_set(&error, ERROR_TIMEOUT, "no answer from the database within %u ms", batch->deadline_ms);
-            db_conn_drop(conn, &error);
+            conn_drop(conn, &error);
             return;
         }
         if (batch->due_ms < next) {
@@ -178,7 +226,7 @@ static void conn_drop_broken(struct db_conn *conn) {
     } else {
         db_error_from_conn(conn->pg, &error);
     }
-    db_conn_drop(conn, &error);
+    conn_drop(conn, &error);
 }
 
 static bool conn_accepts(const struct db_conn *conn, const struct db_batch *batch) {
@@ -204,7 +252,8 @@ void db_batch_send(struct db_batch *batch, unsigned deadline_ms, db_done *done, 
     conn->sent_ms = clock_ms();
     batch->due_ms = conn->sent_ms + batch->deadline_ms;
     db_batch_list_append(&conn->in_flight, batch);
-    bool written = db_batch_write(batch, conn->pg, &conn->prepared, conn->pooled ? conn->settings_sql : NULL);
+    bool written =
+        db_batch_write(batch, conn->pg, &conn->prepared, conn->setup.pooled ? conn->setup.settings_sql : NULL);
     db_batch_free_values(batch);
     if (!written || !conn_flush(conn)) {
         conn_drop_broken(conn);
@@ -290,7 +339,7 @@ static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGre
     }
     *error->sqlstate = '\0';
     error_wrap(error, "a prepared statement is out of date");
-    if (!conn->pooled && batch->prepared_epoch == conn->prepared.epoch) {
+    if (!conn->setup.pooled && batch->prepared_epoch == conn->prepared.epoch) {
         prepared_drop_all(conn);
     }
 }
@@ -298,7 +347,7 @@ static void step_failed(struct db_conn *conn, struct db_batch *batch, const PGre
 static void conn_out_of_step(struct db_conn *conn, const char *what) {
     struct error error;
     error_set(&error, ERROR_PROTOCOL, "unexpected answer from the database: %s", what);
-    db_conn_drop(conn, &error);
+    conn_drop(conn, &error);
 }
 
 // One result for the batch at the head. Takes the result.
@@ -318,7 +367,7 @@ static void result_arrived(struct db_conn *conn, struct db_batch *batch, PGresul
         db_batch_list_take_first(&conn->in_flight);
         db_batch_finish(batch);
         if (conn->refused.code != ERROR_NONE) {
-            db_conn_drop(conn, &conn->refused);
+            conn_drop(conn, &conn->refused);
         }
         return;
     }
@@ -446,7 +495,7 @@ static void on_keepalive(uv_timer_t *timer) {
     db_batch_send(batch, deadline_ms > DEADLINE_MARGIN_MS ? deadline_ms : DEADLINE_MARGIN_MS, NULL, NULL);
 }
 
-void db_conn_is_set_up(struct db_conn *conn) {
+static void conn_up(struct db_conn *conn) {
     conn_move(conn, STATE_UP);
     uv_timer_stop(&conn->timer);
     conn->timer_due_ms = NEVER;
@@ -462,6 +511,83 @@ void db_conn_is_set_up(struct db_conn *conn) {
     }
 }
 
+static db_done on_setup_answer;
+
+static void setup_ask(struct db_conn *conn) {
+    struct db_batch *batch = db_batch_begin(conn);
+    batch->internal = true;
+    db_batch_send(batch, db_setup_ask(&conn->setup, batch), on_setup_answer, conn);
+}
+
+static void on_witness_answer(void *arg, const struct db_reply *reply, const struct error *error) {
+    const struct witness *witness = arg;
+    if (witness->of) {
+        on_setup_answer(witness->of, reply, error);
+    }
+}
+
+static void witness_ask(struct witness *witness) {
+    struct db_batch *batch = db_batch_begin(witness->conn);
+    db_batch_send(batch, db_setup_ask(&witness->of->setup, batch), on_witness_answer, witness);
+}
+
+static void on_witness_up(void *arg, struct db_conn *conn) {
+    struct witness *witness = arg;
+    if (!witness->was_up) {
+        witness->was_up = true;
+        witness_ask(witness);
+    }
+}
+
+static void on_witness_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
+    if (first) {
+        on_witness_answer(arg, NULL, error);
+    }
+}
+
+static void witness_open(struct db_conn *conn) {
+    conn->witness = memory_alloc(sizeof *conn->witness);
+    conn->witness->of = conn;
+    conn->witness->conn = db_conn_new(conn->loop, &(struct db_conn_options){
+                                                      .url = conn->options.url,
+                                                      .application_name = conn->options.application_name,
+                                                      .pooled = true,
+                                                      .skip_schema_check = true,
+                                                      .arg = conn->witness,
+                                                      .on_up = on_witness_up,
+                                                      .on_down = on_witness_down,
+                                                  });
+}
+
+static void witness_close(struct db_conn *conn) {
+    struct witness *witness = conn->witness;
+    if (witness) {
+        conn->witness = NULL;
+        witness->of = NULL;
+        db_conn_close(witness->conn, free, witness);
+    }
+}
+
+static void on_setup_answer(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct db_conn *conn = arg;
+    struct error failure;
+    enum db_setup_next next = db_setup_answer(&conn->setup, reply, error, &failure);
+    if (!db_setup_needs_witness(&conn->setup)) {
+        witness_close(conn);
+    }
+    if (next == DB_SETUP_FAILED) {
+        conn_drop(conn, &failure);
+    } else if (next == DB_SETUP_DONE) {
+        conn_up(conn);
+    } else if (next == DB_SETUP_ASK) {
+        setup_ask(conn);
+    } else if (conn->witness) {
+        witness_ask(conn->witness);
+    } else {
+        witness_open(conn);
+    }
+}
+
 static void session_set_up(struct db_conn *conn) {
     conn_move(conn, STATE_SETTING_UP);
     PQsetErrorVerbosity(conn->pg, PQERRORS_TERSE);
@@ -470,7 +596,8 @@ static void session_set_up(struct db_conn *conn) {
         conn_drop_broken(conn);
         return;
     }
-    db_setup_start(conn);
+    db_setup_init(&conn->setup, &conn->options, conn->pg);
+    setup_ask(conn);
 }
 
 static void handshake_step(struct db_conn *conn, PostgresPollingStatusType polled) {
@@ -487,7 +614,7 @@ static void handshake_step(struct db_conn *conn, PostgresPollingStatusType polle
     default: {
         struct error error;
         db_error_from_conn(conn->pg, &error);
-        db_conn_drop(conn, &error);
+        conn_drop(conn, &error);
     }
     }
 }
@@ -509,7 +636,7 @@ static void conn_event(struct db_conn *conn) {
 static void on_target_started(void *arg, PGconn *pg, const struct error *error) {
     struct db_conn *conn = arg;
     if (error) {
-        db_conn_drop(conn, error);
+        conn_drop(conn, error);
         return;
     }
     conn_move(conn, STATE_CONNECTING);
@@ -532,7 +659,6 @@ static void conn_free(void *arg) {
     db_target_free(conn->target);
     free((char *)conn->options.application_name);
     free((char *)conn->options.url);
-    free(conn->settings_sql);
     free(conn->prepared.items);
     free(conn);
 }
@@ -572,12 +698,12 @@ static void on_soon(uv_idle_t *soon) {
 static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     uint64_t now = clock_ms();
     db_target_cancel(conn->target);
-    db_setup_stop(conn);
+    witness_close(conn);
+    db_setup_close(&conn->setup);
     watch_close(conn);
     PQfinish(conn->pg);
     conn->pg = NULL;
     conn->prepared.count = 0;
-    conn->pooled = false;
     conn->fatal_notice.code = conn->refused.code = ERROR_NONE;
     conn->timer_due_ms = NEVER;
     uv_timer_stop(&conn->timer);
@@ -620,7 +746,7 @@ static void remedy_add(struct error *error) {
     }
 }
 
-void db_conn_drop(struct db_conn *conn, const struct error *why) {
+static void conn_drop(struct db_conn *conn, const struct error *why) {
     static const char *const doing[] = {
         [STATE_STARTING] = "connect to the database",
         [STATE_CONNECTING] = "connect to the database",
@@ -659,7 +785,7 @@ void db_conn_drop(struct db_conn *conn, const struct error *why) {
 void db_conn_reset(struct db_conn *conn, const char *reason) {
     struct error error;
     error_set(&error, ERROR_CONNECT, "reset: %s", reason);
-    db_conn_drop(conn, &error);
+    conn_drop(conn, &error);
 }
 
 void db_conn_close(struct db_conn *conn, void (*on_closed)(void *arg), void *arg) {

@@ -17,36 +17,10 @@
 // db_setup detects a pooler at each connect. If direct_url is given, url is assumed to be a pooler.
 #pragma once
 #include "common/base/error.h"
+#include "common/db/db_conn_options.h"
 #include "common/db/db_statement.h"
 #include <stdbool.h>
 #include <uv.h>
-
-struct db_conn_options {
-    const char *url;                  // copied, like the next two
-    const char *direct_url;           // the same database without a transaction pooler, or NULL
-    const char *application_name;     // "rowbell-relay"
-    bool session;                     // needs a session (LISTEN, session locks). Uses direct_url if given;
-                                      // a pooler is ERROR_USAGE. channels imply it
-    bool pooled;                      // url leads to a transaction pooler for certain
-    bool writes;                      // a standby, or a login that is read-only, is ERROR_READ_ONLY: it waits for
-                                      // a server that takes writes
-    bool strict;                      // a permanent statement error (db_error_is_lasting) ends the connection
-                                      // with that error: for a process with --once
-    bool skip_schema_check;           // for migrate
-    unsigned statement_timeout_ms;    // 0: 30 s
-    unsigned idle_session_timeout_ms; // 0: none
-    unsigned keepalive_ms;            // a trivial query after this idle time; 0: none
-    const char *const *channels;      // to LISTEN on, NULL-terminated; static; may be NULL
-    void *arg;
-    // Each may be NULL. on_up after every (re)connect, before any batch is accepted from elsewhere.
-    void (*on_up)(void *arg, struct db_conn *conn);
-    // Called once per outage, after the callbacks of the batches in flight. Called again if the error changes to one
-    // that needs an operator: ERROR_AUTH, ERROR_SCHEMA, ERROR_READ_ONLY or ERROR_USAGE. Reconnecting always continues,
-    // to survive a failover. first: no connection was ever established (a start with a wrong URL should fail, not
-    // wait). ERROR_USAGE means an invalid URL, or a pooler where a session is needed.
-    void (*on_down)(void *arg, struct db_conn *conn, const struct error *error, bool first);
-    void (*on_notify)(void *arg, const char *channel, const char *payload);
-};
 
 // Runs no callback before it returns.
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options);

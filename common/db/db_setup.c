@@ -6,9 +6,7 @@
 // pooler, where session state would leak to other clients. A pooler in session mode is safe, so a connection that needs
 // a session and uses --direct-database-url tests further. It and a second connection (the witness) take turns reading
 // their backend's pid. If the pids are ever equal, or one changes, transactions share backends.
-#include "common/base/buffer.h"
-#include "common/base/memory.h"
-#include "common/db/db_conn_inside.h"
+#include "common/db/db_setup.h"
 #include "common/db/db_row.h"
 #include "common/db/db_server.h"
 #include "common/db/db_session.h"
@@ -18,242 +16,172 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SETUP_DEADLINE_MS = 10000, WITNESS_DEADLINE_MS = 2000, WITNESS_ROUNDS = 5, MAX_CHANNELS = 16 };
+enum { SETUP_DEADLINE_MS = 10000, WITNESS_DEADLINE_MS = 2000, WITNESS_ROUNDS = 5 };
+enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION };
 
 static const char past_it[] = "LISTEN and session locks need a session of their own";
 
-// Statements added to the batch must stay valid until it is sent.
-static struct db_batch *batch_begin(struct db_conn *conn) {
-    struct db_batch *batch = db_batch_begin(conn);
-    batch->internal = true;
-    return batch;
+// ---- questions
+
+static void statement_add(struct db_setup *setup, struct db_batch *batch, int index, const char *sql) {
+    setup->statements[index] = (struct db_statement){NULL, sql};
+    db_batch_add(batch, &setup->statements[index], 0, NULL);
 }
 
-// ---- the session
-
-static void on_session_set(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct error wrapped;
-    if (!error) {
-        return;
+static void look_ask(struct db_setup *setup, struct db_batch *batch) {
+    statement_add(setup, batch, LOOK_SETTINGS, db_server_settings_sql);
+    statement_add(setup, batch, LOOK_SERVER, db_server_sql);
+    if (!setup->options->skip_schema_check) {
+        statement_add(setup, batch, LOOK_OWNER, sql_schema_check.sql);
+        statement_add(setup, batch, LOOK_VERSION, schema_version_sql);
     }
-    wrapped = *error;
-    error_wrap(&wrapped, "set the session up");
-    db_conn_drop(arg, &wrapped);
 }
 
-static void on_listening(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct error wrapped;
-    if (!error) {
-        db_conn_is_set_up(arg);
-        return;
+static void listen_ask(struct db_setup *setup, struct db_batch *batch) {
+    const char *const *channels = setup->options->channels;
+    for (int i = 0; channels[i]; i++) {
+        assert(i < DB_SETUP_MAX_CHANNELS);
+        char *quoted = PQescapeIdentifier(setup->pg, channels[i], strlen(channels[i]));
+        buffer_format(&setup->listens[i], "listen %s", quoted ? quoted : "");
+        PQfreemem(quoted);
+        statement_add(setup, batch, i, setup->listens[i].bytes);
     }
-    wrapped = *error;
-    error_wrap(&wrapped, "LISTEN");
-    db_conn_drop(arg, &wrapped);
 }
 
-static void settings_make(struct db_conn *conn) {
-    struct db_conn_options options = conn->options;
-    if (db_url_named(conn->pg)) {
+unsigned db_setup_ask(struct db_setup *setup, struct db_batch *batch) {
+    static const struct db_statement ask_pid = {NULL, "select pg_catalog.pg_backend_pid()"};
+    switch (setup->stage) {
+    case SETUP_LOOK:
+        look_ask(setup, batch);
+        break;
+    case SETUP_WITNESS_PID:
+    case SETUP_OWN_PID:
+        db_batch_add(batch, &ask_pid, 0, NULL);
+        break;
+    case SETUP_SETTINGS:
+        statement_add(setup, batch, 0, setup->settings_sql);
+        break;
+    case SETUP_LISTEN:
+        listen_ask(setup, batch);
+        break;
+    }
+    return setup->stage == SETUP_WITNESS_PID ? WITNESS_DEADLINE_MS : SETUP_DEADLINE_MS;
+}
+
+// ---- answers
+
+static void settings_make(struct db_setup *setup) {
+    struct db_conn_options options = *setup->options;
+    if (db_url_named(setup->pg)) {
         options.application_name = NULL;
     }
-    free(conn->settings_sql);
-    conn->settings_sql = db_session_settings_sql(&options, conn->pooled);
+    setup->settings_sql = db_session_settings_sql(&options, setup->pooled);
 }
 
-static void session_begin(struct db_conn *conn) {
-    settings_make(conn);
-    struct db_batch *batch = batch_begin(conn);
-    const struct db_statement settings = {NULL, conn->settings_sql};
-    db_batch_add(batch, &settings, 0, NULL);
-    db_batch_send(batch, SETUP_DEADLINE_MS, on_session_set, conn);
-    if (conn->state != STATE_SETTING_UP) {
-        return; // the connection broke meanwhile
-    }
-    batch = batch_begin(conn);
-    struct db_statement statements[MAX_CHANNELS];
-    struct buffer texts[MAX_CHANNELS] = {0};
-    int count = 0;
-    for (const char *const *channel = conn->options.channels; channel && *channel; channel++, count++) {
-        assert(count < MAX_CHANNELS);
-        char *quoted = PQescapeIdentifier(conn->pg, *channel, strlen(*channel));
-        buffer_format(&texts[count], "listen %s", quoted ? quoted : "");
-        PQfreemem(quoted);
-        statements[count] = (struct db_statement){NULL, texts[count].bytes};
-        db_batch_add(batch, &statements[count], 0, NULL);
-    }
-    db_batch_send(batch, SETUP_DEADLINE_MS, on_listening, conn);
-    while (count > 0) {
-        buffer_free(&texts[--count]);
-    }
+static enum db_setup_next session_begin(struct db_setup *setup) {
+    settings_make(setup);
+    setup->stage = SETUP_SETTINGS;
+    return DB_SETUP_ASK;
 }
 
-// ---- the witness
-
-static const struct db_statement ask_pid = {NULL, "select pg_catalog.pg_backend_pid()"};
-
-// Lives until its own connection is closed, so it may outlive the connection under test.
-struct db_witness {
-    struct db_conn *of; // NULL: the result is no longer needed
-    struct db_conn *conn;
-    int rounds;
-};
-
-static void witness_closed(void *arg) {
-    free(arg);
-}
-
-void db_setup_stop(struct db_conn *conn) {
-    struct db_witness *witness = conn->witness;
-    conn->witness = NULL;
-    if (!witness) {
-        return;
+static enum db_setup_next session_choose(struct db_setup *setup, const PGresult *server, struct error *ret_error) {
+    const struct db_conn_options *options = setup->options;
+    setup->server_pid = db_server_pid(server);
+    bool direct = setup->server_pid == PQbackendPID(setup->pg);
+    setup->pooled = options->pooled || (!direct && !options->session);
+    if (setup->pooled) {
+        settings_make(setup);
+        return db_server_reads_committed(server, ret_error) ? DB_SETUP_DONE : DB_SETUP_FAILED;
     }
-    witness->of = NULL;
-    db_conn_close(witness->conn, witness_closed, witness);
-}
-
-static void witness_says(struct db_conn *conn, bool shared) {
-    struct error error;
-    db_setup_stop(conn);
-    if (!shared) {
-        session_begin(conn);
-        return;
+    if (direct) {
+        return session_begin(setup);
     }
-    error_set(&error, ERROR_USAGE,
-              "--direct-database-url leads to a transaction pooler: give an address that bypasses it, since %s",
+    if (options->direct_url) {
+        setup->stage = SETUP_WITNESS_PID;
+        return DB_SETUP_ASK_WITNESS;
+    }
+    error_set(ret_error, ERROR_USAGE,
+              "a connection pooler answers at --database-url, and %s: give --direct-database-url, an address that "
+              "leads past it (or the same again, if the pooler keeps a session for each client)",
               past_it);
-    db_conn_drop(conn, &error);
+    return DB_SETUP_FAILED;
 }
 
-static int pid_of(const struct db_reply *reply) {
-    return db_int(reply->results[0], 0, 0);
-}
-
-static void witness_ask(struct db_witness *witness);
-
-static void on_own_pid(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct db_conn *conn = arg;
+static enum db_setup_next look_answered(struct db_setup *setup, const struct db_reply *reply, const struct error *error,
+                                        struct error *ret_error) {
+    const struct db_conn_options *options = setup->options;
+    enum db_need need = options->writes ? DB_WRITES : options->channels ? DB_LISTENS : DB_READS;
     if (error) {
-        db_conn_drop(conn, error);
-    } else if (pid_of(reply) != conn->server_pid || ++conn->witness->rounds == WITNESS_ROUNDS) {
-        witness_says(conn, pid_of(reply) != conn->server_pid);
-    } else {
-        witness_ask(conn->witness);
-    }
-}
-
-// A missing answer proves nothing: a session pooler with one backend has none left for the witness.
-static void on_witness_pid(void *arg, const struct db_reply *reply, const struct error *error) {
-    const struct db_witness *witness = arg;
-    struct db_conn *conn = witness->of;
-    if (!conn || conn->state != STATE_SETTING_UP) {
-        return;
-    }
-    if (error || pid_of(reply) == conn->server_pid) {
-        witness_says(conn, !error);
-        return;
-    }
-    struct db_batch *batch = batch_begin(conn);
-    db_batch_add(batch, &ask_pid, 0, NULL);
-    db_batch_send(batch, SETUP_DEADLINE_MS, on_own_pid, conn);
-}
-
-static void witness_ask(struct db_witness *witness) {
-    db_query(witness->conn, &ask_pid, 0, NULL, WITNESS_DEADLINE_MS, on_witness_pid, witness);
-}
-
-static void witness_up(void *arg, struct db_conn *conn) {
-    struct db_witness *witness = arg;
-    witness->conn = conn;
-    if (witness->rounds == 0) {
-        witness_ask(witness);
-    }
-}
-
-static void witness_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
-    struct db_witness *witness = arg;
-    if (first) {
-        witness_says(witness->of, false);
-    }
-}
-
-static void witness_call(struct db_conn *conn) {
-    struct db_witness *witness = memory_alloc(sizeof *witness);
-    *witness = (struct db_witness){.of = conn};
-    conn->witness = witness;
-    witness->conn = db_conn_new(conn->loop, &(struct db_conn_options){
-                                                .url = conn->options.url,
-                                                .application_name = conn->options.application_name,
-                                                .pooled = true,
-                                                .skip_schema_check = true,
-                                                .arg = witness,
-                                                .on_up = witness_up,
-                                                .on_down = witness_down,
-                                            });
-}
-
-// ---- inspecting the server
-
-enum { LOOK_SETTINGS, LOOK_SERVER, LOOK_OWNER, LOOK_VERSION };
-
-static void session_choose(struct db_conn *conn, const PGresult *server) {
-    struct error error;
-    conn->server_pid = db_server_pid(server);
-    bool direct = conn->server_pid == PQbackendPID(conn->pg);
-    conn->pooled = conn->options.pooled || (!direct && !conn->options.session);
-    if (conn->pooled) {
-        settings_make(conn);
-        if (db_server_reads_committed(server, &error)) {
-            db_conn_is_set_up(conn);
+        *ret_error = *error;
+        if (options->skip_schema_check) {
+            error_wrap(ret_error, "inspect the server");
         } else {
-            db_conn_drop(conn, &error);
+            schema_version_check(NULL, error, ret_error); // names the cause, such as a missing schema
         }
-    } else if (direct) {
-        session_begin(conn);
-    } else if (conn->options.direct_url) {
-        witness_call(conn);
-    } else {
-        error_set(&error, ERROR_USAGE,
-                  "a connection pooler answers at --database-url, and %s: give --direct-database-url, an address that "
-                  "leads past it (or the same again, if the pooler keeps a session for each client)",
+        return DB_SETUP_FAILED;
+    }
+    if (!db_server_gives(reply->results[LOOK_SERVER], need, ret_error) ||
+        (!options->skip_schema_check && !schema_version_check(reply->results[LOOK_VERSION], NULL, ret_error))) {
+        return DB_SETUP_FAILED;
+    }
+    return session_choose(setup, reply->results[LOOK_SERVER], ret_error);
+}
+
+static enum db_setup_next pid_answered(struct db_setup *setup, int pid, struct error *ret_error) {
+    bool own = setup->stage == SETUP_OWN_PID;
+    if (own ? pid != setup->server_pid : pid == setup->server_pid) {
+        error_set(ret_error, ERROR_USAGE,
+                  "--direct-database-url leads to a transaction pooler: give an address that bypasses it, since %s",
                   past_it);
-        db_conn_drop(conn, &error);
+        return DB_SETUP_FAILED;
     }
+    if (own && ++setup->witness_rounds == WITNESS_ROUNDS) {
+        return session_begin(setup);
+    }
+    setup->stage = own ? SETUP_WITNESS_PID : SETUP_OWN_PID;
+    return own ? DB_SETUP_ASK_WITNESS : DB_SETUP_ASK;
 }
 
-static enum db_need need_of(const struct db_conn *conn) {
-    return conn->options.writes ? DB_WRITES : conn->options.channels ? DB_LISTENS : DB_READS;
+enum db_setup_next db_setup_answer(struct db_setup *setup, const struct db_reply *reply, const struct error *error,
+                                   struct error *ret_error) {
+    if (setup->stage == SETUP_LOOK) {
+        return look_answered(setup, reply, error, ret_error);
+    }
+    if (error && setup->stage == SETUP_WITNESS_PID) {
+        // A missing answer proves nothing: a session pooler with one backend has none left for the witness.
+        return session_begin(setup);
+    }
+    if (error) {
+        *ret_error = *error;
+        if (setup->stage != SETUP_OWN_PID) {
+            error_wrap(ret_error, "%s", setup->stage == SETUP_LISTEN ? "LISTEN" : "set the session up");
+        }
+        return DB_SETUP_FAILED;
+    }
+    if (db_setup_needs_witness(setup)) {
+        return pid_answered(setup, db_int(reply->results[0], 0, 0), ret_error);
+    }
+    if (setup->stage == SETUP_SETTINGS && setup->options->channels) {
+        setup->stage = SETUP_LISTEN;
+        return DB_SETUP_ASK;
+    }
+    return DB_SETUP_DONE;
 }
 
-static void on_looked(void *arg, const struct db_reply *reply, const struct error *sql_error) {
-    struct db_conn *conn = arg;
-    struct error error;
-    bool checks = !conn->options.skip_schema_check;
-    if (sql_error) {
-        error = *sql_error;
-    }
-    bool good = reply ? db_server_gives(reply->results[LOOK_SERVER], need_of(conn), &error)
-                      : checks || error_wrap(&error, "inspect the server");
-    if (good && checks) {
-        good = schema_version_check(reply ? reply->results[LOOK_VERSION] : NULL, sql_error, &error);
-    }
-    if (good) {
-        session_choose(conn, reply->results[LOOK_SERVER]);
-    } else {
-        db_conn_drop(conn, &error);
-    }
+bool db_setup_needs_witness(const struct db_setup *setup) {
+    return setup->stage == SETUP_WITNESS_PID || setup->stage == SETUP_OWN_PID;
 }
 
-void db_setup_start(struct db_conn *conn) {
-    struct db_batch *batch = batch_begin(conn);
-    const struct db_statement statements[] = {[LOOK_SETTINGS] = {NULL, db_server_settings_sql},
-                                              [LOOK_SERVER] = {NULL, db_server_sql},
-                                              [LOOK_OWNER] = {NULL, sql_schema_check.sql},
-                                              [LOOK_VERSION] = {NULL, schema_version_sql}};
-    int count = conn->options.skip_schema_check ? LOOK_OWNER : LOOK_VERSION + 1;
-    for (int i = 0; i < count; i++) {
-        db_batch_add(batch, &statements[i], 0, NULL);
+// ---- life cycle
+
+void db_setup_init(struct db_setup *setup, const struct db_conn_options *options, PGconn *pg) {
+    *setup = (struct db_setup){.options = options, .pg = pg, .stage = SETUP_LOOK};
+}
+
+void db_setup_close(struct db_setup *setup) {
+    free(setup->settings_sql);
+    for (int i = 0; i < DB_SETUP_MAX_CHANNELS; i++) {
+        buffer_free(&setup->listens[i]);
     }
-    db_batch_send(batch, SETUP_DEADLINE_MS, on_looked, conn);
+    *setup = (struct db_setup){0};
 }
