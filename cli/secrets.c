@@ -132,6 +132,11 @@ void new_secret_print(const struct new_secret *secret, const char *from_database
 
 // ---- sealed for a subscription
 
+static enum kind_secret secret_of(const char *kind_name) {
+    const struct kind *kind = kind_find(kind_name);
+    return kind ? kind->secret : KIND_SECRET_NONE;
+}
+
 bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error) {
     PGresult *row;
     if (!cli_query(cli, &sql_subscription_seal, 1, &name, &row, ret_error)) {
@@ -140,7 +145,7 @@ bool secret_place_read(struct cli *cli, const char *name, struct secret_place *r
     bool found = PQntuples(row) > 0;
     if (found) {
         snprintf(ret_place->seal_id, sizeof ret_place->seal_id, "%s", PQgetvalue(row, 0, 0));
-        ret_place->is_index = strcmp(PQgetvalue(row, 0, 1), "index") == 0;
+        ret_place->secret = secret_of(PQgetvalue(row, 0, 1));
     }
     PQclear(row);
     if (!found) {
@@ -150,7 +155,8 @@ bool secret_place_read(struct cli *cli, const char *name, struct secret_place *r
 }
 
 struct seal_place secret_place_main(const struct secret_place *place) {
-    return (struct seal_place){place->seal_id, place->is_index ? SEAL_AUTHORIZATION : SEAL_SIGNING};
+    return (struct seal_place){place->seal_id,
+                               place->secret == KIND_SECRET_AUTHORIZATION ? SEAL_AUTHORIZATION : SEAL_SIGNING};
 }
 
 bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const char *name, const char *text,
@@ -220,7 +226,7 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
     const char *secrets_text = PQgetvalue(rows, row, 2);
     const char *client_key = db_text(rows, row, 3);
     json_object *secrets = json_tokener_parse(secrets_text), *after = json_object_new_array();
-    struct secret_place place = {.is_index = strcmp(PQgetvalue(rows, row, 5), "index") == 0};
+    struct secret_place place = {.secret = secret_of(PQgetvalue(rows, row, 5))};
     snprintf(place.seal_id, sizeof place.seal_id, "%s", PQgetvalue(rows, row, 4));
     struct buffer key_after = {0};
     bool changed = false;

@@ -2,6 +2,7 @@
 #pragma once
 #include "cli/line/command.h"
 #include "common/base/buffer.h"
+#include "common/rules/kinds.h"
 #include "common/webhook/seal.h"
 #include <json-c/json.h>
 
@@ -24,7 +25,7 @@ bool secrets_keys(struct seal_keys *keys, struct error *ret_error); // of ROWBEL
 // The place that a subscription's secrets are sealed for. An unknown subscription is ERROR_SQL.
 struct secret_place {
     char seal_id[40];
-    bool is_index;
+    enum kind_secret secret;
 };
 bool secret_place_read(struct cli *cli, const char *name, struct secret_place *ret_place, struct error *ret_error);
 // The place of the signing secret, or of a search engine's authorization.

@@ -6,7 +6,7 @@ import { div, make, record, section, small, table } from "./dom.js";
 import { code, number, plural, state, when } from "./format.js";
 import { jobButtons, jobColumns } from "./jobs.js";
 import { filter, listView } from "./list.js";
-import { eventStates } from "./rules.js";
+import { eventStates, kindOf } from "./rules.js";
 
 export const eventList = listView("event", {
   title: "Events",
@@ -44,7 +44,7 @@ const kindColumn = ["Kind", (row) => row.kind];
 const detailColumn = ["Detail", (row) => row.detail && div("", row.detail, row.inferred && small("inferred, not recorded")), "text"];
 
 function destinations({ seq, fanout, fanned_out_at }) {
-  const buttons = (row) => row.kind !== "sse" && div("actions", jobButtons([{ ...row, seq }]));
+  const buttons = (row) => kindOf(row.kind).repairs && div("actions", jobButtons([{ ...row, seq }]));
   const columns = [subscriptionColumn, kindColumn, ...jobColumns, detailColumn, ["Actions", buttons, "buttons"]];
   return table("fanout", fanout, columns, fanned_out_at ? "No subscription matched it." : "It is not fanned out.");
 }

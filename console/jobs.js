@@ -5,7 +5,7 @@ import { attemptColumns, responseColumns, subscriptionColumn } from "./attempts.
 import { div, record, section, small, table } from "./dom.js";
 import { state, when } from "./format.js";
 import { filter, listView } from "./list.js";
-import { jobStates } from "./rules.js";
+import { jobStates, kindOf } from "./rules.js";
 
 export const jobButtons = (jobs) => [sendNow(jobs), cancelJobs(jobs)];
 export const jobColumns = [
@@ -36,7 +36,7 @@ export const jobList = listView("job", {
 export const jobDetail = {
   title: ([subscription, seq]) => `Event ${seq} for ${subscription}`,
   load: (read, _, ids) => read("job show", ids),
-  tools: (job) => job.kind !== "sse" && jobButtons([job]),
+  tools: (job) => kindOf(job.kind).repairs && jobButtons([job]),
   draw: (job) => [
     section(null, record([
       ["State", [state(job.state), small(job.detail)]],

@@ -1,4 +1,4 @@
-// The names of states and classes, each with its colour.
+// The names of states and classes, each with its colour, and the kinds of subscription.
 // generated from common/rules
 const eventStates = {
   "pending": "busy", "retrying": "warn", "poisoned": "bad", "cancelled": "", "fanned-out": "good",
@@ -13,4 +13,19 @@ const attemptClasses = {
 };
 // end
 
-export { attemptClasses, eventStates, jobStates };
+// generated from common/rules/kinds.def
+const kinds = new Map([
+  ["webhook", { repairs: true, replays: true }],
+  ["index", { repairs: true, replays: false }],
+  ["sse", { repairs: false, replays: false }],
+  ["worker", { repairs: true, replays: true }],
+]);
+// end
+
+/**
+ * What an operator can do with a kind (common/rules/kinds.h). For a kind of a newer release, the database decides.
+ * @param {string} name
+ */
+const kindOf = (name) => kinds.get(name) ?? { repairs: true, replays: true };
+
+export { attemptClasses, eventStates, jobStates, kindOf };

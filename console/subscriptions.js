@@ -5,6 +5,7 @@ import { attemptColumns } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { code, count, duration, number, state, when } from "./format.js";
 import { filter } from "./list.js";
+import { kindOf } from "./rules.js";
 import { addWebhook, changeWebhook, rotateSecret } from "./webhook.js";
 
 const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
@@ -81,13 +82,13 @@ export const subscriptionDetail = {
   async load(read, _, [name]) {
     const it = await read("subscription show", [name]);
     // The stream logs no attempts. The time limit keeps the search short for a quiet subscription.
-    const log = it.kind !== "sse" && await read("attempt list", [], { subscription: name, since: "1d", limit: "10", page: true });
+    const log = kindOf(it.kind).repairs && await read("attempt list", [], { subscription: name, since: "1d", limit: "10", page: true });
     return { it, log, walks: it.kind === "index" && await read("index status", [name]) };
   },
-  tools: ({ it }) => it.kind !== "sse" && [
+  tools: ({ it }) => kindOf(it.kind).repairs && [
     it.poisoned > 0 && requeue("Requeue poisoned", "job", { subscription: it.name }),
     it.kind === "webhook" && [sendTest(it.name), changeWebhook(it), rotateSecret(it.name)],
-    it.kind !== "index" && replay(it.name),
+    kindOf(it.kind).replays && replay(it.name),
     it.state === "active" ? pause(it.name) : resume(it.name),
   ],
   draw: ({ it, log, walks }) => [

@@ -2,23 +2,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const struct {
-    const char *name;
-    int concurrency, most;
-    const char *why_most;
-} lane_table[LANE_COUNT] = {
-    [LANE_WEBHOOK] = {"webhook", 256, 10000, "each is a socket"},
-    [LANE_INDEX] = {"index", 8, 64, "each is a batch"},
-    [LANE_SSE] = {"sse", 1, 1, "appenders of a stream take turns"},
-};
+// The names of the sinks, each after ", ".
+static const char sink_list[] =
+#define SINK(id, name, ...) ", " #name
+#include "common/rules/kinds.def"
+    ;
+static const char *const sink_names = &sink_list[2];
 
 const char *lane_name(enum lane_kind lane) {
-    return lane_table[lane].name;
+    return kind_table[lane].name;
 }
 
 static bool lane_find(const char *text, size_t length, enum lane_kind *ret_lane) {
     for (int lane = 0; lane < LANE_COUNT; lane++) {
-        if (strlen(lane_table[lane].name) == length && strncmp(lane_table[lane].name, text, length) == 0) {
+        if (strlen(kind_table[lane].name) == length && strncmp(kind_table[lane].name, text, length) == 0) {
             *ret_lane = (enum lane_kind)lane;
             return true;
         }
@@ -29,8 +26,8 @@ static bool lane_find(const char *text, size_t length, enum lane_kind *ret_lane)
 static bool read_lane(struct lanes *lanes, const char *word, int length, struct error *error) {
     enum lane_kind lane;
     if (!lane_find(word, (size_t)length, &lane)) {
-        return error_set(error, ERROR_USAGE, "--lanes: %.*s is not a lane; lanes are webhook, index and sse", length,
-                         word);
+        return error_set(error, ERROR_USAGE, "--lanes: %.*s is not a lane; lanes are %s and sse", length, word,
+                         sink_names);
     }
     lanes->wanted[lane] = true;
     return true;
@@ -40,14 +37,14 @@ static bool read_concurrency(struct lanes *lanes, const char *word, int length, 
     enum lane_kind lane;
     const char *equals = memchr(word, '=', (size_t)length);
     if (!equals || !lane_find(word, (size_t)(equals - word), &lane)) {
-        return error_set(error, ERROR_USAGE, "--concurrency: %.*s is not LANE=N; lanes are webhook, index and sse",
-                         length, word);
+        return error_set(error, ERROR_USAGE, "--concurrency: %.*s is not LANE=N; lanes are %s and sse", length, word,
+                         sink_names);
     }
     char *end;
     long value = strtol(equals + 1, &end, 10);
-    if (end != word + length || end == equals + 1 || value < 1 || value > lane_table[lane].most) {
+    if (end != word + length || end == equals + 1 || value < 1 || value > kind_table[lane].most) {
         return error_set(error, ERROR_USAGE, "--concurrency: %.*s: from 1 to %d (%s)", length, word,
-                         lane_table[lane].most, lane_table[lane].why_most);
+                         kind_table[lane].most, kind_table[lane].why_most);
     }
     lanes->concurrency[lane] = (int)value;
     return true;
@@ -72,7 +69,7 @@ bool lanes_read(const struct config_list *names, const struct config_list *concu
                 struct error *ret_error) {
     struct lanes lanes = {0};
     for (int lane = 0; lane < LANE_COUNT; lane++) {
-        lanes.concurrency[lane] = lane_table[lane].concurrency;
+        lanes.concurrency[lane] = kind_table[lane].concurrency;
     }
     if (!each_word(names, &lanes, read_lane, ret_error) ||
         !each_word(concurrency, &lanes, read_concurrency, ret_error)) {
@@ -83,7 +80,7 @@ bool lanes_read(const struct config_list *names, const struct config_list *concu
         any = any || lanes.wanted[lane];
     }
     if (!any) {
-        return error_set(ret_error, ERROR_USAGE, "--lanes: name at least one of webhook, index, sse");
+        return error_set(ret_error, ERROR_USAGE, "--lanes: name at least one of %s, sse", sink_names);
     }
     *ret_lanes = lanes;
     return true;

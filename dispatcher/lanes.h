@@ -2,9 +2,16 @@
 #pragma once
 #include "common/base/config.h"
 #include "common/base/error.h"
+#include "common/rules/kinds.h"
 #include <stdbool.h>
 
-enum lane_kind { LANE_WEBHOOK, LANE_INDEX, LANE_SSE, LANE_COUNT };
+// Also an index into kind_table.
+enum lane_kind {
+#define LANE(id, ...) LANE_##id,
+#include "common/rules/kinds.def"
+    LANE_COUNT,
+    LEASED_LANES = LANE_SSE, // the lanes before it have sinks, and claim jobs under leases
+};
 
 struct lanes {
     bool wanted[LANE_COUNT];

@@ -10,14 +10,14 @@
 #include "common/redis/redis_conn.h"
 #include "dispatcher/config.h"
 #include "dispatcher/housekeeper.h"
-#include "dispatcher/index/sink_index.h"
 #include "dispatcher/lane_runner.h"
+#include "dispatcher/lane_texts.h"
 #include "dispatcher/lanes.h"
 #include "dispatcher/metrics.h"
+#include "dispatcher/sink/sink_discard.h"
+#include "dispatcher/sink/sinks.h"
 #include "dispatcher/store/clock_watch.h"
 #include "dispatcher/stream/stream_append.h"
-#include "dispatcher/webhook/sink_discard.h"
-#include "dispatcher/webhook/sink_webhook.h"
 #include <string.h>
 
 static const struct config_option options[] = {
@@ -40,10 +40,12 @@ static const struct metric metrics[] = {
 #undef METRIC
 };
 
-enum {
-    READY_CHECK_MS = 1000,
-    LEASED_LANES = LANE_SSE, // the lanes before it claim jobs under leases
+static sink_init *const sink_inits[LEASED_LANES] = {
+#define SINK(id, name, ...) [LANE_##id] = sink_##name##_init,
+#include "common/rules/kinds.def"
 };
+
+enum { READY_CHECK_MS = 1000 };
 
 // The database session of one lane.
 struct session {
@@ -111,6 +113,15 @@ static void on_scrape(void *arg) {
 
 // ---- what the lanes report
 
+static void log_started(const struct dispatcher *dispatcher) {
+    struct log_field fields[LANE_COUNT + 3] = {LOG_TEXT("admin", admin_endpoint_address(dispatcher->process.admin))};
+    for (enum lane_kind lane = 0; lane < LANE_COUNT; lane++) {
+        fields[1 + lane] = LOG_BOOL(lane_name(lane), dispatcher->lanes.wanted[lane]);
+    }
+    fields[1 + LANE_COUNT] = LOG_INT("lease_ms", dispatcher->config.lease_ms);
+    log_write(LOG_INFO, "dispatcher_started", fields);
+}
+
 static void on_up(void *arg) {
     struct session *session = arg;
     struct dispatcher *dispatcher = session->dispatcher;
@@ -124,10 +135,7 @@ static void on_up(void *arg) {
     }
     dispatcher->started = true;
     supervisor_notify("READY=1");
-    const bool *wanted = dispatcher->lanes.wanted;
-    log_info("dispatcher_started", LOG_TEXT("admin", admin_endpoint_address(dispatcher->process.admin)),
-             LOG_BOOL("webhook", wanted[LANE_WEBHOOK]), LOG_BOOL("index", wanted[LANE_INDEX]),
-             LOG_BOOL("sse", wanted[LANE_SSE]), LOG_INT("lease_ms", dispatcher->config.lease_ms));
+    log_started(dispatcher);
 }
 
 static void on_down(void *arg, const struct error *error, bool first) {
@@ -195,31 +203,6 @@ static void on_stop(void *arg) {
 
 // ---- the start
 
-static bool open_webhook_sink(struct dispatcher *dispatcher, struct sink *ret_sink, struct error *ret_error) {
-    if (strcmp(dispatcher->config.sink, "discard") == 0) {
-        sink_discard_init(ret_sink, &dispatcher->process.loop);
-        return true;
-    }
-    return sink_webhook_init(ret_sink, &dispatcher->process.loop,
-                             &(struct sink_webhook_options){.egress = &dispatcher->egress,
-                                                            .clock = &dispatcher->clock.clock,
-                                                            .ca_file = dispatcher->config.ca_file,
-                                                            .secret_key = dispatcher->config.secret_key},
-                             ret_error);
-}
-
-static bool open_index_sink(struct dispatcher *dispatcher, struct sink *ret_sink, struct error *ret_error) {
-    const struct config_common *common = &dispatcher->config.common;
-    return sink_index_init(ret_sink, &dispatcher->process.loop,
-                           &(struct sink_index_options){.url = common->database_url,
-                                                        .direct_url = common->direct_database_url,
-                                                        .egress = &dispatcher->egress,
-                                                        .clock = &dispatcher->clock.clock,
-                                                        .ca_file = dispatcher->config.ca_file,
-                                                        .secret_key = dispatcher->config.secret_key},
-                           ret_error);
-}
-
 static bool check_config(struct dispatcher *dispatcher, struct error *ret_error) {
     const struct dispatcher_config *config = &dispatcher->config;
     if (!lanes_read(&config->lanes, &config->concurrency, &dispatcher->lanes, ret_error)) {
@@ -241,22 +224,29 @@ static bool check_config(struct dispatcher *dispatcher, struct error *ret_error)
     return true;
 }
 
-static const struct {
-    int lock_offset;
-    int jobs_each; // for one unit of --concurrency
-    bool (*open_sink)(struct dispatcher *dispatcher, struct sink *ret_sink, struct error *ret_error);
-} leased_table[LEASED_LANES] = {
-    [LANE_WEBHOOK] = {0, 1, open_webhook_sink},
-    [LANE_INDEX] = {128, 200, open_index_sink},
-};
+static bool open_sink(struct dispatcher *dispatcher, enum lane_kind lane, struct sink *ret_sink,
+                      struct error *ret_error) {
+    const struct dispatcher_config *config = &dispatcher->config;
+    if (lane == LANE_WEBHOOK && strcmp(config->sink, "discard") == 0) {
+        sink_discard_init(ret_sink, &dispatcher->process.loop);
+        return true;
+    }
+    struct sink_options offered = {.url = config->common.database_url,
+                                   .direct_url = config->common.direct_database_url,
+                                   .egress = &dispatcher->egress,
+                                   .clock = &dispatcher->clock.clock,
+                                   .ca_file = config->ca_file,
+                                   .secret_key = config->secret_key};
+    return sink_inits[lane](ret_sink, &dispatcher->process.loop, &offered, ret_error);
+}
 
 static bool open_sinks(struct dispatcher *dispatcher, struct error *ret_error) {
-    for (int i = 0; i < LEASED_LANES; i++) {
+    for (enum lane_kind i = 0; i < LEASED_LANES; i++) {
         struct sink sink;
         if (!dispatcher->lanes.wanted[i]) {
             continue;
         }
-        if (!leased_table[i].open_sink(dispatcher, &sink, ret_error)) {
+        if (!open_sink(dispatcher, i, &sink, ret_error)) {
             return false;
         }
         dispatcher->sinks[i] = sink;
@@ -293,23 +283,32 @@ static void start_runner(struct dispatcher *dispatcher, enum lane_kind lane, boo
                                          .direct_url = config->common.direct_database_url,
                                          .once = config->once,
                                          .only_listens = !dispatcher->lanes.wanted[lane],
-                                         .lock_offset = leased_table[lane].lock_offset,
+                                         .lock_offset = kind_table[lane].lock_offset,
                                          .clock = &dispatcher->clock};
     struct lane_options core = {.name = lane_name(lane),
                                 .sink = &dispatcher->sinks[lane],
-                                .concurrency = dispatcher->lanes.concurrency[lane] * leased_table[lane].jobs_each,
+                                .concurrency = dispatcher->lanes.concurrency[lane] * kind_table[lane].jobs_each,
                                 .lease_ms = (unsigned)config->lease_ms,
                                 .throttle_grace_ms = (uint64_t)config->throttle_grace_ms};
     lane_runner_start(&dispatcher->runners[lane], &dispatcher->process.loop, store, core);
+}
+
+// The sse lane may be behind a pooler, so a direct session listens for it. That session exists even without a lane.
+static enum lane_kind stream_listener(const struct lanes *lanes) {
+    for (enum lane_kind lane = 0; lane < LEASED_LANES; lane++) {
+        if (lanes->wanted[lane]) {
+            return lane;
+        }
+    }
+    return LANE_WEBHOOK;
 }
 
 static void start(struct dispatcher *dispatcher) {
     const struct dispatcher_config *config = &dispatcher->config;
     const bool *wanted = dispatcher->lanes.wanted;
     uv_loop_t *loop = &dispatcher->process.loop;
-    // The sse lane may be behind a pooler, so a direct session listens for it. That session exists even without a lane.
-    enum lane_kind listener = wanted[LANE_INDEX] && !wanted[LANE_WEBHOOK] ? LANE_INDEX : LANE_WEBHOOK;
-    for (enum lane_kind lane = LANE_WEBHOOK; lane < LANE_SSE; lane++) {
+    enum lane_kind listener = stream_listener(&dispatcher->lanes);
+    for (enum lane_kind lane = 0; lane < LEASED_LANES; lane++) {
         if (wanted[lane] || lane == listener) {
             start_runner(dispatcher, lane, lane == listener);
         }

@@ -1,3 +1,13 @@
+# Each SINK row of kinds.def names a folder, whose meson.build adds to these lists.
+sink_sources = []
+sink_statements = []
+sink_libraries = []
+foreach line : import('fs').read('../common/rules/kinds.def').split('\n')
+  if line.startswith('SINK(')
+    subdir(line.split(',')[1].strip())
+  endif
+endforeach
+
 dispatcher_sql = custom_target('dispatcher-sql',
   input: files(
     'sql/alert_backlog.sql',
@@ -17,13 +27,6 @@ dispatcher_sql = custom_target('dispatcher-sql',
     'sql/sample_history.sql',
     'sql/survey.sql',
     'sql/unblock_subjects.sql',
-    'index/sql/index_read.sql',
-    'index/sql/index_read_keys.sql',
-    'index/sql/index_walk_open.sql',
-    'index/sql/index_walk_rows.sql',
-    'index/sql/index_walk_save.sql',
-    'index/sql/index_walk_step.sql',
-    'index/sql/index_write.sql',
     'store/sql/held_survey.sql',
     'store/sql/job_claim.sql',
     'store/sql/job_claim_ordered.sql',
@@ -54,7 +57,7 @@ dispatcher_sql = custom_target('dispatcher-sql',
     'stream/sql/stream_list.sql',
     'stream/sql/stream_lock.sql',
     'stream/sql/stream_suspects.sql',
-  ),
+  ) + sink_statements,
   depend_files: files('store/sql/job_claim_found.sql', 'store/sql/job_claim_ready.sql', 'store/sql/job_claim_types.sql',
                       'store/sql/job_finish_health.sql'),
   output: ['sql.c', 'sql.h'], command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
@@ -62,17 +65,6 @@ dispatcher_sql = custom_target('dispatcher-sql',
 dispatcher_library = static_library('dispatcher',
   'housekeeper.c',
   'survey.c',
-  'index/index_batch.c',
-  'index/index_bulk.c',
-  'index/index_engine.c',
-  'index/index_io.c',
-  'index/index_meilisearch.c',
-  'index/index_outcome.c',
-  'index/index_queue.c',
-  'index/index_target.c',
-  'index/index_walk.c',
-  'index/index_write.c',
-  'index/sink_index.c',
   'lane/attempt.c',
   'lane/fair_share.c',
   'lane/health.c',
@@ -88,17 +80,17 @@ dispatcher_library = static_library('dispatcher',
   'lane/waiting.c',
   'lane_runner.c',
   'lanes.c',
+  'sink/outcome.c',
+  'sink/sink_discard.c',
   'store/clock_watch.c',
   'store/event_id.c',
   'store/job_hints.c',
   'store/job_store_pg.c',
   'store/round_pg.c',
   'stream/stream_append.c',
-  'webhook/outcome.c',
-  'webhook/sink_discard.c',
-  'webhook/sink_webhook.c',
-  dispatcher_sql,
-  include_directories: root, c_args: strict, dependencies: common)
-dispatcher_dependency = declare_dependency(link_with: dispatcher_library, sources: dispatcher_sql, dependencies: common)
+  sink_sources, dispatcher_sql,
+  include_directories: root, c_args: strict, dependencies: [common, sink_libraries])
+dispatcher_dependency = declare_dependency(link_with: dispatcher_library, sources: dispatcher_sql,
+  dependencies: [common, sink_libraries])
 dispatcher_program = executable('rowbell-dispatcher', 'main.c', include_directories: root, c_args: strict,
   dependencies: dispatcher_dependency, install: true)

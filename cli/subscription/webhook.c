@@ -272,7 +272,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     struct buffer form = {0};
     bool ok = new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               secret_place_read(cli, cli->arguments[0], &place, ret_error);
-    if (ok && place.is_index && !option_value(cli, "secret-file")) {
+    if (ok && place.secret == KIND_SECRET_AUTHORIZATION && !option_value(cli, "secret-file")) {
         ok = error_set(ret_error, ERROR_USAGE, "%s is an index: give its new authorization with --secret-file",
                        cli->arguments[0]);
     }

@@ -2,10 +2,12 @@
 // an argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
 #include "cli/line/arguments.h"
 #include "common/base/buffer.h"
+#include "common/rules/kinds.h"
 #include "common/rules/settings.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/status_policy.h"
 #include "common/webhook/webhook_header.h"
+#include "dispatcher/lane_texts.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -195,6 +197,15 @@ static void states_javascript(struct buffer *text, const void *rows) {
     add_colours(text, "attemptClasses", attempt_classes);
 }
 
+static void kinds_javascript(struct buffer *text, const void *rows) {
+    buffer_text(text, "const kinds = new Map([\n");
+    for (const struct kind *kind = kind_table; kind->name; kind++) {
+        buffer_format(text, "  [\"%s\", { repairs: %s, replays: %s }],\n", kind->name, kind->repairs ? "true" : "false",
+                      kind->replays ? "true" : "false");
+    }
+    buffer_text(text, "]);\n");
+}
+
 static void types_markdown(struct buffer *text, const void *rows) {
     buffer_text(text, "| type | for webhooks | meaning |\n|---|---|---|\n");
     for (const struct type_row *row = rows; row->type; row++) {
@@ -257,6 +268,7 @@ static const struct part {
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/settings.def and common/webhook", settings_sql, setting_rows},
     {"generated from common/rules/event_types.def", types_sql, event_types},
+    {"generated from common/rules/kinds.def", kinds_javascript, NULL},
     {"generated from common/rules", states_javascript, NULL},
 };
 

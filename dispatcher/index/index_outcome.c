@@ -1,5 +1,5 @@
 #include "dispatcher/index/index_outcome.h"
-#include "dispatcher/webhook/outcome.h"
+#include "dispatcher/sink/outcome.h"
 #include <stdio.h>
 
 static struct attempt_outcome untimed(enum verdict verdict, enum attempt_class class, const char *error) {

@@ -1,8 +1,15 @@
-#include "dispatcher/index/sink_index.h"
+// sink_index: deliveries of index subscriptions. The sends of one loop iteration are collected into batches; a batch
+// re-reads the rows by their address and writes them to the subscription's target.
+//
+// Settings of a subscription (JSON; made by rowbell.add_index):
+//   target       "postgres" (rowbell.search of this database), "opensearch", "elasticsearch" or "meilisearch"
+//   url, index, allow_http   of a search engine; the authorization is in the secrets
+//   columns, language        read by the database
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "dispatcher/index/index_batch.h"
 #include "dispatcher/index/index_walk.h"
+#include "dispatcher/sink/sinks.h"
 #include <stdlib.h>
 
 enum {
@@ -134,7 +141,7 @@ static void index_close(void *arg, void (*on_closed)(void *closed_arg), void *cl
     http_client_close(sink->io.http, on_http_closed, sink);
 }
 
-bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_index_options *options,
+bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_options *options,
                      struct error *ret_error) {
     struct index_sink *sink = memory_alloc(sizeof *sink);
     if (!seal_keys_init(&sink->keys, options->secret_key, ret_error)) {

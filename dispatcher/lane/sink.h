@@ -1,5 +1,5 @@
-// sink: the port behind which a delivery happens (webhook, index). The lane owns jobs, leases and
-// retries; a sink makes one attempt and classifies it. A sink never retries by itself.
+// sink: the port behind which a delivery happens. The lane owns jobs, leases and retries; a sink
+// makes one attempt and classifies it. A sink never retries by itself.
 #pragma once
 #include "common/base/error.h"
 #include "common/rules/states.h"

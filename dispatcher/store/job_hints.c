@@ -69,7 +69,7 @@ static void keep(struct job_hints *hints, const char *name, int shard, int64_t l
 
 // The payload is "lane shard lowest_seq", repeated. An unreadable payload wakes everything.
 void job_hints_take(struct job_hints *hints, const char *payload) {
-    char lane[16];
+    char lane[KIND_NAME_MOST + 1];
     int shard, used;
     int64_t seq;
     bool understood = false;

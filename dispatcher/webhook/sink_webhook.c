@@ -1,8 +1,9 @@
-#include "dispatcher/webhook/sink_webhook.h"
+// sink_webhook: sends a delivery as a signed HTTPS POST (Standard Webhooks 1.0). Each send is one attempt.
 #include "common/base/buffer.h"
 #include "common/base/memory.h"
 #include "common/webhook/webhook_settings.h"
-#include "dispatcher/webhook/outcome.h"
+#include "dispatcher/sink/outcome.h"
+#include "dispatcher/sink/sinks.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -139,7 +140,7 @@ static void webhook_close(void *arg, void (*on_closed)(void *closed_arg), void *
     http_client_close(webhook->client, on_client_closed, webhook);
 }
 
-bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_webhook_options *options,
+bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_options *options,
                        struct error *ret_error) {
     struct webhook *webhook = memory_alloc(sizeof *webhook);
     webhook->allow_http = options->allow_http;

@@ -54,7 +54,7 @@ test_programs += {'dispatcher-integration': {
 test_programs += {'sink_webhook-integration': {
   'sources': files(
     'dispatcher/webhook/test_sink_webhook.c',
-    '../../dispatcher/webhook/outcome.c',
+    '../../dispatcher/sink/outcome.c',
     '../../dispatcher/webhook/sink_webhook.c',
   ),
   'suites': ['webhook'],
@@ -63,7 +63,7 @@ test_programs += {'sink_webhook-integration': {
 test_programs += {'webhook_ssrf-integration': {
   'sources': files(
     'dispatcher/webhook/test_webhook_ssrf.c',
-    '../../dispatcher/webhook/outcome.c',
+    '../../dispatcher/sink/outcome.c',
     '../../dispatcher/webhook/sink_webhook.c',
   ),
   'suites': ['webhook', 'hostile'],

@@ -55,7 +55,7 @@ test_programs += {'dispatcher-unit': {
 test_programs += {'webhook-unit': {
   'sources': files(
     'dispatcher/webhook/main.c',
-    'dispatcher/webhook/test_outcome.c',
+    'dispatcher/sink/test_outcome.c',
     'common/webhook/test_webhook_signature.c',
     'common/webhook/test_status_policy.c',
     'common/webhook/test_webhook_header.c',
@@ -63,7 +63,7 @@ test_programs += {'webhook-unit': {
     'common/base/test_plain_text.c',
     'dispatcher/store/test_event_id.c',
     '../../dispatcher/store/event_id.c',
-    '../../dispatcher/webhook/outcome.c',
+    '../../dispatcher/sink/outcome.c',
   ),
 }}
 

@@ -44,6 +44,29 @@ START_TEST(what_is_wrong_is_named) {
 }
 END_TEST
 
+START_TEST(the_rows_of_kinds_fit_together) {
+    int sinks = 0;
+#define SINK(id, ...) sinks++;
+#include "common/rules/kinds.def"
+    ck_assert_int_eq(sinks, LEASED_LANES);
+    ck_assert_int_eq(LANE_SSE, LANE_COUNT - 1);
+    for (enum lane_kind lane = 0; lane < LANE_COUNT; lane++) {
+        const struct kind *kind = &kind_table[lane];
+        ck_assert_ptr_eq(kind_find(kind->name), kind);
+        ck_assert_uint_le(strlen(kind->name), KIND_NAME_MOST);
+        ck_assert_uint_eq(strspn(kind->name, "abcdefghijklmnopqrstuvwxyz"), strlen(kind->name));
+        ck_assert_msg(kind->concurrency >= 1 && kind->concurrency <= kind->most && kind->why_most, "%s", kind->name);
+    }
+    for (const struct kind *sink = kind_table; sink < kind_table + LEASED_LANES; sink++) {
+        ck_assert_int_ge(sink->jobs_each, 1);
+        ck_assert_int_eq(sink->lock_offset % KIND_LOCK_SPAN, 0);
+        for (const struct kind *other = kind_table; other < sink; other++) {
+            ck_assert_msg(other->lock_offset != sink->lock_offset, "%s has the locks of %s", sink->name, other->name);
+        }
+    }
+}
+END_TEST
+
 static void sum(void *arg, int value) {
     *(int *)arg = *(int *)arg * 10 + value;
 }
@@ -70,5 +93,6 @@ void add_lanes_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lanes", 10);
     tcase_add_test(tcase, words_between_commas_are_read);
     tcase_add_test(tcase, what_is_wrong_is_named);
+    tcase_add_test(tcase, the_rows_of_kinds_fit_together);
     tcase_add_test(tcase, array_literals);
 }

@@ -1,7 +1,7 @@
 // The webhook sink against a real receiver: the bytes that arrive, and what its answers come to.
 #include "common/base/buffer.h"
 #include "common/webhook/seal.h"
-#include "dispatcher/webhook/sink_webhook.h"
+#include "dispatcher/sink/sinks.h"
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
 #include "tests/support/script_server.h"
@@ -36,7 +36,7 @@ static void start(bool allow_http) {
     static const char *loopback[] = {"127.0.0.0/8"};
     ck_assert_int_eq(uv_loop_init(&loop), 0);
     ck_assert(egress_policy_init(&egress, &(struct config_list){loopback, 1}, NULL));
-    struct sink_webhook_options options = {
+    struct sink_options options = {
         .egress = &egress, .clock = &clock_unknown, .allow_http = allow_http, .secret_key = secret_key};
     ck_assert(sink_webhook_init(&sink, &loop, &options, NULL));
     ck_assert_uint_eq(sink.deadline_ms, 20000);
@@ -253,7 +253,7 @@ END_TEST
 START_TEST(a_key_that_is_none_ends_the_start) {
     struct sink none;
     struct error error;
-    struct sink_webhook_options options = {.egress = &egress, .clock = &clock_unknown, .secret_key = "AAECAwQF"};
+    struct sink_options options = {.egress = &egress, .clock = &clock_unknown, .secret_key = "AAECAwQF"};
     ck_assert(!sink_webhook_init(&none, &loop, &options, &error));
     ck_assert_int_eq(error.code, ERROR_USAGE);
     ck_assert_msg(strstr(error.text, "ROWBELL_SECRET_KEY") && !strstr(error.text, "AAEC"), "%s", error.text);

@@ -1,7 +1,7 @@
 // Server-side request forgery: every way to write an address that deliveries may not reach, through the webhook sink,
 // with a real receiver behind it that must hear nothing. Names are answered by a name server of this program's own.
 #include "common/net/resolver.h"
-#include "dispatcher/webhook/sink_webhook.h"
+#include "dispatcher/sink/sinks.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
@@ -30,8 +30,8 @@ static void start(const char *allowed) {
         names = dns_server_start();
     }
     ck_assert(resolver_set_servers(dns_server_address(names), NULL));
-    ck_assert(sink_webhook_init(&sink, &loop,
-                                &(struct sink_webhook_options){.egress = &egress, .clock = &clock_unknown}, NULL));
+    ck_assert(
+        sink_webhook_init(&sink, &loop, &(struct sink_options){.egress = &egress, .clock = &clock_unknown}, NULL));
     subscription = (struct subscription){
         .id = 7, .name = "hook", .kind = "webhook", .settings = settings, .secrets = secrets, .secret_count = 1};
 }

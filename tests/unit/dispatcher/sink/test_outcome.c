@@ -1,4 +1,4 @@
-#include "dispatcher/webhook/outcome.h"
+#include "dispatcher/sink/outcome.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/dispatcher/webhook/tests.h"
 #include <check.h>

@@ -1,4 +1,4 @@
-#include "dispatcher/webhook/outcome.h"
+#include "dispatcher/sink/outcome.h"
 #include <assert.h>
 #include <string.h>
 #include <strings.h>

@@ -1,4 +1,4 @@
-#include "dispatcher/webhook/sink_discard.h"
+#include "dispatcher/sink/sink_discard.h"
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include <stdlib.h>
