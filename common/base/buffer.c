@@ -156,15 +156,6 @@ void buffer_json_string(struct buffer *buffer, const char *text, size_t length) 
     buffer_char(buffer, '"');
 }
 
-void buffer_consume(struct buffer *buffer, size_t length) {
-    assert(length <= buffer->length);
-    if (length == 0) {
-        return;
-    }
-    buffer->length -= length;
-    memmove(buffer->bytes, buffer->bytes + length, buffer->length + 1);
-}
-
 void buffer_clear(struct buffer *buffer) {
     buffer->length = 0;
     if (buffer->bytes) {

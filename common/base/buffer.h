@@ -18,8 +18,7 @@ void buffer_int(struct buffer *buffer, int64_t value); // decimal
 void buffer_format(struct buffer *buffer, const char *format, ...) __attribute__((format(printf, 2, 3)));
 // A JSON string with its quotes; bytes that are not valid UTF-8 become U+FFFD. RFC 8259, section 7.
 void buffer_json_string(struct buffer *buffer, const char *text, size_t length);
-void buffer_consume(struct buffer *buffer, size_t length); // drops the first bytes
-void buffer_clear(struct buffer *buffer);                  // keeps the memory
-void buffer_free(struct buffer *buffer);                   // frees the memory; the buffer can be reused
-const char *buffer_cstr(const struct buffer *buffer);      // view, "" when empty
-bool utf8_is_valid(const char *text, size_t length);       // RFC 3629: no surrogates, nothing overlong
+void buffer_clear(struct buffer *buffer);             // keeps the memory
+void buffer_free(struct buffer *buffer);              // frees the memory; the buffer can be reused
+const char *buffer_cstr(const struct buffer *buffer); // view, "" when empty
+bool utf8_is_valid(const char *text, size_t length);  // RFC 3629: no surrogates, nothing overlong

@@ -5,22 +5,12 @@
 #include <stdio.h>
 #include <string.h>
 
-struct code {
-    const char *name;
-    int exit_status;
-};
-
-static const struct code codes[] = {
-    [ERROR_NONE] = {"NONE", 0},
-#define ERROR_CODE(code, exit_status) [ERROR_##code] = {#code, exit_status},
+static const int exit_statuses[] = {
+    [ERROR_NONE] = 0,
+#define ERROR_CODE(code, exit_status) [ERROR_##code] = (exit_status),
 #include "common/base/errors.def"
 #undef ERROR_CODE
 };
-
-static const struct code *find(enum error_code code) {
-    assert((size_t)code < sizeof codes / sizeof codes[0]);
-    return &codes[code];
-}
 
 // Makes the text one line. Messages from libpq and servers may contain any control character.
 static void flatten(char *text) {
@@ -82,10 +72,7 @@ bool error_wrap(struct error *error, const char *format, ...) {
     return false;
 }
 
-const char *error_code_name(enum error_code code) {
-    return find(code)->name;
-}
-
 int error_exit_status(const struct error *error) {
-    return find(error->code)->exit_status;
+    assert((size_t)error->code < sizeof exit_statuses / sizeof *exit_statuses);
+    return exit_statuses[error->code];
 }

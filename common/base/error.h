@@ -27,5 +27,4 @@ bool error_set(struct error *ret_error, enum error_code code, const char *format
 // Puts "context: " before the text. Always returns false.
 bool error_wrap(struct error *error, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-const char *error_code_name(enum error_code code); // "CONNECT"; static
-int error_exit_status(const struct error *error);  // 1 failed, 2 usage, 3 unreachable, 4 schema, 5 problems
+int error_exit_status(const struct error *error); // 1 failed, 2 usage, 3 unreachable, 4 schema, 5 problems

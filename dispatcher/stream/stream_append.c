@@ -1,4 +1,4 @@
-// The happy path: NOTIFY or the poll wakes a stream. One transaction takes the stream's lock and appends up to 500
+// The happy path: NOTIFY or the poll wakes the appender. One transaction takes the stream's lock and appends up to 500
 // entries, which are then published. After a large append (a burst), the next one follows at once.
 //
 //   IDLE --woken--> APPENDING --burst--> APPENDING ... --few--> IDLE
@@ -51,9 +51,19 @@ struct seq_list {
     size_t count, capacity;
 };
 
-struct stream {
-    struct stream *next;
-    struct stream_append *appender;
+struct stream_append {
+    struct stream_append_options options;
+    struct db_conn *conn;
+    struct redis_conn *redis;
+    bool up, stopping, stopped, listing, listed_once;
+    uint64_t list_at_ms, progress_ms, stop_ms;
+    struct buffer message;
+    struct stream_keys keys; // the signing key, if there is one
+    void (*on_stopped)(void *arg);
+    void *stopped_arg;
+    struct closing *closing;
+    uv_timer_t timer;
+    // The stream.
     int id;
     char channel[STREAM_CHANNEL_SIZE]; // on Redis
     enum state state;
@@ -76,22 +86,7 @@ struct stream {
     uint64_t sent_ms;
 };
 
-struct stream_append {
-    struct stream_append_options options;
-    struct db_conn *conn;
-    struct redis_conn *redis;
-    struct stream *streams;
-    bool up, stopping, stopped, listing, listed_once;
-    uint64_t list_at_ms, progress_ms, stop_ms;
-    struct buffer message;
-    struct stream_keys keys; // the signing key, if there is one
-    void (*on_stopped)(void *arg);
-    void *stopped_arg;
-    struct closing *closing;
-    uv_timer_t timer;
-};
-
-static void stream_advance(struct stream *stream);
+static void stream_advance(struct stream_append *appender);
 static void on_timer(uv_timer_t *timer);
 
 // ---- Lists of seqs
@@ -123,8 +118,7 @@ static const char *seq_array(const struct seq_list *list, struct buffer *array) 
 
 // ---- Publishing
 
-static void publish(struct stream *stream, const PGresult *result, int from, int to) {
-    struct stream_append *appender = stream->appender;
+static void publish(struct stream_append *appender, const PGresult *result, int from, int to) {
     int64_t first = db_int64(result, from, 0);
     int64_t prev = db_int64(result, from, 1);
     stream_message_begin(&appender->message, prev, first, to - from);
@@ -136,23 +130,23 @@ static void publish(struct stream *stream, const PGresult *result, int from, int
         stream_message_entry(&appender->message, &entry);
     }
     // If this message is lost, the gateways see a gap and read the log.
-    if (stream_message_sign(&appender->message, &appender->keys.keys[0], stream->channel)) {
-        redis_conn_publish(appender->redis, stream->channel, appender->message.bytes, appender->message.length);
+    if (stream_message_sign(&appender->message, &appender->keys.keys[0], appender->channel)) {
+        redis_conn_publish(appender->redis, appender->channel, appender->message.bytes, appender->message.length);
     }
 }
 
-static void appended(struct stream *stream, const PGresult *result) {
+static void appended(struct stream_append *appender, const PGresult *result) {
     int rows = PQntuples(result);
-    stream->appender->progress_ms = clock_ms();
+    appender->progress_ms = clock_ms();
     if (rows == 0) {
         return;
     }
     metric_add(METRIC_ATTEMPTS, lane, "delivered", rows);
     metric_set(METRIC_STREAM_POSITION, NULL, NULL, db_double(result, rows - 1, 0));
-    bool publishes = stream->appender->redis && stream->appender->keys.count > 0;
+    bool publishes = appender->redis && appender->keys.count > 0;
     for (int from = 0; publishes && from < rows; from += STREAM_MESSAGE_MAX_ENTRIES) {
         int to = rows - from > STREAM_MESSAGE_MAX_ENTRIES ? from + STREAM_MESSAGE_MAX_ENTRIES : rows;
-        publish(stream, result, from, to);
+        publish(appender, result, from, to);
     }
 }
 
@@ -163,297 +157,261 @@ static bool is_data_fault(const struct error *error) {
 }
 
 // A failed batch has left its jobs. Nothing says where they begin.
-static void start_again(struct stream *stream) {
-    stream->woken = true;
-    stream->lowest = 0;
-    stream->full_at_ms = stream->measure_at_ms = 0;
+static void start_again(struct stream_append *appender) {
+    appender->woken = true;
+    appender->lowest = 0;
+    appender->full_at_ms = appender->measure_at_ms = 0;
 }
 
-static void system_fault(struct stream *stream, const struct error *error) {
-    stream->state = STATE_IDLE;
-    start_again(stream);
+static void system_fault(struct stream_append *appender, const struct error *error) {
+    appender->state = STATE_IDLE;
+    start_again(appender);
     uint64_t wait_ms =
-        db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&stream->system_backoff, random_unit());
-    stream->retry_at_ms = clock_ms() + wait_ms;
-    if (stream->appender->up && error->code != ERROR_CANCELLED) {
-        log_warn("append_failed", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text),
+        db_error_is_transient_conflict(error) ? 0 : backoff_next_ms(&appender->system_backoff, random_unit());
+    appender->retry_at_ms = clock_ms() + wait_ms;
+    if (appender->up && error->code != ERROR_CANCELLED) {
+        log_warn("append_failed", LOG_INT("stream", appender->id), LOG_TEXT("error", error->text),
                  LOG_INT("retry_ms", wait_ms));
     }
 }
 
-static const char *notify_channel(const struct stream *stream) {
-    if (!stream->appender->redis) {
+static const char *notify_channel(const struct stream_append *appender) {
+    if (!appender->redis) {
         return STREAM_NOTIFY_ALL;
     }
-    return stream->notify_requested ? STREAM_NOTIFY_NO_REDIS : NULL;
+    return appender->notify_requested ? STREAM_NOTIFY_NO_REDIS : NULL;
 }
 
 // The results are those of the lock and the append. A measured append has a walk before and after it.
-static void send_append(struct stream *stream, struct sweep_range range, bool measured, const struct seq_list *except,
-                        db_done *done) {
-    struct stream_append *appender = stream->appender;
+static void send_append(struct stream_append *appender, struct sweep_range range, bool measured,
+                        const struct seq_list *except, db_done *done) {
     struct buffer seqs = {0};
     struct db_batch *batch = db_batch_begin(appender->conn);
-    db_batch_add(batch, &sql_stream_lock, DB_VALUES(DB_INT(stream->id)));
+    db_batch_add(batch, &sql_stream_lock, DB_VALUES(DB_INT(appender->id)));
     if (measured) {
         db_batch_add(batch, &sql_job_walk, 0, NULL);
     }
     db_batch_add(batch, &sql_stream_append,
-                 DB_VALUES(DB_INT(stream->id), DB_INT(range.lowest), DB_INT(range.highest), seq_array(except, &seqs),
-                           notify_channel(stream)));
+                 DB_VALUES(DB_INT(appender->id), DB_INT(range.lowest), DB_INT(range.highest), seq_array(except, &seqs),
+                           notify_channel(appender)));
     if (measured) {
         db_batch_add(batch, &sql_job_walk, 0, NULL);
     }
-    db_batch_send(batch, DEADLINE_MS, done, stream);
+    db_batch_send(batch, DEADLINE_MS, done, appender);
     buffer_free(&seqs);
 }
 
-static void try_next(struct stream *stream);
+static void try_next(struct stream_append *appender);
 
 static void suspects_listed(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct stream *stream = arg;
+    struct stream_append *appender = arg;
     if (error) {
-        system_fault(stream, error);
-        stream_advance(stream);
+        system_fault(appender, error);
+        stream_advance(appender);
         return;
     }
-    stream->suspects.count = stream->suspect_at = 0;
+    appender->suspects.count = appender->suspect_at = 0;
     for (int i = 0; i < PQntuples(reply->results[0]); i++) {
-        seq_add(&stream->suspects, db_int64(reply->results[0], i, 0));
+        seq_add(&appender->suspects, db_int64(reply->results[0], i, 0));
     }
-    try_next(stream);
+    try_next(appender);
 }
 
-static void list_suspects(struct stream *stream) {
-    stream->state = STATE_LISTING;
+static void list_suspects(struct stream_append *appender) {
+    appender->state = STATE_LISTING;
     struct buffer seqs = {0};
-    db_query(stream->appender->conn, &sql_stream_suspects,
-             DB_VALUES(DB_INT(stream->id), seq_array(&stream->faulty, &seqs), DB_INT(stream->range.lowest),
-                       DB_INT(stream->range.highest)),
-             DEADLINE_MS, suspects_listed, stream);
+    db_query(appender->conn, &sql_stream_suspects,
+             DB_VALUES(DB_INT(appender->id), seq_array(&appender->faulty, &seqs), DB_INT(appender->range.lowest),
+                       DB_INT(appender->range.highest)),
+             DEADLINE_MS, suspects_listed, appender);
     buffer_free(&seqs);
 }
 
-static void plan_next_batch(struct stream *stream, const struct db_reply *reply, const PGresult *result) {
-    struct sweep *sweep = &stream->sweep;
+static void plan_next_batch(struct stream_append *appender, const struct db_reply *reply, const PGresult *result) {
+    struct sweep *sweep = &appender->sweep;
     uint64_t now = clock_ms();
     // With --once there may be no NOTIFY, so continue until an append from the base is empty.
-    bool once = stream->appender->options.on_drained != NULL;
+    bool once = appender->options.on_drained != NULL;
     bool burst = PQntuples(result) >= (once ? 1 : BURST_ENTRIES);
     int64_t stopped_at = burst ? db_int64(result, PQntuples(result) - 1, 6) : INT64_MAX;
-    if (stream->measured) {
+    if (appender->measured) {
         struct sweep_walk walk = db_walk(reply->results[1], reply->results[3]);
         sweep_end(sweep, &walk, stopped_at, now);
     }
-    stream->woken = stream->woken || burst || sweep->stepping || sweep_due_ms(sweep) == 0;
+    appender->woken = appender->woken || burst || sweep->stepping || sweep_due_ms(sweep) == 0;
     if (sweep->stepping) {
         return;
     }
-    stream->lowest = MIN(stream->lowest, stopped_at);
-    if (stream->measured) {
-        stream->measure_at_ms = now + MEASURE_MS;
+    appender->lowest = MIN(appender->lowest, stopped_at);
+    if (appender->measured) {
+        appender->measure_at_ms = now + MEASURE_MS;
     }
-    if (!once && stream->sent_ms >= stream->full_at_ms) {
-        stream->full_at_ms = now + MIN((now - stream->sent_ms) * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
+    if (!once && appender->sent_ms >= appender->full_at_ms) {
+        appender->full_at_ms = now + MIN((now - appender->sent_ms) * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
     }
 }
 
 static void batch_done(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct stream *stream = arg;
-    stream->state = STATE_IDLE;
-    if (error && stream->measured && db_error_is_timeout(error)) {
-        sweep_timed_out(&stream->sweep);
+    struct stream_append *appender = arg;
+    appender->state = STATE_IDLE;
+    if (error && appender->measured && db_error_is_timeout(error)) {
+        sweep_timed_out(&appender->sweep);
     }
     if (!error) {
-        const PGresult *entries = reply->results[1 + stream->measured];
-        backoff_reset(&stream->system_backoff);
-        appended(stream, entries);
-        plan_next_batch(stream, reply, entries);
-    } else if (is_data_fault(error) && !stream->appender->stopping) {
-        log_warn("append_isolating", LOG_INT("stream", stream->id), LOG_TEXT("error", error->text));
-        list_suspects(stream);
+        const PGresult *entries = reply->results[1 + appender->measured];
+        backoff_reset(&appender->system_backoff);
+        appended(appender, entries);
+        plan_next_batch(appender, reply, entries);
+    } else if (is_data_fault(error) && !appender->stopping) {
+        log_warn("append_isolating", LOG_INT("stream", appender->id), LOG_TEXT("error", error->text));
+        list_suspects(appender);
         return;
     } else {
-        system_fault(stream, error);
+        system_fault(appender, error);
     }
-    stream_advance(stream);
+    stream_advance(appender);
 }
 
-static void send_batch(struct stream *stream, uint64_t now) {
-    struct sweep *sweep = &stream->sweep;
-    int64_t lowest = sweep_clamp(sweep, stream->lowest);
-    bool full = now >= stream->full_at_ms, stepping = sweep_begin(sweep, now);
-    stream->range = stepping ? sweep->step : (struct sweep_range){full ? sweep->base : lowest, INT64_MAX};
-    stream->measured = stepping || (full && now >= stream->measure_at_ms);
-    stream->lowest = stepping ? lowest : INT64_MAX;
-    stream->woken = false;
-    stream->state = STATE_APPENDING;
-    stream->sent_ms = now;
-    send_append(stream, stream->range, stream->measured, &stream->faulty, batch_done);
+static void send_batch(struct stream_append *appender, uint64_t now) {
+    struct sweep *sweep = &appender->sweep;
+    int64_t lowest = sweep_clamp(sweep, appender->lowest);
+    bool full = now >= appender->full_at_ms, stepping = sweep_begin(sweep, now);
+    appender->range = stepping ? sweep->step : (struct sweep_range){full ? sweep->base : lowest, INT64_MAX};
+    appender->measured = stepping || (full && now >= appender->measure_at_ms);
+    appender->lowest = stepping ? lowest : INT64_MAX;
+    appender->woken = false;
+    appender->state = STATE_APPENDING;
+    appender->sent_ms = now;
+    send_append(appender, appender->range, appender->measured, &appender->faulty, batch_done);
 }
 
 // ---- One by one
 
 static void fault_counted(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct stream *stream = arg;
-    int64_t seq = stream->suspects.seqs[stream->suspect_at];
+    struct stream_append *appender = arg;
+    int64_t seq = appender->suspects.seqs[appender->suspect_at];
     const PGresult *fault = reply ? reply->results[1] : NULL;
     bool found = fault && PQntuples(fault) == 1;
-    seq_remove(&stream->faulty, seq);
+    seq_remove(&appender->faulty, seq);
     if (error || (found && !db_bool(fault, 0, 1))) {
-        seq_add(&stream->faulty, seq);
+        seq_add(&appender->faulty, seq);
     } else if (found) {
         metric_add(METRIC_JOBS_POISONED, lane, "rejected", 1);
         log_error("job_poisoned", LOG_TEXT("lane", lane), LOG_TEXT("subscription_id", PQgetvalue(fault, 0, 2)),
                   LOG_INT("seq", seq), LOG_TEXT("attempt", PQgetvalue(fault, 0, 0)), LOG_TEXT("class", "rejected"));
     }
-    stream->suspect_at++;
-    try_next(stream);
+    appender->suspect_at++;
+    try_next(appender);
 }
 
 static void one_done(void *arg, const struct db_reply *reply, const struct error *error) {
-    struct stream *stream = arg;
-    int64_t seq = stream->suspects.seqs[stream->suspect_at];
+    struct stream_append *appender = arg;
+    int64_t seq = appender->suspects.seqs[appender->suspect_at];
     if (!error) {
-        appended(stream, reply->results[1]);
-        seq_remove(&stream->faulty, seq);
+        appended(appender, reply->results[1]);
+        seq_remove(&appender->faulty, seq);
     } else if (is_data_fault(error)) {
-        log_warn("append_refused", LOG_INT("stream", stream->id), LOG_INT("seq", seq), LOG_TEXT("error", error->text));
-        const char *values[] = {DB_INT(stream->id), DB_INT(seq)};
-        struct db_batch *batch = db_batch_begin(stream->appender->conn);
+        log_warn("append_refused", LOG_INT("stream", appender->id), LOG_INT("seq", seq),
+                 LOG_TEXT("error", error->text));
+        const char *values[] = {DB_INT(appender->id), DB_INT(seq)};
+        struct db_batch *batch = db_batch_begin(appender->conn);
         db_batch_add(batch, &sql_stream_lock, 1, values); // it may append an entry
         db_batch_add(batch, &sql_stream_fault, 2, values);
-        db_batch_send(batch, DEADLINE_MS, fault_counted, stream);
+        db_batch_send(batch, DEADLINE_MS, fault_counted, appender);
         return;
     } else {
-        system_fault(stream, error);
-        stream_advance(stream);
+        system_fault(appender, error);
+        stream_advance(appender);
         return;
     }
-    stream->suspect_at++;
-    try_next(stream);
+    appender->suspect_at++;
+    try_next(appender);
 }
 
-static void try_next(struct stream *stream) {
-    if (stream->suspect_at < stream->suspects.count && !stream->appender->stopping) {
-        int64_t seq = stream->suspects.seqs[stream->suspect_at];
-        stream->state = STATE_TRYING;
-        send_append(stream, (struct sweep_range){seq, seq}, false, NULL, one_done);
+static void try_next(struct stream_append *appender) {
+    if (appender->suspect_at < appender->suspects.count && !appender->stopping) {
+        int64_t seq = appender->suspects.seqs[appender->suspect_at];
+        appender->state = STATE_TRYING;
+        send_append(appender, (struct sweep_range){seq, seq}, false, NULL, one_done);
         return;
     }
-    if (stream->faulty.count > 0) {
-        stream->faulty_at_ms = clock_ms() + backoff_next_ms(&stream->data_backoff, random_unit());
+    if (appender->faulty.count > 0) {
+        appender->faulty_at_ms = clock_ms() + backoff_next_ms(&appender->data_backoff, random_unit());
     } else {
-        backoff_reset(&stream->data_backoff);
+        backoff_reset(&appender->data_backoff);
     }
-    stream->state = STATE_IDLE;
-    start_again(stream);
-    stream_advance(stream);
+    appender->state = STATE_IDLE;
+    start_again(appender);
+    stream_advance(appender);
 }
 
-static void retry_faulty(struct stream *stream) {
-    stream->suspects.count = stream->suspect_at = 0;
-    for (size_t i = 0; i < stream->faulty.count; i++) {
-        seq_add(&stream->suspects, stream->faulty.seqs[i]);
+static void retry_faulty(struct stream_append *appender) {
+    appender->suspects.count = appender->suspect_at = 0;
+    for (size_t i = 0; i < appender->faulty.count; i++) {
+        seq_add(&appender->suspects, appender->faulty.seqs[i]);
     }
-    try_next(stream);
+    try_next(appender);
 }
 
 // ---- What to do next
 
 static bool is_drained(const struct stream_append *appender) {
-    for (const struct stream *stream = appender->streams; stream; stream = stream->next) {
-        if (stream->state != STATE_IDLE || stream->woken || stream->faulty.count > 0) {
-            return false;
-        }
-    }
-    return appender->up && appender->listed_once;
+    return appender->up && appender->listed_once && appender->state == STATE_IDLE && !appender->woken &&
+           appender->faulty.count == 0;
 }
 
 static void stop_check(struct stream_append *appender) {
     if (!appender->stopping || appender->stopped) {
         return;
     }
-    bool in_flight = false;
-    for (const struct stream *stream = appender->streams; stream; stream = stream->next) {
-        in_flight = in_flight || stream->state != STATE_IDLE;
-    }
-    if (in_flight && clock_ms() < appender->stop_ms + STOP_MS) {
+    if (appender->state != STATE_IDLE && clock_ms() < appender->stop_ms + STOP_MS) {
         return;
     }
     appender->stopped = true;
     appender->on_stopped(appender->stopped_arg);
 }
 
-static void stream_advance(struct stream *stream) {
-    struct stream_append *appender = stream->appender;
+static void stream_advance(struct stream_append *appender) {
     uint64_t now = clock_ms();
     if (appender->stopping) {
         // The timer calls on_stopped, which may close objects that our caller still uses.
         uv_timer_start(&appender->timer, on_timer, 0, 0);
         return;
     }
-    if (!appender->up || stream->state != STATE_IDLE || now < stream->retry_at_ms) {
+    if (!appender->up || appender->state != STATE_IDLE || now < appender->retry_at_ms) {
         return;
     }
-    if (stream->faulty.count > 0 && now >= stream->faulty_at_ms) {
-        retry_faulty(stream);
-    } else if (stream->woken && stream->listed) {
-        send_batch(stream, now);
+    if (appender->faulty.count > 0 && now >= appender->faulty_at_ms) {
+        retry_faulty(appender);
+    } else if (appender->woken && appender->listed) {
+        send_batch(appender, now);
     } else if (appender->options.on_drained && is_drained(appender)) {
         appender->options.on_drained(appender->options.arg);
     }
 }
 
-// ---- Streams
+// ---- The stream's row
 
-static struct stream *stream_find(struct stream_append *appender, int id) {
-    for (struct stream *stream = appender->streams; stream; stream = stream->next) {
-        if (stream->id == id) {
-            return stream;
-        }
-    }
-    struct stream *stream = memory_alloc(sizeof *stream);
-    *stream = (struct stream){.next = appender->streams,
-                              .appender = appender,
-                              .id = id,
-                              .woken = true,
-                              .system_backoff = {.first_ms = 200, .most_ms = 5000},
-                              .data_backoff = {.first_ms = 2000, .most_ms = 60000}};
-    appender->streams = stream;
-    return stream;
-}
-
-static void streams_listed(void *arg, const struct db_reply *reply, const struct error *error) {
+static void stream_listed(void *arg, const struct db_reply *reply, const struct error *error) {
     struct stream_append *appender = arg;
     appender->listing = false;
     if (error) {
         return;
     }
+    const PGresult *row = reply->results[0];
+    bool active = PQntuples(row) > 0;
     appender->listed_once = true;
     appender->progress_ms = clock_ms();
-    for (struct stream *stream = appender->streams; stream; stream = stream->next) {
-        stream->listed = false;
-    }
+    appender->woken = active && (appender->woken || !appender->listed);
+    appender->listed = active;
     stream_keys_clear(&appender->keys);
-    for (int i = 0; i < PQntuples(reply->results[0]); i++) {
-        if (i == 0) {
-            stream_keys_add(&appender->keys, PQgetvalue(reply->results[0], i, 2), PQgetvalue(reply->results[0], i, 3));
-        }
-        struct stream *stream = stream_find(appender, db_int(reply->results[0], i, 0));
-        stream_channel(stream->channel, sizeof stream->channel, PQgetvalue(reply->results[0], i, 1), stream->id);
-        stream->listed = true;
-        stream->notify_requested = db_bool(reply->results[0], i, 4);
+    if (active) {
+        appender->id = db_int(row, 0, 0);
+        stream_channel(appender->channel, sizeof appender->channel, PQgetvalue(row, 0, 1), appender->id);
+        stream_keys_add(&appender->keys, PQgetvalue(row, 0, 2), PQgetvalue(row, 0, 3));
+        appender->notify_requested = db_bool(row, 0, 4);
     }
-    for (struct stream *stream = appender->streams; stream; stream = stream->next) {
-        if (!stream->listed) {
-            stream->woken = false; // paused or gone
-        }
-        stream_advance(stream);
-    }
-    if (!appender->streams && appender->options.on_drained && !appender->stopping) {
-        appender->options.on_drained(appender->options.arg);
-    }
+    stream_advance(appender);
 }
 
 static void on_timer(uv_timer_t *timer) {
@@ -464,7 +422,7 @@ static void on_timer(uv_timer_t *timer) {
         if (!appender->listing && now >= appender->list_at_ms) {
             appender->list_at_ms = now + LIST_MS;
             appender->listing = true;
-            db_query(appender->conn, &sql_stream_list, 0, NULL, DEADLINE_MS, streams_listed, appender);
+            db_query(appender->conn, &sql_stream_list, 0, NULL, DEADLINE_MS, stream_listed, appender);
         }
         stream_append_wake(appender, INT64_MAX);
     }
@@ -472,11 +430,9 @@ static void on_timer(uv_timer_t *timer) {
 }
 
 void stream_append_wake(struct stream_append *appender, int64_t lowest) {
-    for (struct stream *stream = appender->streams; stream; stream = stream->next) {
-        stream->woken = stream->woken || stream->listed;
-        stream->lowest = MIN(stream->lowest, lowest);
-        stream_advance(stream);
-    }
+    appender->woken = appender->woken || appender->listed;
+    appender->lowest = MIN(appender->lowest, lowest);
+    stream_advance(appender);
 }
 
 const char *stream_append_unready(const struct stream_append *appender) {
@@ -493,9 +449,7 @@ static void conn_up(void *arg, struct db_conn *conn) {
     appender->conn = conn;
     appender->up = true;
     appender->list_at_ms = 0;
-    for (struct stream *stream = appender->streams; stream; stream = stream->next) {
-        stream->retry_at_ms = 0;
-    }
+    appender->retry_at_ms = 0;
     uv_timer_start(&appender->timer, on_timer, 0, 0);
     appender->options.on_up(appender->options.arg);
 }
@@ -518,6 +472,8 @@ static void redis_down(void *arg, const struct error *error) {
 struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_append_options *options) {
     struct stream_append *appender = memory_alloc(sizeof *appender);
     appender->options = *options;
+    appender->system_backoff = (struct backoff){.first_ms = 200, .most_ms = 5000};
+    appender->data_backoff = (struct backoff){.first_ms = 2000, .most_ms = 60000};
     appender->progress_ms = clock_ms();
     uv_timer_init(loop, &appender->timer);
     appender->timer.data = appender;
@@ -551,13 +507,8 @@ void stream_append_stop(struct stream_append *appender, void (*on_stopped)(void 
 
 static void appender_free(void *arg) {
     struct stream_append *appender = arg;
-    while (appender->streams) {
-        struct stream *stream = appender->streams;
-        appender->streams = stream->next;
-        free(stream->suspects.seqs);
-        free(stream->faulty.seqs);
-        free(stream);
-    }
+    free(appender->suspects.seqs);
+    free(appender->faulty.seqs);
     buffer_free(&appender->message);
     stream_keys_clear(&appender->keys);
     free(appender);

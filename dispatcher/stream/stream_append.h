@@ -1,5 +1,5 @@
-// stream_append: the SSE lane. Moves jobs of the streams' subscriptions into rowbell.stream_log, where they get their
-// positions, and notifies the gateways. Any dispatcher appends to any stream: an advisory lock makes
+// stream_append: the SSE lane. Moves jobs of the stream's subscription into rowbell.stream_log, where they get their
+// positions, and notifies the gateways. Any dispatcher can append: an advisory lock makes
 // appenders take turns, so there are no shards, leases or acks; deleting the job and inserting the entry is one
 // transaction (G3, G5). It has a connection of its own, so that it never waits behind webhook claims.
 #pragma once

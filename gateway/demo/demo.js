@@ -46,8 +46,7 @@ function showReset(reason) {
   element("reset-banner").hidden = false;
 }
 
-const parameters = new URLSearchParams(location.search);
-const ticket = parameters.get("ticket");
+const ticket = new URLSearchParams(location.search).get("ticket");
 
 connect("/events" + (ticket ? `?ticket=${encodeURIComponent(ticket)}` : ""), {
   onState: showState,
@@ -56,6 +55,4 @@ connect("/events" + (ticket ? `?ticket=${encodeURIComponent(ticket)}` : ""), {
   onPosition: (position) => {
     if (position) element("last-id").textContent = position;
   },
-  // A hint for tests: how long silence is believed. The default is a minute.
-  silenceMs: Number(parameters.get("silence_ms")) || undefined,
 });

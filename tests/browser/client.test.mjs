@@ -37,12 +37,18 @@ async function until(what, check, ms = 60_000) {
     }
 }
 
+// The demo's script, but it gives up a silent connection after seconds instead of a minute.
+const impatientDemo = readFileSync(new URL('../../gateway/demo/demo.js', import.meta.url), 'utf8')
+    .replace('onState:', 'silenceMs: 4000, onState:');
+assert.match(impatientDemo, /silenceMs/);
+
 // A tab on the demo page that is connected.
-async function tabOpen(context, { port = proxy.port, silence = 4000 } = {}) {
+async function tabOpen(context, { port = proxy.port } = {}) {
     const page = await context.newPage();
     page.problems = [];
     page.on('pageerror', (error) => page.problems.push(String(error)));
-    await page.goto(`http://127.0.0.1:${port}/?silence_ms=${silence}`);
+    await page.route('**/demo.js', (route) => route.fulfill({ contentType: 'text/javascript', body: impatientDemo }));
+    await page.goto(`http://127.0.0.1:${port}/`);
     await page.waitForFunction(() => /^\d+$/.test(document.getElementById('last-id').textContent));
     return page;
 }

@@ -76,7 +76,8 @@ void story_receive(struct story *story, const char *bytes, size_t length) {
     for (char *end; story->partial.length > 0 && (end = strstr(story->partial.bytes, "\n\n"));) {
         *end = '\0';
         check_frame(story, story->partial.bytes);
-        buffer_consume(&story->partial, (size_t)(end + 2 - story->partial.bytes));
+        story->partial.length -= (size_t)(end + 2 - story->partial.bytes);
+        memmove(story->partial.bytes, end + 2, story->partial.length + 1);
     }
 }
 

@@ -12,7 +12,7 @@ static void assert_first_down(const char *url, enum error_code code, const char 
     ck_assert_int_eq(probe.downs, 0); // never from inside
     turn_until(&probe.downs, 1, HANG_MS, url);
     ck_assert(probe.first);
-    ck_assert_msg(probe.down.code == code && strstr(probe.down.text, text), "%s: %s", error_code_name(probe.down.code),
+    ck_assert_msg(probe.down.code == code && strstr(probe.down.text, text), "code %d: %s", (int)probe.down.code,
                   probe.down.text);
     ck_assert_msg(!strstr(probe.down.text, "hunter2"), "%s", probe.down.text);
     ck_assert_int_eq(probe.ups, 0);

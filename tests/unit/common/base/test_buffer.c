@@ -2,7 +2,6 @@
 #include "common/base/buffer.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
-#include <signal.h>
 #include <string.h>
 
 START_TEST(buffer_is_always_a_c_string) {
@@ -62,14 +61,8 @@ START_TEST(buffer_format_longer_than_its_room) {
 }
 END_TEST
 
-START_TEST(buffer_consume_drops_the_first_bytes) {
+START_TEST(buffer_clear_keeps_the_memory) {
     struct buffer buffer = {0};
-    buffer_consume(&buffer, 0);
-    buffer_text(&buffer, "one two");
-    buffer_consume(&buffer, 4);
-    ck_assert_str_eq(buffer.bytes, "two");
-    buffer_consume(&buffer, 3);
-    ck_assert_str_eq(buffer.bytes, "");
     buffer_text(&buffer, "three");
     size_t capacity = buffer.capacity;
     buffer_clear(&buffer);
@@ -77,13 +70,6 @@ START_TEST(buffer_consume_drops_the_first_bytes) {
     ck_assert_uint_eq(buffer.length, 0);
     ck_assert_uint_eq(buffer.capacity, capacity);
     buffer_free(&buffer);
-}
-END_TEST
-
-START_TEST(buffer_consume_more_than_there_is_is_a_bug) {
-    struct buffer buffer = {0};
-    buffer_text(&buffer, "two");
-    buffer_consume(&buffer, 4);
 }
 END_TEST
 
@@ -135,8 +121,7 @@ void buffer_tests(Suite *suite) {
     tcase_add_test(buffer, buffer_keeps_every_byte);
     tcase_add_test(buffer, buffer_int_writes_any_number);
     tcase_add_test(buffer, buffer_format_longer_than_its_room);
-    tcase_add_test(buffer, buffer_consume_drops_the_first_bytes);
-    tcase_add_test_raise_signal(buffer, buffer_consume_more_than_there_is_is_a_bug, SIGABRT);
+    tcase_add_test(buffer, buffer_clear_keeps_the_memory);
     tcase_add_loop_test(buffer, buffer_json_string_is_valid_utf8_and_json, 0,
                         (int)(sizeof json_rows / sizeof json_rows[0]));
 }

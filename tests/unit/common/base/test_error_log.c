@@ -65,16 +65,13 @@ START_TEST(error_codes_have_the_exit_status_of_the_manual) {
     static const struct {
         enum error_code code;
         int status;
-        const char *name;
     } rows[] = {
-        {ERROR_USAGE, 2, "USAGE"},   {ERROR_CONNECT, 3, "CONNECT"},   {ERROR_AUTH, 3, "AUTH"},
-        {ERROR_SCHEMA, 4, "SCHEMA"}, {ERROR_SQL, 1, "SQL"},           {ERROR_TIMEOUT, 1, "TIMEOUT"},
-        {ERROR_KEY, 1, "KEY"},       {ERROR_PROBLEMS, 5, "PROBLEMS"},
+        {ERROR_USAGE, 2}, {ERROR_CONNECT, 3}, {ERROR_AUTH, 3}, {ERROR_SCHEMA, 4},
+        {ERROR_SQL, 1},   {ERROR_TIMEOUT, 1}, {ERROR_KEY, 1},  {ERROR_PROBLEMS, 5},
     };
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
         struct error error = {.code = rows[i].code};
         ck_assert_int_eq(error_exit_status(&error), rows[i].status);
-        ck_assert_str_eq(error_code_name(rows[i].code), rows[i].name);
     }
     ck_assert_int_eq(error_exit_status(&(struct error){0}), 0);
 }
