@@ -346,7 +346,9 @@ static void help_write(const struct config_program *program, struct buffer *out)
     buffer_free(&summary);
     buffer_format(out, "\nUsage: %s [--flag VALUE | --flag=VALUE]...\n\n", program->name);
     for (size_t i = 0; i < option_total(program); i++) {
-        help_option(out, option_at(program, i));
+        if (option_at(program, i)->help) {
+            help_option(out, option_at(program, i));
+        }
     }
     flags_help(out, "help", NULL, "print this help");
     flags_help(out, "version", NULL, "print the version");

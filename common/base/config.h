@@ -31,7 +31,7 @@ struct config_option {
     const char *flag;
     const char *fallback; // parsed like a given value; NULL leaves the field zero
     const char *argument; // for --help
-    const char *help;
+    const char *help;     // NULL: the flag works, but --help and the reference leave it out
 };
 
 // The fields of common/base/config.def. Each process's config struct has it as its first member, named `common`.

@@ -99,6 +99,9 @@ static void add_lower_case(struct buffer *text, const char *upper_case) {
 static void flags_markdown(struct buffer *text, const void *rows) {
     buffer_text(text, "| flag | default | |\n|---|---|---|\n");
     for (const struct option_row *row = rows; row->flag; row++) {
+        if (!row->help) {
+            continue;
+        }
         buffer_format(text, "| `--%s%s", row->flag, row->argument ? " " : "");
         add_cell(text, row->argument ? row->argument : "");
         buffer_text(text, row->fallback && *row->fallback ? "` | `" : "` | ");

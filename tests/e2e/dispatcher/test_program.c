@@ -32,6 +32,8 @@ START_TEST(discard_takes_the_whole_path) {
     ck_assert_int_eq(program_run("rowbell-dispatcher", arguments, &out, &err), 0);
     ck_assert_int_eq(attempts(conn, "delivered"), 5000);
     ck_assert_int_eq(receiver_count(receiver), 0);
+    ck_assert_int_eq(program_run("rowbell-dispatcher", (const char *const[]){"--help", NULL}, &out, &err), 0);
+    ck_assert_msg(strstr(out, "--once") && !strstr(out, "discard"), "%s", out);
 }
 END_TEST
 
