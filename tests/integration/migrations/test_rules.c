@@ -41,6 +41,15 @@ START_TEST(sql_has_the_same_states) {
 }
 END_TEST
 
+START_TEST(sql_has_the_same_kinds) {
+    static const char *const kinds[] = {
+#define KIND(id, name, ...) #name,
+#include "common/rules/kinds.def"
+        NULL};
+    expect_names(fixture_connect(), CONSTRAINT("subscriptions_kind_check"), "'(\\w+)'", kinds);
+}
+END_TEST
+
 START_TEST(migrations_declare_our_event_types) {
     static const char *const types[] = {
 #define ROW(type, webhook, description) type "=" #webhook,
@@ -94,6 +103,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "rules", 30);
     tcase_add_test(tcase, sql_has_the_same_states);
+    tcase_add_test(tcase, sql_has_the_same_kinds);
     tcase_add_test(tcase, migrations_declare_our_event_types);
     tcase_add_test(tcase, sql_and_c_accept_the_same_numbers);
     tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
