@@ -2,7 +2,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import ts from 'typescript';
-import { captures, readSources, source } from './build.mjs';
+import { captures, daemons, readSources, source } from './build.mjs';
 
 const programFolders = ['cli', 'common', 'dispatcher', 'gateway', 'relay'];
 const read = path => readFileSync(path, 'utf8');
@@ -18,6 +18,19 @@ function* programLines() {
   for (const [, name, labels] of tables.matchAll(/^METRIC\([^"]*"(\w+)",\s+"([\w,]*)"/gm)) yield `metric-labels ${name}{${labels}}`;
   for (const [, kind, row] of tables.matchAll(/^(RENAMED|FIXED|ABBREVIATED)\(([^)]*)\)/gm)) {
     yield `alias ${kind.toLowerCase()} ${literals(row).join(' ').replace(/ +/g, ' ').trim()}`;
+  }
+}
+
+// A daemon's flag without a help works, though --help does not show it.
+function* hiddenFlagLines() {
+  const row = /^OPTION\(\w+, \w+, "([\w-]+)", (?:NULL|"(.*)"), (?:NULL|"(.*)"), NULL\)$/gm;
+  for (const daemon of daemons) {
+    for (const [, flag, fallback, argument] of read(`${source}/${daemon.replace('rowbell-', '')}/config.def`).matchAll(row)) {
+      yield `flag ${daemon} --${flag}${argument ? ' VALUE' : ''}`;
+      for (const choice of argument?.includes('|') ? argument.split('|') : []) yield `choice ${daemon} --${flag} ${choice}`;
+      if (fallback) yield `default ${daemon} --${flag} ${fallback}`;
+      yield `variable ${daemon} ROWBELL_${flag.toUpperCase().replaceAll('-', '_')}`;
+    }
   }
 }
 
@@ -53,4 +66,4 @@ function* composeLines() {
   for (const [, name, value = ''] of text.matchAll(/(?<!\$)\$\{(\w+)(?::?-([^}]*))?/g)) yield `compose variable ${name}=${value}`;
 }
 
-export const sourceLines = () => [...programLines(), ...clientLines(), ...composeLines()];
+export const sourceLines = () => [...programLines(), ...hiddenFlagLines(), ...clientLines(), ...composeLines()];
