@@ -1,4 +1,4 @@
--- Finding and releasing the jobs that a pause has held. Blocked jobs are left to ordering.sql.
+-- Holding the jobs of a paused subscription, and releasing them. Blocked jobs are left to ordering.sql.
 --
 -- Sorting is off, so that these functions use jobs_waiting_held. If the statistics know no held jobs, the planner would read and sort
 -- all of them through jobs_waiting_state.
@@ -36,3 +36,23 @@ begin
     select target, m.event_seq, m.attempts, m.uncounted from moved m on conflict do nothing)
   select count(*), max(m.event_seq) into released, last_seq from moved m;
 end $$;
+
+-- Holds the first `most` (NULL: all) unclaimed jobs. Dispatchers hold the rest in steps; claims skip an inactive subscription anyway.
+create or replace function rowbell.hold_jobs(subscription int, most int default 1000) returns bigint
+language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off
+begin atomic
+  with taken as (
+    delete from rowbell.jobs j
+     where j.ctid = any (array(
+             select k.ctid from rowbell.jobs k
+              where k.subscription_id = subscription and k.lease_until is null
+              order by k.event_seq limit most for update skip locked))
+    returning j.*),
+  held as (
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
+      select t.subscription_id, t.event_seq, 'held', t.attempts, t.uncounted,
+             case when s.ordered then (select e.subject from rowbell.events e where e.seq = t.event_seq) end
+        from taken t join rowbell.subscriptions s on s.id = subscription
+      on conflict do nothing returning 1)
+  select count(*) from held;
+end;

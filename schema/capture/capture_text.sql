@@ -1,0 +1,63 @@
+-- Renders the key and the scope of a row as text, for capture and for indexes.
+--
+-- The table's owner chooses the column types and may change them later. PostgreSQL resolves casts, operators and functions each time it
+-- plans a statement, so the generated code must use none that the owner of a type can define. Rows are compared byte by byte (*=, *<>).
+-- Values are rendered by concat(), which calls the type's output function; only a superuser can define that. A cast to text is faster.
+-- It is guarded by a test, repeated for each plan, that the column still has its original built-in type. Everything else works on the
+-- rendered text.
+
+-- True for types whose values need no escaping, no pinned setting and no length check.
+create or replace function rowbell.capture_plain_type(type oid) returns boolean
+language sql immutable strict
+return type in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype, 'oid'::regtype, 'bool'::regtype);
+
+-- True of types whose text depends on no setting.
+create or replace function rowbell.capture_settled_type(type oid) returns boolean
+language sql immutable strict
+return rowbell.capture_plain_type(type) or type in ('text'::regtype, 'varchar'::regtype, 'bpchar'::regtype, 'numeric'::regtype);
+
+-- True if a value has the given type. Call it with `case when false then COLUMN end`. The planner folds that to a NULL of the column's
+-- type, evaluates this function, and drops the excluded branch before it can evaluate anything in it. The type comes from the parsed
+-- statement. The catalog would be wrong here, because a REPEATABLE READ snapshot may be older than the table's definition.
+create or replace function rowbell.type_is(value anyelement, type oid) returns boolean
+language sql immutable set search_path = pg_catalog, pg_temp as $$ select pg_typeof(value)::oid = type $$;
+
+-- A value of any type as text, whatever the session's settings.
+create or replace function rowbell.text_of(value anyelement) returns text
+language sql stable strict cost 1
+set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex' set extra_float_digits = 1
+set lc_monetary = 'C' set quote_all_identifiers = off set search_path = pg_catalog, pg_temp as $$
+  select case pg_typeof(value) when 'bool'::regtype then case concat(value) when 't' then 'true' else 'false' end
+                               when 'bpchar'::regtype then rtrim(concat(value), ' ')
+                               else concat(value) end collate "C" $$;
+
+-- The SQL expression that renders a column reference as text. escape names a function to apply, or is NULL. Plain types need no
+-- escaping. Types that are not built in are rendered with the settings that capture_create pins.
+create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null) returns text
+language sql stable
+return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
+                 then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")', reference, (a).atttypid,
+                             case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end || format('(%s::text)', reference),
+                             coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
+                 else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', coalesce(escape, ''), reference) end
+          from pg_type t where t.oid = (a).atttypid);
+
+create or replace function rowbell.capture_key_sql(relation oid, key name[], alias text) returns text
+language sql stable
+return (select string_agg(rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname), 'rowbell.percent_encode'), ' || ''/'' || ' order by k.i)
+          from unnest(key) with ordinality as k(attname, i)
+          join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
+
+-- The SQL expression for a row's scope. In a scope of several columns, a missing value is an empty part, which no grant can name. So a NULL
+-- or a dropped column never gives a row a wider scope.
+create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
+language sql stable
+begin atomic
+  with parts as (
+    select c.i, case when c.attname is null then 'null::text'
+                     when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
+                     else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
+      from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
+      left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
+  select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s;
+end;

@@ -1,0 +1,129 @@
+-- Publishes a table again when the application's DDL has changed it.
+
+-- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped columns, and `gone`
+-- former partitions and children. Also records events for attached and detached partitions, for tables of any owner.
+create or replace function rowbell.published_now_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  changed constant text[] := rowbell.call_texts(arguments, 'relations');
+  answer  jsonb := '[]';
+  gone    text[];
+  p       rowbell.published;
+begin
+  for p in
+      with recursive above as (
+        select r::oid as relation from unnest(changed) as r
+        union select i.inhparent from pg_inherits i join above a on i.inhrelid = a.relation)
+      select t.* from rowbell.published_tables() t
+       where t.relation in (select a.relation from above a) or t.relation is not null and (t.parts ?| changed or t.function_oid is null) loop
+    gone := array(select d.part from rowbell.published_parts_changed(p) d join pg_class c on c.oid = d.part where d.op = 'delete' and p.function_oid is not null);
+    perform rowbell.published_parts_tell(p);
+    continue when not rowbell.owns(caller, p.relation);
+    answer := answer || jsonb_build_array((
+      select jsonb_build_object(
+               'relation', p.relation::oid::bigint::text, 'name', p.name,
+               'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any (p.key))
+                                 then array_agg(c.now::text order by array_position(p.key, c.was)) filter (where c.was = any (p.key)) end, '{}'),
+               'scope', min(c.now::text) filter (where c.was = p.scope),
+               'subscope', array(select n.now::text from unnest(p.subscope) with ordinality as s(was, i)
+                                   left join rowbell.published_columns(p) n on n.was = s.was order by s.i),
+               'soft_delete', min(c.now::text) filter (where c.was = p.soft_delete),
+               'watch', case when p.watch is not null then coalesce(array_agg(c.now::text) filter (where c.was = any (p.watch) and c.now is not null), '{}') end,
+               'webhook', p.webhook, 'capture', p.capture, 'lastval', p.lastval,
+               'lost', array_agg(c.was::text) filter (where c.now is null), 'gone', gone)
+        from rowbell.published_columns(p) c));
+  end loop;
+  return answer;
+end $$;
+
+create or replace function rowbell.published_now(relations oid[])
+returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
+               subscope name[])
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_column
+declare
+  found_now jsonb;
+begin
+  insert into rowbell.calls as c (name, arguments) values ('published_now', jsonb_build_object('relations', relations::bigint[]::text[]))
+    returning c.result into found_now;
+  return query select * from jsonb_to_recordset(found_now) as r(relation oid, name text, key name[], scope name, soft_delete name,
+                                                                watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
+                                                                subscope name[]);
+end $$;
+
+-- Follows the application's migrations: renamed tables and columns, dropped columns, attached and detached partitions. It never fails
+-- the application's command; a failure becomes a warning.
+create or replace function rowbell.follow_tables(relations oid[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  was    constant text := current_setting('lock_timeout');
+  p      record;
+  target record;
+begin
+  -- Keep waits short, because other sessions wait for the command's locks.
+  if (select s.setting::int not between 1 and 1000 from pg_settings s where s.name = 'lock_timeout') then
+    perform set_config('lock_timeout', '1s', true);
+  end if;
+  for p in select n.* from rowbell.published_now(relations) n loop
+    begin
+      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
+      if p.lost is not null then
+        raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ');
+      end if;
+    exception when others then
+      raise warning 'rowbell: cannot follow the change of table %: %', p.relation::regclass, sqlerrm
+        using hint = 'Run rowbell.publish for it again, else writes to it may fail.';
+    end;
+    -- The command has already locked the detached tables.
+    for target in
+        select g.tgrelid::regclass as relation, g.tgname from pg_trigger g join pg_proc f on f.oid = g.tgfoid
+         where g.tgrelid = any (p.gone) and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_[0-9]+_' loop
+      begin
+        execute format('drop trigger %I on %s', target.tgname, target.relation);
+      exception when others then
+        raise warning 'rowbell: trigger % on % is left: %', target.tgname, target.relation, sqlerrm;
+      end;
+    end loop;
+  end loop;
+  perform set_config('lock_timeout', was, true);
+end $$;
+
+create or replace function rowbell.on_ddl() returns event_trigger
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  relations constant oid[] := array(select c.objid from pg_event_trigger_ddl_commands() c
+                                     where c.classid = 'pg_class'::regclass and c.schema_name is distinct from 'pg_temp');
+begin
+  -- With --no-roles, a role may have no access to the schema. Such a role has published nothing.
+  if relations <> '{}' and has_schema_privilege('rowbell', 'usage') then
+    perform rowbell.follow_tables(relations);
+  end if;
+exception when others then
+  raise warning 'rowbell: cannot follow the change of a table: %', sqlerrm;
+end $$;
+
+create or replace function rowbell.on_drop() returns event_trigger
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  relations constant oid[] := array(select d.objid from pg_event_trigger_dropped_objects() d
+                                     where d.object_type in ('table', 'foreign table') and not d.is_temporary);
+begin
+  if relations <> '{}' and has_schema_privilege('rowbell', 'usage') then
+    perform rowbell.follow_tables(relations);
+  end if;
+exception when others then
+  raise warning 'rowbell: cannot follow the removal of a table: %', sqlerrm;
+end $$;
+
+-- Optional; needs a superuser. Installs event triggers that publish altered tables again and report attached and detached partitions.
+create or replace function rowbell.follow_ddl(follow boolean default true) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  drop event trigger if exists rowbell_follow_ddl;
+  drop event trigger if exists rowbell_follow_drop;
+  if follow then
+    create event trigger rowbell_follow_ddl on ddl_command_end
+      when tag in ('ALTER TABLE', 'CREATE TABLE', 'ALTER FOREIGN TABLE', 'CREATE FOREIGN TABLE') execute function rowbell.on_ddl();
+    create event trigger rowbell_follow_drop on sql_drop execute function rowbell.on_drop();
+  end if;
+end $$;

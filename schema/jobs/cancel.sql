@@ -1,0 +1,143 @@
+-- Cancels jobs and poisoned events.
+
+-- Cancels a job. It stays visible until it is requeued or its event is pruned. Jobs that it blocked in an ordered subscription
+-- continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
+create or replace function rowbell.cancel_job(subscription text, seq bigint) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('cancel_job', jsonb_build_object('subscription', subscription, 'seq', seq)) returning result into answer;
+  return answer::boolean;
+end $$;
+
+create or replace function rowbell.cancel_job_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  seq    constant bigint := arguments ->> 'seq';
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+begin
+  -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
+  perform from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
+  perform from rowbell.jobs j
+    where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now()) for update;
+  if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
+    raise exception 'rowbell.cancel_job: it is being sent at this moment' using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
+  end if;
+  return to_jsonb(rowbell.cancel_seqs(target, array[seq]) > 0);
+end $$;
+
+-- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the number cancelled.
+create or replace function rowbell.cancel_jobs(subscription text, ids bigint[]) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('cancel_jobs', jsonb_build_object('subscription', subscription, 'ids', ids)) returning result into answer;
+  return answer::bigint;
+end $$;
+
+create or replace function rowbell.cancel_jobs_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.cancel_seqs(rowbell.subscription_require(caller, arguments ->> 'subscription'), rowbell.call_texts(arguments, 'ids')::bigint[]);
+end $$;
+
+create or replace function rowbell.cancel_seqs(target rowbell.subscriptions, seqs bigint[]) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+declare
+  subjects text[];   -- one for each cancelled job
+begin
+  if target.kind = 'sse' then
+    raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled' using errcode = 'invalid_parameter_value';
+  end if;
+  with ready as (
+    delete from rowbell.jobs j
+     where j.ctid = any (array(
+             select l.at from unnest(seqs) as seq, lateral (
+               select k.ctid as at from rowbell.jobs k
+                where k.subscription_id = target.id and k.event_seq = seq and (k.lease_until is null or k.lease_until < now())
+                limit 1 for update skip locked) l))
+    returning j.*),
+  moved as (
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
+      select target.id, r.event_seq, 'cancelled', r.attempts, r.uncounted,
+             case when target.ordered then (select e.subject from rowbell.events e where e.seq = r.event_seq) end
+        from ready r
+      on conflict (subscription_id, event_seq) do update set state = 'cancelled', run_at = null, blocked = false
+    returning subject)
+  select array_agg(m.subject) into subjects from moved m;
+  with changed as (
+    update rowbell.jobs_waiting w set state = 'cancelled', run_at = null, blocked = false
+     where w.ctid = any (array(
+             select l.at from unnest(seqs) as seq, lateral (
+               select k.ctid as at from rowbell.jobs_waiting k
+                where k.subscription_id = target.id and k.event_seq = seq and k.state <> 'cancelled'
+                limit 1 for update skip locked) l))
+    returning w.subject)
+  select subjects || array_agg(c.subject) into subjects from changed c;
+  if subjects is null then
+    return 0;
+  end if;
+  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
+  with next as (
+    delete from rowbell.jobs_waiting w
+     where w.ctid = any (array(
+             select h.at
+               from (select distinct unnest(subjects) as subject) s
+              cross join lateral (
+                select k.ctid as at, k.blocked from rowbell.jobs_waiting k
+                 where k.subscription_id = target.id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
+                 order by k.subject, k.event_seq limit 1 for update skip locked) h
+              where s.subject is not null and h.blocked))
+    returning w.*)
+  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
+  perform rowbell.notify('rowbell_jobs', 'requeue');
+  return cardinality(subjects);
+end $$;
+
+-- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still gets it, because
+-- the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can still deliver it. Returns false
+-- if the event does not exist or is not poisoned.
+create or replace function rowbell.cancel_event(seq bigint) returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  of_subject text;
+  streams    int[];
+begin
+  update rowbell.events e
+     set fanned_out_at = now(),
+         fanout = array(select r.subscription_id from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
+                         where s.kind = 'sse' and r.type_id = e.type_id
+                           and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1) or e.scope = '*'))
+   where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null
+  returning e.subject, e.fanout into of_subject, streams;
+  if not found then
+    return false;
+  end if;
+  delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
+  insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
+  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
+  with next as (
+    delete from rowbell.jobs_waiting w
+     where w.ctid = any (array(
+             select h.at
+               from rowbell.subscriptions s
+              cross join lateral (
+                select k.ctid as at, k.blocked
+                  from rowbell.jobs_waiting k
+                 where k.subscription_id = s.id and k.subject between of_subject and of_subject and k.state <> 'cancelled'
+                 order by k.subject, k.event_seq limit 1 for update skip locked) as h
+              where s.ordered and h.blocked))
+    returning w.*)
+  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
+  perform rowbell.notify('rowbell_jobs', 'requeue');
+  perform rowbell.notify('rowbell_fanned', seq::text);
+  return true;
+end $$;

@@ -1,0 +1,134 @@
+-- Creates jobs for past events.
+
+-- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to 10,000) after
+-- after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass it to the next call; NULL at
+-- the end), and the number examined. Each call may be its own transaction: no event gets a second job.
+-- again: also events that were delivered; not those that still have a job, even a poisoned or cancelled one. types: only events that match
+-- one of these patterns. rate: the jobs become due at this many per second, from start_at (default: now). For the next call, add
+-- queued / rate seconds to start_at.
+create or replace function rowbell.replay(subscription text, since timestamptz, until timestamptz default null, after_seq bigint default 0,
+                                         most int default 1000, dry_run boolean default false, again boolean default false,
+                                         types text[] default null, rate float8 default null, start_at timestamptz default null)
+returns table (queued bigint, last_seq bigint, looked_at bigint)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('replay', jsonb_build_object('subscription', subscription, 'since', since, 'until', until, 'after_seq', after_seq, 'most', most,
+                                         'dry_run', dry_run, 'again', again, 'types', types, 'rate', rate, 'start_at', start_at))
+    returning result into answer;
+  queued := answer ->> 'queued';
+  last_seq := answer ->> 'last_seq';
+  looked_at := answer ->> 'looked_at';
+  return next;
+end $$;
+
+-- True if the subscription has a job of this event, in any state.
+create or replace function rowbell.job_exists(subscription int, seq bigint) returns boolean
+language sql stable
+return exists (select from rowbell.jobs j where j.subscription_id = subscription and j.event_seq = seq)
+    or exists (select from rowbell.jobs_waiting w where w.subscription_id = subscription and w.event_seq = seq);
+
+create or replace function rowbell.replay_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+#variable_conflict use_variable
+declare
+  since     constant timestamptz := arguments ->> 'since';
+  until     constant timestamptz := arguments ->> 'until';
+  after_seq constant bigint      := arguments ->> 'after_seq';
+  most      constant int         := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
+  target    constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  again     constant boolean     := (arguments ->> 'again')::boolean is true;
+  types     constant text[]      := rowbell.call_texts(arguments, 'types');
+  rate      constant float8      := arguments ->> 'rate';
+  start_at  constant timestamptz := greatest((arguments ->> 'start_at')::timestamptz, now());
+  -- Times rise with seq only roughly, so the end has a margin.
+  end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
+  first_seq bigint;
+  wanted    bigint[];
+  queued    bigint;
+  last_seq  bigint;
+  looked_at bigint;
+begin
+  if target.kind = 'sse' then
+    raise exception 'rowbell.replay: the stream has its own replay' using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
+  end if;
+  if since is null or coalesce(most, 0) < 1 then
+    raise exception 'rowbell.replay: since and most must be given' using errcode = 'invalid_parameter_value';
+  end if;
+  if rate is not null and target.state <> 'active' then
+    raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace', quote_literal(target.name), target.state
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Replay without a rate, then run rowbell subscription resume --rate.';
+  end if;
+  if rate not between 0.0001 and 100000 then
+    raise exception 'rowbell.replay: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
+  end if;
+  if start_at > now() + interval '100 years' then   -- dispatchers compute the time until the next due job
+    raise exception 'rowbell.replay: start_at must be within 100 years' using errcode = 'invalid_parameter_value';
+  end if;
+  first_seq := after_seq + 1;
+  if after_seq = 0 then
+    perform rowbell.warn_unknown_types(types, target.kind);
+    first_seq := rowbell.seq_before(since) + 1;
+  end if;
+
+  with looked as materialized (
+    select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout
+      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit most)
+  select max(l.seq), count(*),
+         array_agg(l.seq order by l.seq) filter (
+           where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
+             and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
+             and (types is null or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p where rowbell.type_matches(p, t.type)))
+             -- The relay's rule (relay/sql/fan_out.sql).
+             and exists (select from rowbell.routes r
+                          where r.type_id = l.type_id and r.subscription_id = target.id
+                            and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1) or l.scope = '*'))
+             and case when target.condition is null then true
+                      else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
+                             'table', case when l.key is null then l.subject else left(l.subject, -1 - length(l.key)) end,
+                             'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)
+    into last_seq, looked_at, wanted from looked l;
+  queued := coalesce(cardinality(wanted), 0);
+  if queued > 0 and (arguments ->> 'dry_run')::boolean is not true then
+    queued := rowbell.replay_seqs(target, wanted, again, rate, start_at);
+  end if;
+  return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
+end $$;
+
+-- Creates the jobs of a replay, for seqs in ascending order. Returns their number. As with retry_job, a repeated delivery counts as manual,
+-- and attempt numbers continue.
+create or replace function rowbell.replay_seqs(target rowbell.subscriptions, seqs bigint[], again boolean, rate float8, start_at timestamptz)
+returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  queued bigint;
+begin
+  perform rowbell.lower_order_mark(target, seqs[1]);
+  -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second one (G3).
+  perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
+  with chosen as materialized (
+    select e.seq, e.subject, a.attempts, case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
+           start_at + (row_number() over (order by e.seq) - 1) / rate * interval '1 second' as run_at
+      from unnest(seqs) as s (seq)
+     cross join lateral (select * from rowbell.events v where v.seq = s.seq limit 1) e
+     cross join lateral (
+       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts t where t.event_seq = e.seq and t.subscription_id = target.id) a
+     where not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq)),
+  -- Unchanged rows are written too. A REPEATABLE READ transaction that cannot see our jobs then fails when it locks their events.
+  marked as (
+    update rowbell.events e set fanout = array_remove(e.fanout, target.id) || target.id where e.seq = any (seqs)),
+  ready as (
+    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
+      select target.id, c.seq, c.attempts, c.uncounted from chosen c where target.state = 'active' and rate is null
+      on conflict do nothing),
+  waiting as (
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, subject)
+      select target.id, c.seq, case when rate is null then 'held' else 'waiting' end, c.run_at, c.attempts, c.uncounted,
+             case when target.ordered then c.subject end
+        from chosen c where target.state <> 'active' or rate is not null
+      on conflict do nothing)
+  select count(*) into queued from chosen;
+  perform rowbell.notify('rowbell_jobs', case when rate is null then target.kind || ' ' || (target.id % 64) || ' ' || seqs[1] else 'requeue' end);
+  return queued;
+end $$;

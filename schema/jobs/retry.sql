@@ -1,0 +1,56 @@
+-- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.h, and for workers by
+-- rowbell.worker_retry_delay.
+
+-- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting, held, poisoned,
+-- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.
+create or replace function rowbell.retry_job(subscription text, seq bigint) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('retry_job', jsonb_build_object('subscription', subscription, 'seq', seq)) returning result into answer;
+  return answer #>> '{}';
+end $$;
+
+create or replace function rowbell.retry_job_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  seq    constant bigint := arguments ->> 'seq';
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  was    rowbell.jobs_waiting;
+  made   int := 0;
+begin
+  if target.kind = 'sse' then
+    raise exception 'rowbell.retry_job: stream entries cannot be sent again' using errcode = 'invalid_parameter_value';
+  end if;
+  select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
+  if found and was.blocked then
+    raise exception 'rowbell.retry_job: it waits for an earlier job of its subject, %', quote_literal(was.subject)
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Retry or cancel that one.';
+  elsif found then
+    update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
+     where w.subscription_id = target.id and w.event_seq = seq;
+    perform rowbell.notify('rowbell_jobs', 'requeue');
+    return to_jsonb(was.state);
+  end if;
+  if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
+    return to_jsonb('open'::text);
+  end if;
+  perform rowbell.lower_order_mark(target, seq);
+  -- Writing the event's row makes concurrent retries create one job, as in replay_seqs.
+  update rowbell.events e set fanout = e.fanout where e.seq = seq and target.id = any (e.fanout);
+  if not found then
+    return null;
+  end if;
+  insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted)
+    select target.id, seq, 'waiting', now(), a.attempts, a.attempts + 1
+      from (select coalesce(max(a.attempt), 0) as attempts from rowbell.attempts a
+             where a.event_seq = seq and a.subscription_id = target.id) as a
+     where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
+    on conflict do nothing;
+  get diagnostics made = row_count;
+  perform rowbell.notify('rowbell_jobs', 'requeue');
+  return to_jsonb(case when made > 0 then 'delivered' else 'open' end);
+end $$;

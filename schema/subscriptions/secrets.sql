@@ -1,0 +1,120 @@
+-- The secrets of subscriptions: making, rotating and listing them. seal.sql has the rules for sealed ones.
+
+-- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
+create or replace function rowbell.secret_problem(secret text, signature text) returns text
+language sql immutable set search_path = pg_catalog, pg_temp
+return case
+  when secret ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
+  when secret !~ '^plain:.' or length(secret) > 518 then
+    'a secret is stored as plain:... (at most 512 characters) or sealed:2:...'
+  when signature <> 'standard' then null
+  when secret !~ '^plain:(whsec|whsk)_[A-Za-z0-9+/]+=*$' or length(secret) not between 38 and 101 then
+    'a secret of the standard signature is whsec_ and the base64 of 24 to 64 bytes, or whsk_ and that of an Ed25519 key'
+end;
+
+create or replace function rowbell.new_secret() returns text
+language sql volatile set search_path = pg_catalog, pg_temp
+return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())
+                                 || uuid_send(gen_random_uuid())), 'base64');
+
+-- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new secret, which is
+-- never shown again, or NULL if the caller supplied it (plain:..., or sealed:2:... for this subscription). For an index, the caller
+-- supplies the authorization, which replaces the old one at once.
+create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  answer jsonb;
+begin
+  insert into rowbell.calls (name, arguments)
+    values ('rotate_secret', jsonb_build_object('name', name, 'grace_s', extract(epoch from grace), 'secret', secret)) returning result into answer;
+  return answer #>> '{}';
+end $$;
+
+create or replace function rowbell.rotate_secret_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  name       constant text := arguments ->> 'name';
+  grace_s    numeric := arguments ->> 'grace_s';
+  secret     constant text := arguments ->> 'secret';
+  found_row  rowbell.subscriptions;
+  new_secret text;
+  new_end_s  bigint;
+  kept       text[];
+  problem    text;
+begin
+  if grace_s is null or grace_s not between 0 and 604800 then
+    raise exception 'rowbell.rotate_secret: the grace must be 0 to 7 days' using errcode = 'invalid_parameter_value';
+  end if;
+  new_end_s := ceil(extract(epoch from clock_timestamp()) + grace_s);
+  found_row := rowbell.subscription_find(caller, name, true);
+  if found_row.id is null or found_row.kind in ('sse', 'worker') or found_row.settings ->> 'target' = 'postgres' then
+    raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %', coalesce(quote_literal(name), 'NULL')
+      using errcode = 'undefined_object';
+  end if;
+  if found_row.kind = 'index' then
+    if secret is null then
+      raise exception 'rowbell.rotate_secret: an index needs the authorization itself' using errcode = 'invalid_parameter_value';
+    end if;
+    grace_s := 0;
+  end if;
+  if secret is null then
+    new_secret := rowbell.new_secret();
+  else
+    problem := coalesce(rowbell.given_form_problem(secret), rowbell.secret_problem(secret,
+                 case found_row.kind when 'index' then 'authorization' else coalesce(found_row.settings ->> 'signature', 'standard') end));
+    if problem is not null then
+      raise exception 'rowbell.rotate_secret: %', problem using errcode = 'invalid_parameter_value';
+    end if;
+  end if;
+  -- A second rotation never extends a secret's expiry.
+  select array_agg(format('until=%s;%s', least(new_end_s, o.end_s), o.form) order by o.place) into kept
+    from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form, (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
+            from unnest(found_row.secrets) with ordinality as u (stored, place)) as o
+   where grace_s > 0 and (o.end_s is null or o.end_s > extract(epoch from clock_timestamp()));
+  if cardinality(kept) > 7 then
+    raise exception 'rowbell.rotate_secret: % has 8 secrets that still sign', quote_literal(name)
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
+  end if;
+  update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || coalesce(kept, '{}')
+   where s.id = found_row.id;
+  return to_jsonb(new_secret);
+end $$;
+
+-- One stored secret, taken apart.
+create or replace function rowbell.secret_parts(stored text) returns table (ends_at timestamptz, key_id text, form text)
+language sql immutable
+begin atomic
+  select to_timestamp((substring(stored from '^until=([0-9]+);'))::bigint), substring(o.form from '^sealed:[12]:([0-9a-f]{16}):'), o.form
+    from regexp_replace(stored, '^until=[0-9]+;', '') as o (form);
+end;
+
+-- The secrets of a webhook, newest first, for roles that cannot read the column. `form` is NULL unless the secret is sealed; a sealed
+-- form is useless without ROWBELL_SECRET_KEY. All callers get the same result, so the caller is not identified.
+create or replace function rowbell.subscription_sealed_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  select o.ends_at, o.key_id, case when o.form like 'sealed:%' then o.form end
+    from rowbell.subscriptions s
+   cross join unnest(s.secrets) with ordinality as u (stored, place)
+   cross join rowbell.secret_parts(u.stored) as o
+   where s.name = subscription_sealed_secrets.name
+   order by u.place;
+end;
+
+-- The stored secrets of a webhook, newest first. A role that cannot read the column gets only the sealed ones. The function runs with
+-- the caller's rights, so PostgreSQL checks current_user. Checking session_user would be unsafe: another role's definer function could
+-- then read the secrets whenever a superuser called it.
+create or replace function rowbell.subscription_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
+language plpgsql stable security invoker set search_path = pg_catalog, pg_temp as $$
+begin
+  if has_column_privilege('rowbell.subscriptions', 'secrets', 'select') then
+    return query select o.ends_at, o.key_id, o.form
+                   from rowbell.subscriptions s
+                  cross join unnest(s.secrets) with ordinality as u (stored, place)
+                  cross join rowbell.secret_parts(u.stored) as o
+                  where s.name = subscription_secrets.name
+                  order by u.place;
+  else
+    return query select s.ends_at, s.key_id, s.form from rowbell.subscription_sealed_secrets(name) as s;
+  end if;
+end $$;
