@@ -20,6 +20,7 @@ function_files = files(
   'capture/capture_body.sql',
   'capture/capture.sql',
   'capture/publish_triggers.sql',
+  'capture/publish_options.sql',
   'capture/publish.sql',
   'capture/unpublish.sql',
   'capture/follow_ddl.sql',

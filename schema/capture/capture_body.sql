@@ -9,122 +9,119 @@ begin atomic
      where a.attrelid = relation and not a.attisdropped and (a.attidentity <> '' or pg_get_expr(d.adbin, d.adrelid) like '%nextval(%')));
 end;
 
--- The body of the function for one kind of statement.
-create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
-declare
-  keyed    constant boolean := cardinality(p.key) > 0;
-  -- PostgreSQL's error quotes this alias when a captured column is missing, so the alias gives the remedy.
-  row_ref  constant text := '"rowbell.publish must be called again: row"';
-  old_ref  constant text := '"rowbell.publish must be called again: old row"';
-  new_ref  constant text := '"rowbell.publish must be called again: new row"';
-  key_sql  constant text := coalesce(rowbell.capture_key_sql(p.relation, p.key, row_ref) || ' collate "C"', 'null::text');
-  -- A condition that is true if a row's rendered key may exceed 1,024 bytes. It estimates without escaping: a byte becomes one %XX, or
-  -- up to three if the encoding is not UTF-8. NULL if no key can be that long.
-  long_sql constant text := (
-    select format('%s > %s', string_agg(format('octet_length(%s)', rowbell.capture_text_sql(a, format('%s.%I', row_ref, a.attname))), ' + '),
-                  (1024 - 40 * cardinality(p.key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end)
-      from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key) and not rowbell.capture_plain_type(a.atttypid)
-    having count(*) > 0);
-  event_op constant text := case op when 'insert' then 'create' else op end;
-  scope_sql constant text := rowbell.capture_scope_sql(p, row_ref);
-  gone_sql  text := 'false';
-  image_sql text;
-  address   text;   -- the columns that address a row, as one record
-  stays_sql text;   -- the row exists before and after, at the same address
-  old_side  text;   -- a transition table, rendered: key, scope, gone, image
-  new_side  text;
-  its_side  text;   -- the side whose rows become events
-  emit      text;   -- the end of a statement: turns rows of changes(op, scope, key) into events
-  emit_long text;   -- the same where a key may be long
-  each      text;   -- an event for each row
-  whole     text;   -- an event for each scope
-  pairs     text;   -- the old and new rows of an UPDATE, paired
-  create_id int; update_id int; delete_id int;
-begin
-  -- Runs with the writer's rights, so every name is qualified. The next trigger function recognizes the saved value by the id.
-  if op = 'lastval' then
-    return case when rowbell.keeps_lastval(p.relation, p.lastval) then format($body$
-declare
-  kept text;
-begin
-  begin
-    kept := pg_catalog.set_config('rowbell.lastval',
-      case when pg_catalog.current_setting('exit_on_error') operator(pg_catalog.=) 'on' then ''
-           else pg_catalog.concat(':%s:', pg_catalog.lastval()) end, true);
-  exception when others then
-    kept := pg_catalog.set_config('rowbell.lastval', '', true);
-  end;
-  return null;
-end $body$, p.id) else ' begin return null; end ' end;
-  end if;
-  select min(t.id) filter (where t.type = p.name || '.create'), min(t.id) filter (where t.type = p.name || '.update'),
-         min(t.id) filter (where t.type = p.name || '.delete')
-    into strict create_id, update_id, delete_id
-    from rowbell.event_types t where t.published_id = p.id;
-  if p.soft_delete is not null then
-    gone_sql := format('%s.%I is distinct from null', row_ref, p.soft_delete);   -- IS NOT NULL would test each field of a composite
-  end if;
-  if p.watch is null then
-    image_sql := row_ref;
-  else
-    -- The key and the scope are always watched: their change is a change of address.
-    image_sql := format('row(%s)::record', (select string_agg(format('%s.%I', row_ref, w), ', ') from unnest(p.watch) as w));
-  end if;
-  old_side := format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$old" as %s',
-                     key_sql, scope_sql, gone_sql, image_sql, row_ref);
-  new_side := format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$new" as %s',
-                     key_sql, scope_sql, gone_sql, image_sql, row_ref);
-  its_side := case op when 'delete' then old_side else new_side end;
-  emit := format($sql$
-    insert into rowbell.events (type_id, scope, key, op, subject)
-    select case c.op when 'create' then %s when 'update' then %s else %s end, c.scope, c.key, c.op, %L || c.key
-      from changes c$sql$, create_id, update_id, delete_id, p.name || '/');
-  emit_long := case when long_sql is null then emit else format($sql$%s where octet_length(c.key) <= 1024
-    union all
-    select distinct case c.op when 'create' then %s when 'update' then %s else %s end, c.scope, null, c.op, %L
-      from changes c where octet_length(c.key) > 1024$sql$, emit, create_id, update_id, delete_id, p.name) end;
-  each := format($sql$
-    with sides as (%s), changes as (select %L as op, s.scope, s.key from sides s where not s.gone)$sql$, its_side, event_op);
-  each := case when long_sql is null or op = 'update' then each || emit || ';' else format($sql$
-    select true into long from %s as %s where %s limit 1;
-    if found then%s%s;
-    else%s%s;
-    end if;$sql$, case op when 'delete' then '"rowbell$old"' else '"rowbell$new"' end, row_ref, long_sql, each, emit_long, each, emit) end;
+-- The alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes it when a captured column is
+-- missing, so it gives the remedy.
+create or replace function rowbell.capture_alias(which text default 'row') returns text
+language sql immutable
+return '"rowbell.publish must be called again: ' || which || '"';
 
-  case op
-  when 'insert', 'delete' then
-    whole := format($sql$
-    with sides as (%s)
+-- The id of a table's event type for create, update or delete.
+create or replace function rowbell.capture_type_id(p rowbell.published, event_op text) returns int
+language sql stable
+return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
+
+-- A condition that is true if a row's rendered key may exceed 1,024 bytes. It estimates without escaping: a byte becomes one %XX, or up
+-- to three if the encoding is not UTF-8. NULL if no key can be that long.
+create or replace function rowbell.capture_long_sql(p rowbell.published, alias text) returns text
+language sql stable
+return (select format('%s > %s', string_agg(format('octet_length(%s)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname))), ' + '),
+                      (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end)
+          from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
+        having count(*) > 0);
+
+-- A condition that is true if a row is soft-deleted. IS NOT NULL would test each field of a composite.
+create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
+language sql stable
+return case when (p).soft_delete is null then 'false' else format('%s.%I is distinct from null', alias, (p).soft_delete) end;
+
+-- The watched columns of a row as one value. The key and the scope need not be among them: their change is a change of address.
+create or replace function rowbell.capture_image_sql(p rowbell.published, alias text) returns text
+language sql stable
+return case when (p).watch is null then alias
+            else format('row(%s)::record', (select string_agg(format('%s.%I', alias, w), ', ') from unnest((p).watch) as w)) end;
+
+-- A query of the old or the new transition table, rendered: key, scope, gone, image.
+create or replace function rowbell.capture_side_sql(p rowbell.published, side text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  alias constant text := rowbell.capture_alias();
+begin
+  return format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$%s" as %s',
+                coalesce(rowbell.capture_key_sql(p.relation, p.key, alias) || ' collate "C"', 'null::text'),
+                rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), side, alias);
+end $$;
+
+-- The end of a statement, which turns the rows of changes(op, scope, key) into events. long_keys: a key of more than 1,024 bytes becomes
+-- an event for the whole collection.
+create or replace function rowbell.capture_emit_sql(p rowbell.published, long_keys boolean) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  type_id constant text := format($sql$case c.op when 'create' then %s when 'update' then %s else %s end$sql$,
+    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'));
+begin
+  return format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
-    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone;$sql$,
-      its_side, case op when 'insert' then create_id else delete_id end, event_op, p.name);
-  when 'update' then
-    pairs := format($sql$
+    select %s, c.scope, c.key, c.op, %L || c.key
+      from changes c$sql$, type_id, p.name || '/')
+    || case when long_keys then format($sql$ where octet_length(c.key) <= 1024
+    union all
+    select distinct %s, c.scope, null, c.op, %L
+      from changes c where octet_length(c.key) > 1024$sql$, type_id, p.name) else '' end;
+end $$;
+
+-- The start of a statement that reads pairs: the old and new rows of an UPDATE (rowbell.capture_pairs).
+create or replace function rowbell.capture_pairs_sql(p rowbell.published) returns text
+language sql stable
+return format($sql$
     open old_rows no scroll for %s;
     open new_rows no scroll for %s;
-    with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p)$sql$, old_side, new_side);
-    -- A wrong pair can only add an event: if every pair is equal, the table is as it was.
-    whole := format(case when keyed then $sql$
-    with sides as (%2$s union all %3$s)
-    insert into rowbell.events (type_id, scope, key, op, subject)
-    select distinct %4$s, s.scope, null, 'update', %5$L from sides s where not s.gone;$sql$ else $sql$%1$s
-    insert into rowbell.events (type_id, scope, key, op, subject)
-    select distinct %4$s, v.scope, null, 'update', %5$L
-      from pairs p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
-     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone;
-    close old_rows;
-    close new_rows;$sql$ end, pairs, old_side, new_side, update_id, p.name);
-    select format('row(%s)::record', string_agg(format('%s.%I', row_ref, a.attname), ', ' order by a.attnum)) into address
-      from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope);
-    stays_sql := concat_ws(' and ',
-      format('%s *= %s', replace(address, row_ref, old_ref), replace(address, row_ref, new_ref)),
-      'not ' || replace(gone_sql, row_ref, old_ref), 'not ' || replace(gone_sql, row_ref, new_ref),
-      'not ' || replace(long_sql, row_ref, new_ref));
-    -- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL. If the rows of a pair
-    -- have different keys, they are joined on the key instead. A row that exists before but not after (changed key or scope, soft
-    -- delete) is a delete. A row that exists only after is a create, and comes last.
-    each := format($sql$
+    with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p)$sql$,
+  rowbell.capture_side_sql(p, 'old'), rowbell.capture_side_sql(p, 'new'));
+
+-- An event for each row of one transition table. For an UPDATE, the caller has found that no key is long.
+create or replace function rowbell.capture_rows_sql(p rowbell.published, event_op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  side     constant text := case event_op when 'delete' then 'old' else 'new' end;
+  long_sql constant text := rowbell.capture_long_sql(p, rowbell.capture_alias());
+  changes  constant text := format($sql$
+    with sides as (%s), changes as (select %L as op, s.scope, s.key from sides s where not s.gone)$sql$,
+    rowbell.capture_side_sql(p, side), event_op);
+begin
+  if long_sql is null or event_op = 'update' then
+    return changes || rowbell.capture_emit_sql(p, false) || ';';
+  end if;
+  return format($sql$
+    select true into long from "rowbell$%s" as %s where %s limit 1;
+    if found then%s;
+    else%s;
+    end if;$sql$, side, rowbell.capture_alias(), long_sql,
+    changes || rowbell.capture_emit_sql(p, true), changes || rowbell.capture_emit_sql(p, false));
+end $$;
+
+-- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not long.
+create or replace function rowbell.capture_stays_sql(p rowbell.published, old_row text, new_row text) returns text
+language sql stable
+return (select concat_ws(' and ',
+                 format('row(%s)::record *= row(%s)::record',
+                        string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
+                        string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
+                 'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
+                 'not ' || rowbell.capture_long_sql(p, new_row))
+          from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
+
+-- An event for each row that an UPDATE changed.
+--
+-- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL. If the rows of a pair have
+-- different keys, they are joined on the key instead. A row that exists before but not after (changed key or scope, soft delete) is a
+-- delete. A row that exists only after is a create, and comes last.
+create or replace function rowbell.capture_updated_rows_sql(p rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  old_row constant text := rowbell.capture_alias('old row');
+  new_row constant text := rowbell.capture_alias('new row');
+begin
+  return format($sql$
     select case when %s and not exists (select from "rowbell$old" offset 1) then %s *<> %s end into changed
       from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
     if changed then%s
@@ -151,19 +148,96 @@ end $body$, p.id) else ' begin return null; end ' end;
     else
       return null;
     end if;$sql$,
-      stays_sql, replace(image_sql, row_ref, old_ref), replace(image_sql, row_ref, new_ref), old_ref, new_ref,
-      each, pairs, emit_long);
-  when 'truncate' then
-    -- For a table that is captured as a collection, this function handles every kind of statement (see publish_triggers).
-    whole := format($sql$
+    rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
+    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_pairs_sql(p),
+    rowbell.capture_emit_sql(p, rowbell.capture_long_sql(p, new_row) is not null));
+end $$;
+
+-- An event for each scope that a statement touched.
+create or replace function rowbell.capture_scopes_sql(p rowbell.published, event_op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if event_op = 'update' and cardinality(p.key) = 0 then
+    -- A wrong pair can only add an event: if every pair is equal, the table is as it was.
+    return format($sql$%s
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select distinct %s, v.scope, null, 'update', %L
+      from pairs p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
+     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone;
+    close old_rows;
+    close new_rows;$sql$, rowbell.capture_pairs_sql(p), rowbell.capture_type_id(p, 'update'), p.name);
+  end if;
+  return format($sql$
+    with sides as (%s)
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone;$sql$,
+    concat_ws(' union all ', case when event_op <> 'create' then rowbell.capture_side_sql(p, 'old') end,
+                             case when event_op <> 'delete' then rowbell.capture_side_sql(p, 'new') end),
+    rowbell.capture_type_id(p, event_op), event_op, p.name);
+end $$;
+
+-- One event for the whole collection, in every scope. For a table that is captured as a collection, this handles every kind of
+-- statement (see publish_triggers).
+create or replace function rowbell.capture_truncate_sql(p rowbell.published) returns text
+language sql stable
+return format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return null;
     end if;
     insert into rowbell.events (type_id, scope, key, op, subject)
     select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
            case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L;$sql$,
-      p.id, create_id, update_id, delete_id, case when p.scope is not null then '*' end, p.name);
-  end case;
+  (p).id, rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
+  case when (p).scope is not null then '*' end, (p).name);
+
+-- The body of the function that saves lastval(). It runs with the writer's rights, so every name is qualified. The next trigger
+-- function recognizes the saved value by the id.
+create or replace function rowbell.capture_lastval_body(p rowbell.published) returns text
+language sql stable
+return case when rowbell.keeps_lastval((p).relation, (p).lastval) then format($body$
+declare
+  kept text;
+begin
+  begin
+    kept := pg_catalog.set_config('rowbell.lastval',
+      case when pg_catalog.current_setting('exit_on_error') operator(pg_catalog.=) 'on' then ''
+           else pg_catalog.concat(':%s:', pg_catalog.lastval()) end, true);
+  exception when others then
+    kept := pg_catalog.set_config('rowbell.lastval', '', true);
+  end;
+  return null;
+end $body$, (p).id) else ' begin return null; end ' end;
+
+-- What follows a statement that made events: lastval() is restored, and a relay is woken.
+create or replace function rowbell.capture_end_sql(p rowbell.published) returns text
+language sql stable
+return concat(
+  case when rowbell.keeps_lastval((p).relation, (p).lastval) then format($sql$
+    kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
+    kept := rowbell.lastval_put(kept);$sql$, (p).id) end,
+  case when (select i.wake from rowbell.installation i) = 'notify' then $sql$
+    if rowbell.relays_sleep() then
+      perform rowbell.wake_relay();
+    end if;$sql$ end);
+
+-- The body of the function for one of rowbell.capture_kinds().
+create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  event_op  constant text := case op when 'insert' then 'create' else op end;
+  by_row    constant text := $sql$current_setting('rowbell.capture', true) is distinct from 'collection'$sql$;
+  whole_sql text;
+  rows_sql  text;   -- NULL: there are no events for rows
+  class     record;
+begin
+  if op = 'lastval' then
+    return rowbell.capture_lastval_body(p);
+  end if;
+  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(p) else rowbell.capture_scopes_sql(p, event_op) end;
+  if op <> 'truncate' and cardinality(p.key) > 0 then
+    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(p) else rowbell.capture_rows_sql(p, event_op) end;
+  end if;
+  select c.relname, n.nspname into class from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
 
   -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
   return format($body$
@@ -173,26 +247,18 @@ begin
   if tg_relid = rowbell.oid_if_named(%s, %L, %L)%s then%s
   elsif rowbell.capture_covers(%s, tg_relid) then%s
   end if;
-  if found then%s%s
+  if found then%s
   end if;
   return null;
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
-         when long_sql is not null then E'\n  long boolean;' else '' end,
-    p.relation::oid, (select c.relname from pg_class c where c.oid = p.relation),
-    (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation),
-    case when keyed and op <> 'truncate' then ' and current_setting(''rowbell.capture'', true) is distinct from ''collection''' else '' end,
-    case when keyed and op <> 'truncate' then each else whole end,
+         when rowbell.capture_long_sql(p, rowbell.capture_alias()) is not null then E'\n  long boolean;' end,
+    p.relation::oid, class.relname, class.nspname, case when rows_sql is not null then ' and ' || by_row end,
+    coalesce(rows_sql, whole_sql),
     p.id,
-    case when keyed and op <> 'truncate' then format($if$
-    if current_setting('rowbell.capture', true) is distinct from 'collection' then%s
+    case when rows_sql is null then whole_sql else format($sql$
+    if %s then%s
     else%s
-    end if;$if$, each, whole) else whole end,
-    case when rowbell.keeps_lastval(p.relation, p.lastval) then format($put$
-    kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
-    kept := rowbell.lastval_put(kept);$put$, p.id) else '' end,
-    case when (select i.wake from rowbell.installation i) = 'notify' then $wake$
-    if rowbell.relays_sleep() then
-      perform rowbell.wake_relay();
-    end if;$wake$ else '' end);
+    end if;$sql$, by_row, rows_sql, whole_sql) end,
+    rowbell.capture_end_sql(p));
 end $$;

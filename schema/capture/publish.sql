@@ -12,135 +12,12 @@ begin atomic
                        and f.prosrc = rowbell.capture_body(p, op);
 end;
 
--- The steps of publish that need the schema's owner (arguments.step). `look` checks privileges and options. `make` applies them. Both
--- return {id, changed}; changed is true if the functions or options differ from the stored ones. `lend` and `return`: see publish_lend.
-create or replace function rowbell.publish_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
-declare
-  class       pg_class;
-  was         rowbell.published;
-  p           rowbell.published;
-  column_name name;
-  taken       regclass;
+-- Stores a publication and its event types, and returns its id. It replaces one of the same name whose table is gone.
+create or replace function rowbell.publish_store(p rowbell.published) returns int
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if arguments ->> 'step' in ('lend', 'return') then
-    perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
-    return null;
-  end if;
-  select c.* into class from pg_class c where c.oid = (arguments ->> 'relation')::oid;
-  p.relation := class.oid;
-  p.scope := arguments ->> 'scope';
-  p.soft_delete := arguments ->> 'soft_delete';
-  p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
-  p.name := coalesce(arguments ->> 'name', class.relname);
-  p.capture := coalesce(arguments ->> 'capture', 'rows');
-  p.lastval := arguments ->> 'lastval';
-  if jsonb_typeof(arguments -> 'watch') = 'array' then
-    p.watch := array(select c from jsonb_array_elements_text(arguments -> 'watch') as c);
-  end if;
-  if jsonb_typeof(arguments -> 'key') = 'array' then
-    p.key := array(select c from jsonb_array_elements_text(arguments -> 'key') as c);
-  end if;
-  if jsonb_typeof(arguments -> 'subscope') = 'array' then
-    p.subscope := nullif(array(select c from jsonb_array_elements_text(arguments -> 'subscope') as c), '{}');
-  end if;
-  if class.oid is null or not rowbell.owns(caller, class.oid) then
-    raise exception 'rowbell.publish: must be owner of table %', coalesce(class.oid::regclass::text, arguments ->> 'relation')
-      using errcode = 'insufficient_privilege';
-  end if;
-  if class.relkind not in ('r', 'p') then
-    raise exception 'rowbell.publish: % is not a table', p.relation
-      using errcode = 'wrong_object_type', hint = 'Publish the tables that it is made of.';
-  end if;
-  if class.relpersistence = 't' or class.relnamespace in ('pg_catalog'::regnamespace, 'rowbell'::regnamespace, 'information_schema'::regnamespace) then
-    raise exception 'rowbell.publish: % is a temporary or a system table', p.relation using errcode = 'wrong_object_type';
-  end if;
-  if class.relispartition then
-    raise exception 'rowbell.publish: % is a partition', p.relation
-      using errcode = 'wrong_object_type', hint = 'Publish the partitioned table: its partitions are covered.';
-  end if;
-  if p.name = '' or p.name ~ '[\s*]' or octet_length(p.name) > 190 or p.name = 'rowbell' or starts_with(p.name, 'rowbell.') then
-    raise exception 'rowbell.publish: % cannot be a name: 1 to 190 bytes, no white space, no *, not rowbell', quote_literal(p.name)
-      using errcode = 'invalid_parameter_value', hint = 'Pass name => ''...''.';
-  end if;
-  if p.capture not in ('rows', 'collection') then
-    raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture) using errcode = 'invalid_parameter_value';
-  end if;
-  if cardinality(p.subscope) > 3 then
-    raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
-  elsif p.subscope is not null and p.scope is null then
-    raise warning 'rowbell.publish: table % has a subscope but no scope, so no tenant receives its rows', p.relation
-      using hint = 'Pass scope => ''...''.';
-  end if;
-  if p.key is null then
-    select coalesce(array_agg(a.attname order by k.i), '{}') into p.key
-      from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
-      join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
-     where i.indrelid = p.relation and i.indisprimary;
-  end if;
-  foreach column_name in array p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') loop
-    continue when column_name is null;
-    if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
-                   and a.attnum > 0 and not a.attisdropped) then
-      raise exception 'rowbell.publish: column % of table % does not exist', quote_ident(column_name), p.relation
-        using errcode = 'undefined_column';
-    end if;
-  end loop;
-  -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column
-  -- changes.
-  select a.attname into column_name from pg_attribute a
-   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch) and a.attgenerated not in ('', 's') limit 1;
-  if found then
-    raise exception 'rowbell.publish: column % of table % is a virtual generated column', quote_ident(column_name), p.relation
-      using errcode = 'feature_not_supported', hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
-  end if;
-  if exists (select from pg_attribute a where a.attrelid = p.relation and starts_with(a.attname, 'rowbell$')) then
-    raise exception 'rowbell.publish: table % has a column whose name begins with rowbell$', p.relation
-      using errcode = 'reserved_name';
-  end if;
-  if cardinality(p.key) > 0 and not exists (
-      select from pg_index i
-       where i.indrelid = p.relation and i.indisunique and i.indimmediate and i.indisvalid and i.indpred is null and i.indexprs is null
-         and (select array_agg(a.attname order by a.attname)
-                from unnest(i.indkey::int2[]) with ordinality as c(attnum, n)
-                join pg_attribute a on a.attrelid = i.indrelid and a.attnum = c.attnum where c.n <= i.indnkeyatts)
-           = (select array_agg(k order by k) from unnest(p.key) as k)) then
-    raise exception 'rowbell.publish: (%) of table % is not unique', array_to_string(p.key, ', '), p.relation
-      using errcode = 'invalid_column_reference', hint = 'A key needs a unique constraint on exactly these columns, not deferrable.';
-  end if;
-  if exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key) and not a.attnotnull) then
-    raise exception 'rowbell.publish: a key column of table % may be NULL', p.relation
-      using errcode = 'not_null_violation', hint = 'Set the key columns NOT NULL.';
-  end if;
-  p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
-                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch)), '{}');
-
-  p.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
-  p.relation_name := class.relname;
-  p.relation_oid := class.oid;
-  p.parts := rowbell.published_parts(class.oid);
-  was := rowbell.published_of(class.oid);
-  p.id := was.id;
-  p.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', p.id));
-  if was = p and rowbell.capture_is_current(p) then
-    return jsonb_build_object('id', p.id, 'changed', false);
-  elsif arguments ->> 'step' = 'look' then
-    return jsonb_build_object('id', p.id, 'changed', true);
-  end if;
-
-  perform pg_advisory_xact_lock(x'726f7765'::int, 0);
-  select o.relation into taken from rowbell.published_tables() o where o.name = p.name and o.id is distinct from p.id and o.relation is not null;
-  if found then
-    raise exception 'rowbell.publish: the name % is taken by table %', quote_literal(p.name), taken
-      using errcode = 'duplicate_object', hint = 'Pass another name => ''...''.';
-  end if;
-  if exists (select from rowbell.event_types t
-              where t.type = any (array[p.name || '.create', p.name || '.update', p.name || '.delete']) and t.published_id is null) then
-    raise exception 'rowbell.publish: a domain event with the name %.create, .update or .delete is declared', p.name
-      using errcode = 'duplicate_object', hint = 'Pass another name => ''...''.';
-  end if;
   delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id;
-  if was.id is null then
+  if p.id is null then
     insert into rowbell.published (name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
                                    subscope)
       values (p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
@@ -158,6 +35,45 @@ begin
       from unnest(array['create', 'update', 'delete']) as op
     on conflict on constraint event_types_type_key do update set published_id = excluded.published_id, webhook = excluded.webhook, owner = excluded.owner
       where (event_types.published_id, event_types.webhook) is distinct from (excluded.published_id, excluded.webhook);
+  return p.id;
+end $$;
+
+-- The steps of publish that need the schema's owner (arguments.step). `look` checks privileges and options. `make` applies them. Both
+-- return {id, changed}; changed is true if the functions or options differ from the stored ones. `lend` and `return`: see publish_lend.
+create or replace function rowbell.publish_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  class pg_class;
+  was   rowbell.published;
+  p     rowbell.published;
+begin
+  if arguments ->> 'step' in ('lend', 'return') then
+    perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
+    return null;
+  end if;
+  select c.* into class from pg_class c where c.oid = (arguments ->> 'relation')::oid;
+  if class.oid is null or not rowbell.owns(caller, class.oid) then
+    raise exception 'rowbell.publish: must be owner of table %', coalesce(class.oid::regclass::text, arguments ->> 'relation')
+      using errcode = 'insufficient_privilege';
+  end if;
+  perform rowbell.publish_check_table(class);
+  p := rowbell.publish_wanted(class, arguments);
+  perform rowbell.publish_check_options(p);
+  perform rowbell.publish_check_columns(p);
+  perform rowbell.publish_check_key(p);
+
+  was := rowbell.published_of(class.oid);
+  p.id := was.id;
+  p.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', p.id));
+  if was = p and rowbell.capture_is_current(p) then
+    return jsonb_build_object('id', p.id, 'changed', false);
+  elsif arguments ->> 'step' = 'look' then
+    return jsonb_build_object('id', p.id, 'changed', true);
+  end if;
+
+  perform pg_advisory_xact_lock(x'726f7765'::int, 0);
+  perform rowbell.publish_check_name(p);
+  p.id := rowbell.publish_store(p);
   perform rowbell.capture_create(p);
   if was.id is not null then
     was.name := p.name;
