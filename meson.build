@@ -17,7 +17,8 @@ if get_option('fuzz')
 endif
 
 root = include_directories('.')
-embed = [find_program('python3'), files('common/base/embed.py')]
+embed = [find_program('python3'),
+  files('common/base/embed.py', 'common/rules/channels.h', 'common/rules/locks.h', 'common/rules/shards.h')]
 
 uv = dependency('libuv', version: '>=1.44')
 cares = dependency('libcares', version: '>=1.18')

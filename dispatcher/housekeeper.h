@@ -3,8 +3,8 @@
 // after a failover.
 //
 // Every dispatcher has one, and a session lock lets one of them work at a time. It works in small steps on its own
-// session, so deliveries never wait for it. Each step is an SQL function (most are in schema/housekeeping,
-// failover.sql) that is safe to run at any time.
+// session, so deliveries never wait for it. Each step is an SQL function (most are in schema/housekeeping) that is safe
+// to run at any time.
 #pragma once
 #include "common/base/error.h"
 #include <uv.h>

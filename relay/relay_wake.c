@@ -5,6 +5,7 @@
 #include "common/base/metrics.h"
 #include "common/base/random.h"
 #include "common/db/db_conn.h"
+#include "common/rules/channels.h"
 #include "relay/metrics.h"
 #include "relay/sql.h"
 #include <stdio.h>
@@ -13,7 +14,7 @@
 
 enum { DEADLINE_MS = 10000, PROBE_ANSWER_MS = 5000 };
 
-static const char *const channels[] = {"rowbell_events", NULL};
+static const char *const channels[] = {CHANNEL_EVENTS, NULL};
 
 struct relay_wake {
     struct relay_wake_options options;

@@ -15,6 +15,7 @@
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/db/db_row.h"
+#include "common/rules/locks.h"
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -367,8 +368,8 @@ static void print_sql(const struct cli *cli, const struct migration_plan *plan, 
     printf("-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
            "\\set ON_ERROR_STOP on\n"
            "begin isolation level read committed read write;\n"
-           "%sselect pg_advisory_xact_lock(32210705887620204) as locked \\gset\n%s",
-           plan->version, settings, lock_timeout);
+           "%sselect pg_advisory_xact_lock(%lld) as locked \\gset\n%s",
+           plan->version, settings, (long long)LOCK_MIGRATION, lock_timeout);
     struct buffer sql = {0};
     append_mode(&sql, cli, roles);
     buffer_format(
@@ -477,8 +478,9 @@ static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
         ok = apply(cli, &plan, roles, ret_error);
     }
     if (ok && !changes && plan.database_version > 0 && plan.database_version < OWNERS_VERSION) {
-        fputs("rowbell: migrate: this upgrade introduces owners. If it needs --owner, it lists why and changes nothing\n",
-              stderr);
+        fputs(
+            "rowbell: migrate: this upgrade introduces owners. If it needs --owner, it lists why and changes nothing\n",
+            stderr);
     }
     if (ok) {
         int count = print_steps(&plan, roles, cli->json, changes ? "applied" : "pending");

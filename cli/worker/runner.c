@@ -14,6 +14,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_error.h"
+#include "common/rules/channels.h"
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -368,7 +369,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 }
 
 static void connect_both(struct runner *runner) {
-    static const char *const channels[] = {"rowbell_jobs", NULL};
+    static const char *const channels[] = {CHANNEL_JOBS, NULL};
     struct db_conn_options options = {
         .url = runner->options->url,
         .application_name = "rowbell-worker",

@@ -4,6 +4,8 @@
 embed.py statements OUT.c OUT.h FILE.sql...   struct db_statement sql_<name> for each file, and <directory>_statements[], all of
                                               them and NULL
 embed.py files ARRAY OUT.c OUT.h FILE...      struct embedded_file ARRAY[], with the SHA-256 of each
+
+Before the command come headers of constants. In an SQL file, :NAME stands for the value of `#define NAME`.
 """
 import hashlib
 import os
@@ -27,16 +29,32 @@ def c_string(data: bytes) -> str:
     return "\n".join(out) or '    ""'
 
 
+def read_constants(headers: list[str]) -> dict[bytes, bytes]:
+    constants = {}
+    for header in headers:
+        with open(header, "rb") as f:
+            for name, value in re.findall(rb"^#define (\w+) (.+)$", f.read(), re.M):
+                constants[name] = value.replace(b'"', b"'") if value.startswith(b'"') else b"%d" % int(value, 0)
+    return constants
+
+
+def read_file(path: str) -> bytes:
+    def value(match: re.Match[bytes]) -> bytes:
+        return CONSTANTS.get(match[1]) or sys.exit(f"{path}: no header of common/rules defines {match[1].decode()}")
+
+    with open(path, "rb") as f:
+        return re.sub(rb"(?<![:\w]):([A-Z]+_[A-Z_]+)\b", value, f.read()) if path.endswith(".sql") else f.read()
+
+
 def read_statement(path):
     """Lines without comments, which are for people: the server would parse them at every call. psql's `\\ir FILE`
     includes a file from the same directory."""
     lines = []
-    with open(path, "rb") as f:
-        for line in f.read().split(b"\n"):
-            if line.startswith(b"\\ir "):
-                lines += read_statement(os.path.join(os.path.dirname(path), line[4:].strip().decode()))
-            elif line.strip() and not line.lstrip().startswith(b"--"):
-                lines.append(line)
+    for line in read_file(path).split(b"\n"):
+        if line.startswith(b"\\ir "):
+            lines += read_statement(os.path.join(os.path.dirname(path), line[4:].strip().decode()))
+        elif line.strip() and not line.lstrip().startswith(b"--"):
+            lines.append(line)
     return lines
 
 
@@ -67,8 +85,7 @@ def files_array(array, out_c, out_h, files):
     ])
     source = [f'#include "{include_name(out_h)}"', "", f"const struct embedded_file {array}[] = {{"]
     for path in files:
-        with open(path, "rb") as f:
-            data = f.read()
+        data = read_file(path)
         digest = hashlib.sha256(data).hexdigest()
         source.append(f'    {{"{os.path.basename(path)}", "{digest}", {len(data)},\n{c_string(data)}}},')
     source += ["};", f"const size_t {array}_count = {len(files)};"]
@@ -84,7 +101,10 @@ def write(path, lines):
         f.write("\n".join(lines) + "\n")
 
 
-if sys.argv[1] == "statements":
-    statements(sys.argv[2], sys.argv[3], sys.argv[4:])
+first = next(i for i, word in enumerate(sys.argv) if word in ("statements", "files"))
+CONSTANTS = read_constants(sys.argv[1:first])
+command, *arguments = sys.argv[first:]
+if command == "statements":
+    statements(arguments[0], arguments[1], arguments[2:])
 else:
-    files_array(sys.argv[2], sys.argv[3], sys.argv[4], sys.argv[5:])
+    files_array(arguments[0], arguments[1], arguments[2], arguments[3:])

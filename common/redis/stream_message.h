@@ -23,11 +23,6 @@ enum {
     STREAM_CHANNEL_SIZE = 128,
 };
 
-// NOTIFY channels for the newest position. The second announces entries that are also on Redis. Gateways with Redis do
-// not listen to it: the notification would arrive first and make each of them read the log.
-#define STREAM_NOTIFY_ALL "rowbell_stream"
-#define STREAM_NOTIFY_NO_REDIS "rowbell_stream_no_redis"
-
 struct stream_key {
     int id;
     unsigned char bytes[STREAM_KEY_BYTES];

@@ -9,10 +9,10 @@
 //
 // A lost session makes every shard UNOWNED (shard_set_init). A set of shards is a mask with one bit for each.
 #pragma once
+#include "common/rules/shards.h"
 #include <stdbool.h>
 #include <stdint.h>
 
-enum { SHARD_COUNT = 64 };
 #define ALL_SHARDS UINT64_MAX
 
 static inline int shard_of(int subscription_id) {

@@ -8,6 +8,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
+#include "common/rules/channels.h"
 #include "dispatcher/sql.h"
 #include "dispatcher/store/round_pg.h"
 #include <string.h>
@@ -271,7 +272,7 @@ static void on_notify(void *arg, const char *channel, const char *payload) {
 }
 
 struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg_options *options) {
-    static const char *const channels[] = {"rowbell_jobs", NULL};
+    static const char *const channels[] = {CHANNEL_JOBS, NULL};
     struct job_store_pg *store = memory_alloc(sizeof *store);
     store->options = *options;
     store->owner = (int64_t)(random_unit() * (double)(INT64_MAX >> JOB_TOKEN_BITS));

@@ -25,6 +25,7 @@
 #include "common/db/db_row.h"
 #include "common/redis/redis_conn.h"
 #include "common/redis/stream_message.h"
+#include "common/rules/channels.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
 #include <stdlib.h>
@@ -177,9 +178,9 @@ static void system_fault(struct stream_append *appender, const struct error *err
 
 static const char *notify_channel(const struct stream_append *appender) {
     if (!appender->redis) {
-        return STREAM_NOTIFY_ALL;
+        return CHANNEL_STREAM;
     }
-    return appender->notify_requested ? STREAM_NOTIFY_NO_REDIS : NULL;
+    return appender->notify_requested ? CHANNEL_STREAM_NO_REDIS : NULL;
 }
 
 // The results are those of the lock and the append. A measured append has a walk before and after it.

@@ -8,6 +8,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
+#include "common/rules/channels.h"
 #include "gateway/http/parameter_name.h"
 #include "gateway/sql.h"
 #include <inttypes.h>
@@ -200,7 +201,7 @@ static void on_conn_up(void *arg, struct db_conn *conn) {
 }
 
 static struct db_conn *connection_new(struct receipts_route *receipts) {
-    static const char *const channels[] = {"rowbell_fanned", NULL};
+    static const char *const channels[] = {CHANNEL_FANNED, NULL};
     const struct config_common *common = &receipts->config->common;
     return db_conn_new(receipts->timer.loop, &(struct db_conn_options){.url = common->database_url,
                                                                        .direct_url = common->direct_database_url,

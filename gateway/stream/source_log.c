@@ -13,6 +13,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
+#include "common/rules/channels.h"
 #include "gateway/sql.h"
 #include <stdlib.h>
 
@@ -90,8 +91,8 @@ static struct db_conn *connect_for_reads(struct source_log *source, bool primary
 }
 
 static void feed_start(void *arg, const struct stream_listener *listener) {
-    static const char *const with_redis[] = {STREAM_NOTIFY_ALL, NULL};
-    static const char *const without_redis[] = {STREAM_NOTIFY_ALL, STREAM_NOTIFY_NO_REDIS, NULL};
+    static const char *const with_redis[] = {CHANNEL_STREAM, NULL};
+    static const char *const without_redis[] = {CHANNEL_STREAM, CHANNEL_STREAM_NO_REDIS, NULL};
     struct source_log *source = arg;
     source->listener = *listener;
     source->follow = db_conn_new(source->loop, &(struct db_conn_options){

@@ -23,9 +23,9 @@ select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1),
        a.put_aside,
        a.alerts,
        -- Receipts wait for these.
-       case when d.events > 0 then rowbell.notify('rowbell_fanned', d.seqs) end as fanned,
+       case when d.events > 0 then rowbell.notify(:CHANNEL_FANNED, d.seqs) end as fanned,
        -- For dispatchers: lane, shard and a lower bound for the seqs of the new jobs. PostgreSQL removes duplicates.
-       case when d.events > 0 then (select count(rowbell.notify('rowbell_jobs', w.lane || ' ' || c.lowest)) from wanted w) end as notified,
+       case when d.events > 0 then (select count(rowbell.notify(:CHANNEL_JOBS, w.lane || ' ' || c.lowest)) from wanted w) end as notified,
        set_config('synchronous_commit', 'off', true) as commit_mode
   from (select count(*) as claimed, min(k.seq) as lowest, max(k.seq) as highest from claimed k) c
  cross join (select count(*) as events, sum(cardinality(k.simple)) as jobs, min(k.occurred_at) as oldest,

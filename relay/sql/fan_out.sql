@@ -105,7 +105,7 @@ queue as (
 wanted as (
   select unnest(m.lanes) as lane from matched m
   union all
-  select s.kind || ' ' || s.subscription_id % 64 from fanned_special s where s.outcome = 'ready'
+  select s.kind || ' ' || s.subscription_id % :SHARD_COUNT from fanned_special s where s.outcome = 'ready'
 ),
 special_counts as (
   select count(*) filter (where s.outcome = 'ready') as jobs, count(*) filter (where s.outcome = 'poisoned') as poisoned,

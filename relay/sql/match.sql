@@ -22,7 +22,7 @@ matched as materialized (
              select r.subscription_id from rowbell.routes r
               where r.type_id = d.type_id and r.scope is not null and d.scope = '*') w
       cross join lateral (
-        select s.id, s.kind || ' ' || s.id % 64 as lane,
+        select s.id, s.kind || ' ' || s.id % :SHARD_COUNT as lane,
                s.state = 'active' and not s."coalesce" and s.condition is null as simple
           from rowbell.subscriptions s where s.id = w.subscription_id
         offset 0) b) s   -- offset 0 forces a lookup by index

@@ -71,7 +71,7 @@ begin
     return jsonb_build_object('id', p.id, 'changed', true);
   end if;
 
-  perform pg_advisory_xact_lock(x'726f7765'::int, 0);
+  perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   perform rowbell.publish_check_name(p);
   p.id := rowbell.publish_store(p);
   perform rowbell.capture_create(p);

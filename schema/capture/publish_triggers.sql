@@ -79,7 +79,7 @@ begin
         perform set_config('lock_timeout', greatest(1, 1000 * extract(epoch from turn_end - clock_timestamp()))::int::text, true);
         execute format('lock table only %s in %s mode', relation::regclass, mode);
       end loop;
-      if not pg_try_advisory_xact_lock(x'726f7765'::int, 0) then
+      if not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0) then
         raise exception 'rowbell: another transaction changes what is published, or adds subscriptions' using errcode = 'lock_not_available';
       end if;
       perform set_config('lock_timeout', theirs, true);

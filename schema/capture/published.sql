@@ -147,7 +147,7 @@ declare
 begin
   for p in select t.* from rowbell.published_tables() t join pg_class c on c.oid = t.relation join pg_namespace n on n.oid = c.relnamespace
             where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
-    exit when not pg_try_advisory_xact_lock(x'726f7765'::int, 0);
+    exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
     begin
       perform rowbell.published_parts_tell(p);
       perform rowbell.capture_create(p);

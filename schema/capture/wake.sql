@@ -4,12 +4,12 @@
 -- releases it at once: if a long transaction kept it, other writers would wake no relay.
 create or replace function rowbell.relays_sleep() returns boolean
 language sql volatile
-return pg_try_advisory_lock(x'726f7766'::int, 0) and pg_advisory_unlock(x'726f7766'::int, 0);
+return pg_try_advisory_lock(:LOCK_RELAY_AWAKE, 0) and pg_advisory_unlock(:LOCK_RELAY_AWAKE, 0);
 
 create or replace function rowbell.wake_relay() returns void
 language sql volatile
 begin atomic
-  select rowbell.notify('rowbell_events', '');
+  select rowbell.notify(:CHANNEL_EVENTS, '');
 end;
 
 -- notify: a writer wakes a sleeping relay, and pays nothing while one is awake. poll: relays look every --poll; for

@@ -96,7 +96,7 @@ begin
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
     select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
-  perform rowbell.notify('rowbell_jobs', 'requeue');
+  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   return cardinality(subjects);
 end $$;
 
@@ -137,7 +137,7 @@ begin
     returning w.*)
   insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
     select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
-  perform rowbell.notify('rowbell_jobs', 'requeue');
-  perform rowbell.notify('rowbell_fanned', seq::text);
+  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+  perform rowbell.notify(:CHANNEL_FANNED, seq::text);
   return true;
 end $$;

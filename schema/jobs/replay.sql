@@ -129,6 +129,6 @@ begin
         from chosen c where target.state <> 'active' or rate is not null
       on conflict do nothing)
   select count(*) into queued from chosen;
-  perform rowbell.notify('rowbell_jobs', case when rate is null then target.kind || ' ' || (target.id % 64) || ' ' || seqs[1] else 'requeue' end);
+  perform rowbell.notify(:CHANNEL_JOBS, case when rate is null then target.kind || ' ' || (target.id % :SHARD_COUNT) || ' ' || seqs[1] else 'requeue' end);
   return queued;
 end $$;

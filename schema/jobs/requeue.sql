@@ -104,7 +104,7 @@ begin
     end loop;
   end loop;
   if requeued > 0 and (arguments ->> 'dry_run')::boolean is not true then
-    perform rowbell.notify('rowbell_jobs', 'requeue');
+    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   end if;
   return jsonb_build_object('count', requeued, 'after', stopped);
 end $$;
@@ -162,7 +162,7 @@ begin
          min(m.event_seq)
     into found_count, lowest from moved m;
   if lowest is not null then
-    perform rowbell.notify('rowbell_jobs', concat_ws(' ', target.kind, target.id % 64, lowest));
+    perform rowbell.notify(:CHANNEL_JOBS, concat_ws(' ', target.kind, target.id % :SHARD_COUNT, lowest));
   end if;
   return found_count;
 end $$;

@@ -32,7 +32,7 @@ begin
   elsif found then
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where w.subscription_id = target.id and w.event_seq = seq;
-    perform rowbell.notify('rowbell_jobs', 'requeue');
+    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
     return to_jsonb(was.state);
   end if;
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
@@ -51,6 +51,6 @@ begin
      where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
     on conflict do nothing;
   get diagnostics made = row_count;
-  perform rowbell.notify('rowbell_jobs', 'requeue');
+  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   return to_jsonb(case when made > 0 then 'delivered' else 'open' end);
 end $$;

@@ -14,13 +14,13 @@ begin
     seen := array(
       select distinct concat_ws(' ', l.pid, k.stops)
         from pg_locks l
-        join (values (1919907683, 0, 255, 2, 'rowbell.jobs', 'delete', 'the assignment of subscriptions to dispatchers'),
-                     (1919907684, 0, 2147483647, 2, 'rowbell.stream_log', 'insert', 'the stream: nothing is appended'),
-                     (1919907685, 0, 0, 2, 'rowbell.subscriptions', 'insert', 'publish, and changes of subscriptions'),
-                     (1919907686, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: sleeping relays only poll'),
-                     (1919907687, 0, 2147483647, 2, 'rowbell.jobs', 'delete', 'the early end of leases of a dispatcher that died'),
-                     (1919907688, 0, 0, 2, 'rowbell.jobs', 'delete', 'housekeeping: nothing is pruned'),
-                     (7499639, 1650814060, 1650814060, 1, 'rowbell.migrations', 'insert', 'rowbell migrate'))
+        join (values (:LOCK_SHARD, 0, 255, 2, 'rowbell.jobs', 'delete', 'the assignment of subscriptions to dispatchers'),
+                     (:LOCK_STREAM_APPEND, 0, 2147483647, 2, 'rowbell.stream_log', 'insert', 'the stream: nothing is appended'),
+                     (:LOCK_PUBLICATION, 0, 0, 2, 'rowbell.subscriptions', 'insert', 'publish, and changes of subscriptions'),
+                     (:LOCK_RELAY_AWAKE, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: sleeping relays only poll'),
+                     (:LOCK_LEASE_OWNER, 0, 2147483647, 2, 'rowbell.jobs', 'delete', 'the early end of leases of a dispatcher that died'),
+                     (:LOCK_HOUSEKEEPER, 0, 0, 2, 'rowbell.jobs', 'delete', 'housekeeping: nothing is pruned'),
+                     (:LOCK_MIGRATION >> 32, :LOCK_MIGRATION & 4294967295, :LOCK_MIGRATION & 4294967295, 1, 'rowbell.migrations', 'insert', 'rowbell migrate'))
           as k(classid, from_objid, to_objid, objsubid, relation, privilege, stops)
           on l.classid = k.classid::oid and l.objid::bigint between k.from_objid and k.to_objid and l.objsubid = k.objsubid
         join pg_stat_activity a on a.pid = l.pid

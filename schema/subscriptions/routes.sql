@@ -67,7 +67,7 @@ return case s.kind when 'webhook' then t.webhook when 'worker' then rowbell.work
 create or replace function rowbell.routes_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  perform pg_advisory_xact_lock_shared(x'726f7765'::int, 0);
+  perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
   delete from rowbell.routes r where r.subscription_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
     select t.id, s.id, s.scope from rowbell.subscriptions s, rowbell.event_types t
@@ -78,7 +78,7 @@ end $$;
 create or replace function rowbell.routes_of_type() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  perform pg_advisory_xact_lock(x'726f7765'::int, 0);
+  perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
     select t.id, s.id, s.scope from rowbell.subscriptions s, rowbell.event_types t

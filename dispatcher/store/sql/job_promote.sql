@@ -33,8 +33,8 @@ ready as (
 select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
        -- Another process may own their shards.
-       (select count(rowbell.notify('rowbell_jobs', n.kind || ' ' || n.shard || ' ' || n.lowest))
-          from (select s.kind, s.id % 64 as shard, min(m.event_seq) as lowest
+       (select count(rowbell.notify(:CHANNEL_JOBS, n.kind || ' ' || n.shard || ' ' || n.lowest))
+          from (select s.kind, s.id % :SHARD_COUNT as shard, min(m.event_seq) as lowest
                   from moved m join rowbell.subscriptions s on s.id = m.subscription_id group by 1, 2) n),
        (select ceil(extract(epoch from k.run_at - clock_timestamp()) * 1000)::bigint
           from rowbell.jobs_waiting k

@@ -6,7 +6,7 @@
 -- process has a session here. Locks: none. Index: jobs_pkey.
 select s.id, l.leases, l.owner,
        exists (select from pg_locks k
-                where k.locktype = 'advisory' and k.classid = 1919907687 and k.objid = (l.owner & 2147483647)::oid and k.objsubid = 2
+                where k.locktype = 'advisory' and k.classid = :LOCK_LEASE_OWNER and k.objid = (l.owner & 2147483647)::oid and k.objsubid = 2
                   and k.database = (select d.oid from pg_database d where d.datname = current_database()))
   from unnest($1::int[]) s(id)
  cross join lateral (

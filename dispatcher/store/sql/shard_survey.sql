@@ -3,12 +3,12 @@
 -- as held, and `rowbell doctor` reports it.
 -- Parameters: $1 int the lane's offset. Rows: 1: dispatchers present, bit mask of the 64 shards that somebody holds. Locks: none.
 -- Index: none; pg_locks is memory.
-select count(*) filter (where l.objid::int = $1::int + 64 and exists (
+select count(*) filter (where l.objid::int = $1::int + :SHARD_COUNT and exists (
          select from pg_stat_activity a where a.pid = l.pid and has_table_privilege(a.usesysid, 'rowbell.jobs', 'delete'))),
-       coalesce(bit_or(1::bigint << (l.objid::int - $1::int)) filter (where l.objid::int - $1::int between 0 and 63), 0)
+       coalesce(bit_or(1::bigint << (l.objid::int - $1::int)) filter (where l.objid::int - $1::int between 0 and :SHARD_COUNT - 1), 0)
   from pg_locks l
  where l.locktype = 'advisory'
    and l.database = (select d.oid from pg_database d where d.datname = current_database())
-   and l.classid = 1919907683
+   and l.classid = :LOCK_SHARD
    and l.objsubid = 2
    and l.granted;

@@ -43,5 +43,5 @@ mark as (
   returning l.position
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,
-       (select rowbell.notify('rowbell_stream', m.position::text)::text from mark m)
+       (select rowbell.notify(:CHANNEL_STREAM, m.position::text)::text from mark m)
   from failed f;

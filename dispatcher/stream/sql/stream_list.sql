@@ -5,7 +5,7 @@
 -- Index: none; the tables are small.
 select t.id, i.id, k.id, encode(k.key, 'hex'),
        exists (select from pg_locks l join pg_database d on d.oid = l.database
-                where l.locktype = 'advisory' and l.classid = 1919907694 and d.datname = current_database())
+                where l.locktype = 'advisory' and l.classid = :LOCK_NOTIFY_REQUEST and d.datname = current_database())
   from rowbell.streams t
   join rowbell.subscriptions s on s.id = t.subscription_id and s.state = 'active'
  cross join rowbell.installation i
