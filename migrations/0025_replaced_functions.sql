@@ -44,7 +44,7 @@ begin
       union
       select f.oid::regprocedure, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace
-         and (f.proname in ('lowest_open_seq', 'worker_lease', 'worker_lock_heads', 'worker_release_held')
+         and (f.proname in ('lowest_open_seq', 'worker_lease', 'worker_lock_heads', 'worker_release_held', 'worker_unblock')
               -- Version 12 changed how indexes read and write.
               or to_regproc('rowbell.index_reading_max_bytes') is null
                  and f.proname in ('index_document_sql', 'index_next_keys', 'index_next_keys_sql', 'index_problem', 'index_read',

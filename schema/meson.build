@@ -30,6 +30,7 @@ function_files = files(
   'subscriptions/secrets.sql',
   'subscriptions/webhooks.sql',
   'subscriptions/subscriptions.sql',
+  'jobs/moves.sql',
   'jobs/held.sql',
   'jobs/ordering.sql',
   'jobs/requeue.sql',

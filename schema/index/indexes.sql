@@ -17,7 +17,7 @@ begin
       values (type, target.name, jsonb_build_object('table', target.name), now(), array[s.id])
       returning e.seq into event;
     insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
-    perform rowbell.notify(:CHANNEL_JOBS, 'index ' || (s.id % :SHARD_COUNT) || ' ' || event);
+    perform rowbell.jobs_announce(s, event);
     name := target.name;
     return next;
   end loop;

@@ -54,22 +54,12 @@ begin
   if target.kind = 'sse' then
     raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled' using errcode = 'invalid_parameter_value';
   end if;
-  with ready as (
-    delete from rowbell.jobs j
-     where j.ctid = any (array(
-             select l.at from unnest(seqs) as seq, lateral (
-               select k.ctid as at from rowbell.jobs k
-                where k.subscription_id = target.id and k.event_seq = seq and (k.lease_until is null or k.lease_until < now())
-                limit 1 for update skip locked) l))
-    returning j.*),
-  moved as (
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
-      select target.id, r.event_seq, 'cancelled', r.attempts, r.uncounted,
-             case when target.ordered then (select e.subject from rowbell.events e where e.seq = r.event_seq) end
-        from ready r
-      on conflict (subscription_id, event_seq) do update set state = 'cancelled', run_at = null, blocked = false
-    returning subject)
-  select array_agg(m.subject) into subjects from moved m;
+  select array_agg(m.subject) into subjects
+    from rowbell.jobs_set_aside(array(
+           select l.at from unnest(seqs) as seq, lateral (
+             select k.ctid as at from rowbell.jobs k
+              where k.subscription_id = target.id and k.event_seq = seq and (k.lease_until is null or k.lease_until < now())
+              limit 1 for update skip locked) l), 'cancelled') m;
   with changed as (
     update rowbell.jobs_waiting w set state = 'cancelled', run_at = null, blocked = false
      where w.ctid = any (array(
@@ -82,20 +72,7 @@ begin
   if subjects is null then
     return 0;
   end if;
-  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
-  with next as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
-             select h.at
-               from (select distinct unnest(subjects) as subject) s
-              cross join lateral (
-                select k.ctid as at, k.blocked from rowbell.jobs_waiting k
-                 where k.subscription_id = target.id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
-                 order by k.subject, k.event_seq limit 1 for update skip locked) h
-              where s.subject is not null and h.blocked))
-    returning w.*)
-  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
+  perform rowbell.jobs_unblock(target.id, subjects);
   perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   return cardinality(subjects);
 end $$;
@@ -122,21 +99,7 @@ begin
   end if;
   delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
   insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
-  -- As in dispatcher/store/sql/job_unblock.sql, the claim checks again for earlier open jobs.
-  with next as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
-             select h.at
-               from rowbell.subscriptions s
-              cross join lateral (
-                select k.ctid as at, k.blocked
-                  from rowbell.jobs_waiting k
-                 where k.subscription_id = s.id and k.subject between of_subject and of_subject and k.state <> 'cancelled'
-                 order by k.subject, k.event_seq limit 1 for update skip locked) as h
-              where s.ordered and h.blocked))
-    returning w.*)
-  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
+  perform rowbell.jobs_unblock(s.id, array[of_subject]) from rowbell.subscriptions s where s.ordered;
   perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   perform rowbell.notify(:CHANNEL_FANNED, seq::text);
   return true;

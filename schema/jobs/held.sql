@@ -22,37 +22,21 @@ end $$;
 create or replace function rowbell.release_held(target int, after_seq bigint, most int, out released bigint, out last_seq bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_sort = off as $$
 begin
-  with moved as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
-             select k.ctid from rowbell.jobs_waiting k
-              where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
-                and k.state = 'held' and not k.blocked
-                and (select s.state = 'active' from rowbell.subscriptions s where s.id = target)
-              order by k.subscription_id, k.event_seq limit most for update skip locked))
-    returning w.event_seq, w.attempts, w.uncounted),
-  ready as (
-    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select target, m.event_seq, m.attempts, m.uncounted from moved m on conflict do nothing)
-  select count(*), max(m.event_seq) into released, last_seq from moved m;
+  select count(*), max(m.event_seq) into released, last_seq
+    from rowbell.jobs_make_ready(array(
+           select k.ctid from rowbell.jobs_waiting k
+            where (k.subscription_id, k.event_seq) > (target, after_seq) and k.subscription_id <= target
+              and k.state = 'held' and not k.blocked
+              and (select s.state = 'active' from rowbell.subscriptions s where s.id = target)
+            order by k.subscription_id, k.event_seq limit most for update skip locked)) m;
 end $$;
 
 -- Holds the first `most` (NULL: all) unclaimed jobs. Dispatchers hold the rest in steps; claims skip an inactive subscription anyway.
 create or replace function rowbell.hold_jobs(subscription int, most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off
 begin atomic
-  with taken as (
-    delete from rowbell.jobs j
-     where j.ctid = any (array(
-             select k.ctid from rowbell.jobs k
-              where k.subscription_id = subscription and k.lease_until is null
-              order by k.event_seq limit most for update skip locked))
-    returning j.*),
-  held as (
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject)
-      select t.subscription_id, t.event_seq, 'held', t.attempts, t.uncounted,
-             case when s.ordered then (select e.subject from rowbell.events e where e.seq = t.event_seq) end
-        from taken t join rowbell.subscriptions s on s.id = subscription
-      on conflict do nothing returning 1)
-  select count(*) from held;
+  select count(*) from rowbell.jobs_set_aside(array(
+    select k.ctid from rowbell.jobs k
+     where k.subscription_id = subscription and k.lease_until is null
+     order by k.event_seq limit most for update skip locked), 'held');
 end;

@@ -142,8 +142,7 @@ begin atomic
                                                 where t.subscription_id = i.id), 0)
                 order by k.event_seq limit 1000) j) f),
   free as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
+    select from rowbell.jobs_make_ready(array(
              select l.at from heads h join fronts f on f.id = h.subscription_id
               cross join lateral (
                 select k.ctid as at from rowbell.jobs_waiting k
@@ -151,10 +150,6 @@ begin atomic
                    and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
                                            (select a.event_seq from rowbell.events_set_aside a
                                              where a.subject between h.subject and h.subject order by a.subject, a.event_seq limit 1))
-                   for update skip locked) l))
-    returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
-  ready as (
-    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select f.subscription_id, f.event_seq, f.attempts, f.uncounted from free f on conflict do nothing)
+                   for update skip locked) l)))
   select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
 end;

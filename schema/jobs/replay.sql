@@ -129,6 +129,10 @@ begin
         from chosen c where target.state <> 'active' or rate is not null
       on conflict do nothing)
   select count(*) into queued from chosen;
-  perform rowbell.notify(:CHANNEL_JOBS, case when rate is null then target.kind || ' ' || (target.id % :SHARD_COUNT) || ' ' || seqs[1] else 'requeue' end);
+  if rate is null then
+    perform rowbell.jobs_announce(target, seqs[1]);
+  else
+    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+  end if;
   return queued;
 end $$;

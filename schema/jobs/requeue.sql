@@ -148,12 +148,8 @@ begin
     update rowbell.events e set fanout = array_remove(e.fanout, target.id) where e.seq = any (array(select n.event_seq from ended n))),
   -- The jobs become ready here. A dispatcher would have to move them between the rounds of other subscriptions.
   moved as (
-    delete from rowbell.jobs_waiting w
-     where target.state = 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
-    returning w.event_seq, w.attempts),
-  ready as (
-    insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select target.id, m.event_seq, m.attempts, m.attempts + 1 from moved m on conflict do nothing),
+    select r.event_seq
+      from rowbell.jobs_make_ready(array(select c.at from chosen c where not c.unwanted and target.state = 'active'), by_hand => true) r),
   due as (   -- a dispatcher will hold them
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where target.state <> 'active' and w.ctid = any (array(select c.at from chosen c where not c.unwanted))
@@ -162,7 +158,7 @@ begin
          min(m.event_seq)
     into found_count, lowest from moved m;
   if lowest is not null then
-    perform rowbell.notify(:CHANNEL_JOBS, concat_ws(' ', target.kind, target.id % :SHARD_COUNT, lowest));
+    perform rowbell.jobs_announce(target, lowest);
   end if;
   return found_count;
 end $$;

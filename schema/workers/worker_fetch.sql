@@ -30,18 +30,11 @@ end $$;
 create or replace function rowbell.worker_block(worker_id int, followers tid[]) returns void
 language plpgsql as $$
 declare
-  seqs bigint[];
+  subjects text[];
 begin
-  with moved as (
-    delete from rowbell.jobs j
-     where j.ctid = any (array(select k.ctid from rowbell.jobs k where k.ctid = any (followers) for update skip locked))
-    returning j.*),
-  blocked as (
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject, blocked)
-    select worker_id, m.event_seq, 'held', m.attempts, m.uncounted, (select e.subject from rowbell.events e where e.seq = m.event_seq), true
-      from moved m on conflict do nothing)
-  select array_agg(m.event_seq) into seqs from moved m;
-  perform rowbell.worker_unblock(worker_id, seqs);
+  select array_agg(m.subject) into subjects
+    from rowbell.jobs_set_aside(array(select k.ctid from rowbell.jobs k where k.ctid = any (followers) for update skip locked), 'held', behind => true) m;
+  perform rowbell.jobs_unblock(worker_id, subjects);
 end $$;
 
 -- Locks the first open job of up to qty subjects, and returns their seqs. The order is that of dispatcher/store/sql/job_claim_ordered.sql.

@@ -50,25 +50,6 @@ begin
   return clock_timestamp() + lease;
 end $$;
 
--- Makes the first blocked job of each of these events' subjects ready. The next fetch checks again for earlier jobs.
-create or replace function rowbell.worker_unblock(worker_id int, seqs bigint[]) returns void
-language plpgsql as $$
-begin
-  with next as (
-    delete from rowbell.jobs_waiting w
-     where w.ctid = any (array(
-             select h.at
-               from (select distinct (select e.subject from rowbell.events e where e.seq = u.seq) from unnest(seqs) as u (seq)) s
-              cross join lateral (
-                select k.ctid as at, k.blocked from rowbell.jobs_waiting k
-                 where k.subscription_id = worker_id and k.subject >= s.subject and k.subject <= s.subject and k.state <> 'cancelled'
-                 order by k.subject, k.event_seq limit 1 for update skip locked) h
-              where h.blocked))
-    returning w.*)
-  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n on conflict do nothing;
-end $$;
-
 -- Updates a subscription's health, unless another worker has locked it. error is NULL after a success.
 create or replace function rowbell.worker_note_health(worker_id int, error text) returns void
 language plpgsql as $$
@@ -97,18 +78,14 @@ end $$;
 create or replace function rowbell.worker_set_aside(job rowbell.jobs, class text, run_at timestamptz, kept bigint) returns text
 language plpgsql as $$
 declare
-  state  constant text := case when run_at is null then 'poisoned' else 'waiting' end;
+  state  text;
   worker record;
   event  record;
 begin
   select s.name, s.ordered into worker from rowbell.subscriptions s where s.id = job.subscription_id;
   select e.subject, (select t.type from rowbell.event_types t where t.id = e.type_id) into event
     from rowbell.events e where e.seq = job.event_seq;
-  delete from rowbell.jobs j where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq;
-  insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
-    values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class,
-            case when worker.ordered then event.subject end)
-    on conflict do nothing;
+  state := rowbell.job_fail(job, class, run_at, case when worker.ordered then event.subject end);
   if state = 'poisoned' and starts_with(event.type, 'rowbell.') is not true then
     perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || worker.name,
                           jsonb_build_object('subscription', worker.name, 'jobs', 1, 'class', class, 'seqs', array[job.event_seq]));
@@ -139,7 +116,7 @@ begin
             from rowbell.subscription_state h where h.subscription_id = worker_id)
     into ended, noted;
   if ordered and ended <> '{}' then
-    perform rowbell.worker_unblock(worker_id, seqs);
+    perform rowbell.jobs_unblock(worker_id, array(select (select e.subject from rowbell.events e where e.seq = u.seq) from unnest(seqs) as u (seq)));
   end if;
   if noted is not true and ended <> '{}' then
     perform rowbell.worker_note_health(worker_id, null);

@@ -13,18 +13,7 @@ with found as materialized (
       order by k.event_seq
       limit s.most
         for update of k skip locked) l
-),
-moved as (
-  delete from rowbell.jobs j
-   where j.ctid = any(array(select f.at from found f))
-  returning j.subscription_id, j.event_seq, j.attempts, j.uncounted
-),
-held as (
-  insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, attempts, uncounted, subject)
-  select m.subscription_id, m.event_seq, 'held', m.attempts, m.uncounted,
-         case when (select s.ordered from rowbell.subscriptions s where s.id = m.subscription_id)
-              then (select e.subject from rowbell.events e where e.seq = m.event_seq) end
-    from moved m
-  on conflict (subscription_id, event_seq) do update set state = 'held', run_at = null
 )
-select f.id, f.most, max(f.event_seq) from found f group by f.id, f.most having count(*) = f.most;
+select f.id, f.most, max(f.event_seq) from found f
+ where (select count(*) from rowbell.jobs_set_aside(array(select k.at from found k), 'held')) > 0
+ group by f.id, f.most having count(*) = f.most;

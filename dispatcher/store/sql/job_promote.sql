@@ -18,17 +18,8 @@ held as (
   update rowbell.jobs_waiting w set state = 'held', run_at = null
    where w.ctid = any(array(select d.at from due d where d.active is not true))
 ),
-moved as (
-  delete from rowbell.jobs_waiting w
-   where w.ctid = any(array(select d.at from due d where d.active))
-  returning w.subscription_id, w.event_seq, w.attempts, w.uncounted
-),
-ready as (
-  insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-  select m.subscription_id, m.event_seq, m.attempts, m.uncounted from moved m
-   -- ON CONFLICT would wait for a transaction that has changed the existing job.
-   where (select true from rowbell.jobs j where j.subscription_id = m.subscription_id and j.event_seq = m.event_seq) is null
-  on conflict (subscription_id, event_seq) do nothing
+moved as materialized (
+  select * from rowbell.jobs_make_ready(array(select d.at from due d where d.active))
 )
 select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,

@@ -1,22 +1,15 @@
 -- After ends of jobs of ordered subscriptions: the next blocked job of each subject becomes ready, if nothing earlier of the subject
 -- is open. Runs after job_finish in the same transaction. A locked job is left to rowbell.unblock_subjects.
--- Parameters: $1 int[] subscription, $2 text[] subject. Rows: none. Locks: jobs_waiting rows, SKIP LOCKED.
+-- Parameters: $1 int[] subscription, $2 text[] subject. Rows: 1: how many. Locks: jobs_waiting rows, SKIP LOCKED.
 -- Index: jobs_waiting_subject, TID scan.
-with next as (
-  delete from rowbell.jobs_waiting w
-   where w.ctid = any(array(
-           select h.at
-             from (select distinct u.subscription_id, u.subject
-                     from unnest($1::int[], $2::text[]) u(subscription_id, subject)) e
-            cross join lateral (
-              select k.ctid as at, k.blocked
-                from rowbell.jobs_waiting k
-               where k.subscription_id = e.subscription_id and k.subject between e.subject and e.subject and k.state <> 'cancelled'
-               order by k.subject, k.event_seq
-               limit 1) h
-            where h.blocked and (select true from rowbell.jobs_waiting l where l.ctid = h.at for update skip locked)))
-  returning w.subscription_id, w.event_seq, w.attempts, w.uncounted
-)
-insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-select n.subscription_id, n.event_seq, n.attempts, n.uncounted from next n
-on conflict (subscription_id, event_seq) do nothing;
+select count(*) from rowbell.jobs_make_ready(array(
+  select h.at
+    from (select distinct u.subscription_id, u.subject
+            from unnest($1::int[], $2::text[]) u(subscription_id, subject)) e
+   cross join lateral (
+     select k.ctid as at, k.blocked
+       from rowbell.jobs_waiting k
+      where k.subscription_id = e.subscription_id and k.subject between e.subject and e.subject and k.state <> 'cancelled'
+      order by k.subject, k.event_seq
+      limit 1) h
+   where h.blocked and (select true from rowbell.jobs_waiting l where l.ctid = h.at for update skip locked)));
