@@ -39,8 +39,19 @@ begin
     create or replace function rowbell.on_ddl() returns event_trigger language plpgsql as 'begin end';
   end if;
 
-  -- 0007 drops what was made of two columns, in no order, and fails where one function needs another. These go first; all are made again.
-  for attempt in 1 .. case when version < 7 then 10 else 0 end loop
+  if version >= 7 then
+    return;
+  end if;
+  -- 0007 drops the functions that read those columns, with their grants, and fails where something depends on one. So they lose their
+  -- bodies first, and those that take a row of rowbell.published are dropped here. All are made again.
+  for earlier in
+      select distinct d.objid from pg_depend d join pg_proc p on d.classid = 'pg_proc'::regclass and p.oid = d.objid
+       where d.refclassid = 'pg_class'::regclass and d.refobjid in ('rowbell.published'::regclass, 'rowbell.event_types'::regclass)
+         and p.pronamespace = 'rowbell'::regnamespace loop
+    execute format('create or replace function %s(%s) returns %s language plpgsql as %L', earlier::regproc, pg_get_function_arguments(earlier),
+                   pg_get_function_result(earlier), 'begin raise exception ''rowbell is being migrated''; end');
+  end loop;
+  for attempt in 1 .. 10 loop
     for earlier in select p.oid from pg_proc p
                     where p.pronamespace = 'rowbell'::regnamespace and 'rowbell.published'::regtype = any (p.proargtypes) loop
       begin

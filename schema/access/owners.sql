@@ -99,6 +99,7 @@ begin
   return rowbell.scope_named(scope);
 end $$;
 
+-- PUBLIC
 -- Transfers a subscription to another role. Returns false if it does not exist. The caller must be an operator or a member of both
 -- roles.
 create or replace function rowbell.set_subscription_owner(name text, owner name) returns boolean

@@ -7,6 +7,7 @@ return (lpad(to_hex((date_part('epoch', occurred_at - timestamptz 'epoch') * 100
         || '7' || lpad(to_hex((date_part('epoch', occurred_at - timestamptz 'epoch') * 1000000)::bigint % 1000), 3, '0')
         || to_hex(seq | '-9223372036854775808'::bigint))::uuid;
 
+-- PUBLIC
 -- The seq inside an id; NULL when it is not one of ours.
 create or replace function rowbell.event_seq(id uuid) returns bigint
 language sql immutable strict parallel safe

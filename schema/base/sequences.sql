@@ -26,6 +26,7 @@ begin atomic
    where v.next <= v.highest;
 end;
 
+-- PUBLIC
 -- Raises those sequences above the values in use, with a margin for concurrent inserts, and returns them. It is safe at any time: it
 -- never lowers a sequence and leaves correct ones unchanged.
 create or replace function rowbell.raise_sequences() returns table (sequence regclass, next bigint)

@@ -222,7 +222,7 @@ return concat(
 
 -- The body of the function for one of rowbell.capture_kinds().
 create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   event_op  constant text := case op when 'insert' then 'create' else op end;
   by_row    constant text := $sql$current_setting('rowbell.capture', true) is distinct from 'collection'$sql$;

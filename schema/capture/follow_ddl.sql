@@ -115,6 +115,7 @@ exception when others then
   raise warning 'rowbell: cannot follow the removal of a table: %', sqlerrm;
 end $$;
 
+-- PUBLIC
 -- Optional; needs a superuser. Installs event triggers that publish altered tables again and report attached and detached partitions.
 create or replace function rowbell.follow_ddl(follow boolean default true) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -84,6 +84,7 @@ begin
   return jsonb_build_object('id', p.id, 'changed', true);
 end $$;
 
+-- PUBLIC
 -- Captures every change of `relation` from now on. Calling it again changes the options. Options:
 --   scope        column whose value says who may see the row's address
 --   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)

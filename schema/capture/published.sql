@@ -163,6 +163,7 @@ create or replace function rowbell.webhook_default() returns boolean
 language sql stable security definer set search_path = pg_catalog, pg_temp
 return coalesce((select d.webhook from rowbell.publish_defaults d), true);
 
+-- PUBLIC
 -- Sets that default for later calls of rowbell.publish.
 create or replace function rowbell.set_webhook_default(allowed boolean) returns void
 language sql security definer set search_path = pg_catalog, pg_temp

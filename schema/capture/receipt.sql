@@ -34,6 +34,7 @@ begin atomic
     from rowbell.installation i;
 end;
 
+-- PUBLIC
 -- Returns a receipt for this transaction. Call it last: it does not cover later changes.
 create or replace function rowbell.receipt() returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -85,6 +86,7 @@ begin
   end if;
 end $$;
 
+-- PUBLIC
 -- The status of a receipt's transaction, or of the one event whose id is given. state: in_progress, committed, aborted, or unknown
 -- (neither a receipt of this installation nor a visible event). fanned_out: no event is pending. indexed: also, no index job is open.
 -- Counts up to 1,000 jobs per lane, of the first 10,000 events. Held, poisoned and cancelled jobs do not count.
@@ -140,6 +142,7 @@ begin
   return next;
 end $$;
 
+-- PUBLIC
 -- Waits until the events of a receipt, or the event with this id, are fanned out (until => 'fanout') or also indexed ('index').
 -- Returns false at the timeout, if the transaction aborted, or if an event is poisoned. Fails with no_data_found for an unknown token.
 -- It polls, because a function cannot receive notifications. The timeout is limited, because the caller's snapshot delays vacuum.
@@ -175,10 +178,12 @@ begin
   end loop;
 end $$;
 
+-- PUBLIC
 create or replace function rowbell.wait(event uuid, until text default 'fanout', timeout interval default '5 seconds') returns boolean
 language sql
 return rowbell.wait(event::text, until, timeout);
 
+-- PUBLIC
 -- True if this server, which may be a lagging replica, has all changes up to a stream position. An entry commits after its change, and
 -- a replica replays commits in order.
 create or replace function rowbell.stream_reached("position" bigint) returns boolean

@@ -1,5 +1,6 @@
 -- Domain events: facts that no single row shows, such as supplier.connected.
 
+-- PUBLIC
 -- Declares a type, owned by the caller. Its owner and operators may change it. Any role may repeat an identical declaration.
 create or replace function rowbell.declare_type(type text, description text default '', webhook boolean default false)
 returns int language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -59,6 +60,7 @@ begin
   return to_jsonb(declared.id);
 end $$;
 
+-- PUBLIC
 -- Records a domain event in the caller's transaction. Returns its id, which receivers see as webhook-id.
 -- subject: what the event is about, at most 1,024 bytes. Ordered subscriptions keep the order per subject.
 -- data: at most installation.event_bytes (256 KiB) as text.

@@ -18,6 +18,7 @@ begin
   return to_jsonb(p.id);
 end $$;
 
+-- PUBLIC
 -- Stops capturing. Events captured so far are still delivered. False: it was not published. Readers and writers wait for 0.1 s at a time
 -- (rowbell.lock_gently).
 create or replace function rowbell.unpublish(relation regclass) returns boolean

@@ -12,6 +12,7 @@ begin atomic
   select rowbell.notify(:CHANNEL_EVENTS, '');
 end;
 
+-- PUBLIC
 -- notify: a writer wakes a sleeping relay, and pays nothing while one is awake. poll: relays look every --poll; for
 -- databases with two-phase commit.
 create or replace function rowbell.set_wake(mode text) returns void

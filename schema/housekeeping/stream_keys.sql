@@ -10,6 +10,7 @@ begin atomic
    limit 1;
 end;
 
+-- PUBLIC
 -- Adds a key and returns its id. It starts signing after 30 s. The current key is accepted until the next rotation; older keys are
 -- removed. forget: removes all earlier keys at once, for example after a leak. Gateways then read the log until all processes know the
 -- new key (5 s).

@@ -41,6 +41,7 @@ begin
   return (select coalesce(jsonb_agg(jsonb_build_object('name', w.name, 'event', w.event)), '[]') from rowbell.queue_walks(s) as w);
 end $$;
 
+-- PUBLIC
 -- Queues an online rebuild of each table of an index subscription. Rows: table and event.
 create or replace function rowbell.rebuild_index(subscription text) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -173,6 +174,7 @@ begin
   return to_jsonb(added.id);
 end $$;
 
+-- PUBLIC
 -- Adds an index, which keeps the rows of some published tables searchable at a target. Existing rows are indexed at once. Options:
 --   target         postgres | opensearch | elasticsearch | meilisearch
 --   url            of the search engine; not with postgres

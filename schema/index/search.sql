@@ -66,6 +66,7 @@ begin
     from best b order by b.rank desc, b.name, b.key;
 end $$;
 
+-- PUBLIC
 -- Searches the documents of target postgres, in the indexes of the caller's roles, best match first. query has web search syntax:
 -- words, "a phrase", or, -not. scope NULL searches all scopes, so an application should pass its user's scope. headline is escaped HTML
 -- with the matches in <mark>.

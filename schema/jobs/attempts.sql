@@ -5,6 +5,7 @@ return case when class = 'delivered' then null
             when class = 'dns' then coalesce('dns_' || substring(error from '^dns ([a-z]+):'), class)   -- common/net/resolver.h
             else coalesce(code, case when status >= 300 then 'http_' || status::text end, class) end;
 
+-- PUBLIC
 -- The latest attempts of the caller's subscriptions, newest first. The filters by subscription and class are optional. `until` leaves out
 -- attempts that began after that time.
 --

@@ -1,5 +1,6 @@
 -- Cancels jobs and poisoned events.
 
+-- PUBLIC
 -- Cancels a job. It stays visible until it is requeued or its event is pruned. Jobs that it blocked in an ordered subscription
 -- continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
 create or replace function rowbell.cancel_job(subscription text, seq bigint) returns boolean
@@ -29,6 +30,7 @@ begin
   return to_jsonb(rowbell.cancel_seqs(target, array[seq]) > 0);
 end $$;
 
+-- PUBLIC
 -- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the number cancelled.
 create or replace function rowbell.cancel_jobs(subscription text, ids bigint[]) returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -77,6 +79,7 @@ begin
   return cardinality(subjects);
 end $$;
 
+-- PUBLIC
 -- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still gets it, because
 -- the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can still deliver it. Returns false
 -- if the event does not exist or is not poisoned.

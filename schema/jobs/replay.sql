@@ -1,5 +1,6 @@
 -- Creates jobs for past events.
 
+-- PUBLIC
 -- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to 10,000) after
 -- after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass it to the next call; NULL at
 -- the end), and the number examined. Each call may be its own transaction: no event gets a second job.

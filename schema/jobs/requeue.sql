@@ -1,5 +1,6 @@
 -- Requeues poisoned events, and jobs that wait for a person.
 
+-- PUBLIC
 -- Requeues poisoned events, selected by seq or by the time of poisoning. Takes at most `most` (NULL: all), lowest seq first. Returns
 -- their number. dry_run only counts.
 create or replace function rowbell.requeue_events(ids bigint[] default null, since timestamptz default null,
@@ -33,6 +34,7 @@ begin
   return found_count;
 end $$;
 
+-- PUBLIC
 -- Requeues at most `most` (NULL: all) jobs of the caller's subscriptions, selected by subscription, event seq, event time and state.
 -- States are poisoned, cancelled, waiting (retried now) and held (only of active subscriptions, and not blocked by an earlier job). The
 -- next attempt counts as manual. The retry schedule then restarts, and attempt numbers continue.

@@ -1,6 +1,7 @@
 -- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.h, and for workers by
 -- rowbell.worker_retry_delay.
 
+-- PUBLIC
 -- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting, held, poisoned,
 -- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.
 create or replace function rowbell.retry_job(subscription text, seq bigint) returns text

@@ -1,5 +1,6 @@
 -- rowbell.doctor ranks the findings of the checks in doctor_*.sql.
 
+-- PUBLIC
 -- The problems of this installation that the database can see, one row each, the worst first. `rowbell doctor` prints them.
 --   severity  critical: writes fail, changes are missed, or delivery has stopped for everyone
 --             warning: some work is late or waits for an operator

@@ -17,6 +17,7 @@ language sql volatile set search_path = pg_catalog, pg_temp
 return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())
                                  || uuid_send(gen_random_uuid())), 'base64');
 
+-- PUBLIC
 -- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new secret, which is
 -- never shown again, or NULL if the caller supplied it (plain:..., or sealed:2:... for this subscription). For an index, the caller
 -- supplies the authorization, which replaces the old one at once.

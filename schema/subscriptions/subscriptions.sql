@@ -1,5 +1,6 @@
 -- Pauses, resumes and removes a subscription of any kind.
 
+-- PUBLIC
 -- Removes one of the caller's subscriptions and its jobs. Returns false if there is no such subscription.
 create or replace function rowbell.remove_subscription(name text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -42,6 +43,7 @@ begin
   return to_jsonb(true);
 end $$;
 
+-- PUBLIC
 -- Sets one of the caller's subscriptions to active or paused. While it is paused, its jobs are held in jobs_waiting. When it is active
 -- again, its dispatcher releases them, at settings.resume_rate per second if that is set. A stream's jobs are released here at once.
 -- Returns false if there is no such subscription.

@@ -1,5 +1,6 @@
 -- Adds and changes webhooks.
 
+-- PUBLIC
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied it. `scope`
 -- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference/settings.md,
 -- and ordered (boolean), condition (a jsonpath on the event's data) and secret (plain:...). Sealed values need an existing
@@ -64,6 +65,7 @@ exception
       using errcode = 'invalid_parameter_value';
 end $$;
 
+-- PUBLIC
 -- Changes one of the caller's webhooks. Takes the options of add_webhook except secret, and url, types (array), scope and all_scopes. A
 -- null value restores the default. The change applies to deliveries that begin after the commit. Returns false if the caller has no
 -- such webhook.

@@ -82,6 +82,7 @@ begin
   return heads;
 end $$;
 
+-- PUBLIC
 -- worker_complete(done, strict => false) and then worker_fetch, at the cost of one call. Stale tokens are ignored.
 create or replace function rowbell.worker_next(subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
                                               ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
@@ -202,6 +203,7 @@ begin
    where j.ctid = any (taken);
 end $$;
 
+-- PUBLIC
 -- Leases up to qty (1 to 1,000) jobs of one of the caller's worker subscriptions, oldest first, and returns their events. It returns
 -- at most 1 MiB of data, or one larger event. It does not wait for jobs or for other workers. A paused subscription returns no rows.
 -- Errors: 42704 if the caller has no such subscription; 22023 if qty or lease (up to 1 day) is out of range.

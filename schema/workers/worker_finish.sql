@@ -142,6 +142,7 @@ begin
   return rowbell.worker_refused(tokens, accepted);
 end $$;
 
+-- PUBLIC
 -- Ends jobs as done. A token is stale once its job has ended or was fetched again. A stale token raises SQLSTATE 55000, which also
 -- undoes the effects in the caller's transaction. With strict => false, the other jobs are ended and the stale tokens are returned.
 create or replace function rowbell.worker_complete(tokens uuid[], "strict" boolean default true,
@@ -173,6 +174,7 @@ begin
   return (coalesce(delays_ms, default_ms) -> (failures - 1))::float8 * (1 + jitter) * interval '1 millisecond';
 end $$;
 
+-- PUBLIC
 -- Ends an attempt as failed, and keeps the first 1,000 characters of `error`. The job follows its retry schedule. With retry_after (up
 -- to 7 days) it waits that long instead and uses no retry, during its first 1,000 attempts. With `final` it is poisoned at once.
 -- Returns 'waiting' or 'poisoned', or NULL if the token is stale.
@@ -208,6 +210,7 @@ begin
   return rowbell.worker_set_aside(job, 'failed', clock_timestamp() + delay, kept);
 end $$;
 
+-- PUBLIC
 -- Lets leases end after `lease` from now. Returns the tokens whose lease is lost, including those that have only expired.
 create or replace function rowbell.worker_extend(tokens uuid[], lease interval default '1 minute',
                                                 ticket text default rowbell.caller_ticket()) returns uuid[]
@@ -235,6 +238,7 @@ begin
   return rowbell.worker_refused(tokens, accepted);
 end $$;
 
+-- PUBLIC
 -- Gives jobs back without counting their attempts. Returns the stale tokens.
 create or replace function rowbell.worker_release(tokens uuid[], ticket text default rowbell.caller_ticket()) returns uuid[]
 language plpgsql security definer set search_path = pg_catalog, pg_temp

@@ -75,6 +75,7 @@ begin atomic
     from rowbell.worker_slots k where k.subscription_id = (worker).id;
 end;
 
+-- PUBLIC
 -- Adds a worker subscription that the caller owns, and returns its id. `scope` and `all_scopes` are as in add_webhook. `options` takes
 -- ordered and coalesce (booleans), condition (a jsonpath), retry (delays in milliseconds) and max_in_flight (for all workers together).
 create or replace function rowbell.add_worker(name text, types text[], scope text default null, options jsonb default '{}',
@@ -117,6 +118,7 @@ exception
       using errcode = 'invalid_parameter_value';
 end $$;
 
+-- PUBLIC
 -- Changes one of the caller's worker subscriptions. Takes the options of add_worker, and types (array), scope and all_scopes. A null
 -- value restores the default. Returns false if the caller has no such subscription.
 create or replace function rowbell.set_worker(name text, changes jsonb) returns boolean

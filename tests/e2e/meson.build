@@ -27,6 +27,10 @@ test_programs += {'migrate-e2e': {
   'sources': files('cli/test_migrate.c'),
 }}
 
+test_programs += {'upgrade-e2e': {
+  'sources': files('cli/test_upgrade.c', 'cli/world.c'),
+}}
+
 test_programs += {'worker-e2e': {
   'sources': files(
     'worker/main.c',

@@ -87,6 +87,12 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
     static const char *const search =
         "select string_agg(document::text, ' ') from rowbell.search_documents('ada or 100000')";
     ck_assert_str_eq(sql_text(mallory, search), "{\"name\": \"ada\"}");
+    // A table that was never readable hides no document, so it does not stop the search.
+    sql_run(admin, "begin; create table strangers (id int primary key); select rowbell.publish('strangers');"
+                   "update rowbell.subscriptions set types = '{*}' where name = 'names'");
+    give(admin, "set local role %s", mallory);
+    ck_assert_str_eq(sql_text(admin, search), "{\"name\": \"ada\"}");
+    sql_run(admin, "rollback");
     // What was granted is looked at again, by each reading and each search.
     give(admin, "revoke select (name) on salaries from %s", mallory);
     char expected[300], doctor[400];
