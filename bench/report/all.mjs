@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { machineSeconds } from '../fleet/cpu.mjs';
-import { renderDocs, summary } from './docs.mjs';
+import { renderDocs } from './docs.mjs';
 import { RUNS } from './plan.mjs';
 import { printTable } from './table.mjs';
 
@@ -83,7 +83,7 @@ async function runAll(names) {
         else failed.push(name);
     }
     writeDocs();
-    console.log(`\n${summary(readResults())}\n\n${names.length - failed.length} recorded in ${target}${RESULTS}, ${failed.length} failed`);
+    console.log(`\n${names.length - failed.length} recorded in ${target}${RESULTS}, ${failed.length} failed`);
     if (failed.length > 0) {
         console.error(`error: some runs failed; repeat them with: dev/bench all ${failed.join(' ')}`);
         process.exitCode = 1;

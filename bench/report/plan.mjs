@@ -1,4 +1,4 @@
-// What `dev/bench all` runs, and what the report says about the ratios.
+// What `dev/bench all` runs.
 
 // `command` is given to dev/bench; `smoke` is appended for a tiny run. An `extra` run must be named.
 export const RUNS = {
@@ -23,46 +23,4 @@ export const RUNS = {
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
     slow_neighbours: { extra: true, command: 'slow_neighbours', smoke: '--rounds 1 --seconds 3' },
     sse_more: { extra: true, command: 'sse_fanout --only tenants,stopped', smoke: '--rounds 1 --seconds 1' },
-};
-
-// The ratios of the summary table. The target is `min` or `max`. `peer` is the label in the plot of other systems.
-export const RATIOS = {
-    write_path_4: { min: 0.85, meaning: 'commits/s with capture ÷ without, 4 writers' },
-    write_path_16: { min: 0.7, meaning: 'the same, 16 writers' },
-    write_no_lastval_4: { meaning: 'the same for a table that need not preserve `lastval()`, 4 writers' },
-    write_no_lastval_16: { meaning: 'the same, 16 writers' },
-    write_minimal_4: { meaning: 'the same for a minimal hand-written outbox trigger, 4 writers' },
-    write_minimal_16: { meaning: 'the same, 16 writers' },
-    write_bulk_100000: { meaning: 'time of a 100,000-row INSERT with capture ÷ without' },
-    fanout_vs_bound_3: { min: 0.5, meaning: 'jobs/s of the relay ÷ a plain INSERT of the same rows, 3 subscriptions' },
-    fanout_held: { min: 0.9, meaning: 'fan-out rate under a held snapshot ÷ without' },
-    fanout_long_writer: { min: 0.9, meaning: 'fan-out rate beside an open writer ÷ without, 1,000,000 events' },
-    fanout_long_writer_50: { min: 0.9, meaning: 'the same, with 50 more writers that come and go' },
-    held_webhook_p99: { meaning: 'p99 of webhooks after 5,000,000 events beside an open writer ÷ before' },
-    held_ordered_p99: { meaning: 'the same for ordered webhooks' },
-    held_stream_p99: { meaning: 'the same for the stream' },
-    jobs_vs_graphile: { min: 4, meaning: 'no-op jobs/s ÷ graphile-worker', peer: 'jobs: graphile-worker' },
-    jobs_vs_graphile_no_statistics: { meaning: 'the same, before its table is analyzed' },
-    jobs_bound_vs_graphile: { meaning: 'only the writes of these jobs, in two statements ÷ graphile-worker' },
-    jobs_vs_pgboss: { meaning: 'no-op jobs/s ÷ pg-boss', peer: 'jobs: pg-boss' },
-    worker_vs_graphile: { min: 1, meaning: 'jobs/s of a Node worker ÷ graphile-worker, batches of 1', peer: 'worker: graphile-worker' },
-    worker_vs_pgboss: { min: 1, meaning: 'the same ÷ pg-boss', peer: 'worker: pg-boss' },
-    worker_vs_graphile_batched: { min: 2, meaning: 'the same ÷ graphile-worker, batches of 500', peer: 'batched worker: graphile-worker' },
-    worker_vs_pgboss_batched: { min: 2, meaning: 'the same ÷ pg-boss, batches of 500', peer: 'batched worker: pg-boss' },
-    worker_with_two_calls: { meaning: 'jobs/s with `worker_fetch` and `worker_complete` ÷ with `worker_next`, batches of 1' },
-    webhook_vs_graphile_0ms: { min: 3.5, meaning: 'signed webhooks/s ÷ graphile-worker with undici', peer: 'webhooks: graphile-worker' },
-    webhook_https_vs_http: { meaning: 'webhooks/s over https ÷ http, connections kept' },
-    webhook_handshake_vs_http: { meaning: 'the same, with a TLS handshake for each delivery' },
-    pause_healthy_p99: { max: 1.5, meaning: 'p99 of other webhooks while 1,000,000 jobs are paused ÷ usual' },
-    requeue_healthy_p99: { max: 1.5, meaning: 'the same, while they are requeued' },
-    sse_latency_p50: { max: 3, meaning: 'median time from COMMIT to a stream ÷ to a LISTEN client' },
-    sse_vs_raw: { meaning: 'frames/s to 5,000 streams ÷ a minimal epoll server', peer: 'streams: minimal epoll server' },
-    sse_vs_nchan: { meaning: 'the same ÷ nginx with nchan', peer: 'streams: nchan' },
-    sse_vs_better_sse: { meaning: 'the same ÷ better-sse', peer: 'streams: better-sse' },
-    sse_vs_pushpin: { meaning: 'the same ÷ Pushpin', peer: 'streams: Pushpin' },
-    sse_idle_kib: { meaning: 'KiB of gateway memory for an idle stream, without the socket' },
-    sse_rows_cpu_many_vs_one: { meaning: 'gateway CPU per event beside 10,000 streams of other rows ÷ beside one' },
-    soak_cpu: { max: 1.1, meaning: 'CPU per event, last quarter of the soak ÷ first' },
-    soak_p99: { max: 1.1, meaning: 'the same for the p99 of webhooks or streams, whichever grew more' },
-    soak_size: { max: 1.1, meaning: 'the same for the size of tables and indexes' },
 };

@@ -1,4 +1,4 @@
-// sweep: keeps the statements on a queue short while vacuum is held back. Pure. docs/decisions/0009 has the reasons.
+// sweep: keeps the statements on a queue short while vacuum is held back. Pure. docs/decisions/0003 has the reasons.
 //
 // Finished rows stay in a queue's index until vacuum removes them, and any old snapshot stops vacuum. A statement that
 // starts at seq 0 reads all of them. So claims start at the base, which rises whenever a claim from there reads too

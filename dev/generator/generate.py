@@ -1,6 +1,7 @@
 """Writes or checks the generated files. dev/generate runs it, once for each source."""
 import argparse
 import difflib
+import json
 import re
 import subprocess
 import sys
@@ -39,11 +40,20 @@ def from_database(url: str) -> dict[Path, str]:
     }
 
 
+def from_benchmarks(node: str) -> dict[Path, str]:
+    script = """import { renderDocs } from './bench/report/docs.mjs';
+                import { readFileSync } from 'node:fs';
+                const results = JSON.parse(readFileSync('bench/results.json', 'utf8'));
+                console.log(JSON.stringify(renderDocs('./', results)));"""
+    files = json.loads(subprocess.check_output([node, "--input-type=module", "-e", script], cwd=ROOT))
+    return {ROOT / name: text for name, text in files.items()}
+
+
 def main() -> None:
-    sources = {"parts": from_parts, "database": from_database}
+    sources = {"parts": from_parts, "database": from_database, "benchmarks": from_benchmarks}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("source", choices=sources)
-    parser.add_argument("address", help="the path of print-part, or the URL of a migrated database")
+    parser.add_argument("address", help="the path of print-part or of node, or the URL of a migrated database")
     parser.add_argument("--check", action="store_true")
     arguments = parser.parse_args()
 

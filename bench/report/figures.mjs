@@ -1,0 +1,103 @@
+// The figures of the docs, in words. Each reads the recorded output of one run of plan.mjs.
+
+/** @typedef {[run: string, what: string, result: (output: string[]) => string]} Figure */
+
+/**
+ * The median over the rounds of the number that the pattern captures.
+ * @param {string[]} output
+ * @param {RegExp} pattern
+ */
+function median(output, pattern) {
+    const values = output.flatMap((line) => pattern.exec(line)?.[1] ?? []).map((text) => Number(text.replaceAll(',', '')));
+    if (values.length === 0) throw new Error(`no line of the recorded output matches ${pattern}: run that benchmark again`);
+    return values.sort((a, b) => a - b)[Math.floor(values.length / 2)];
+}
+
+/**
+ * The nth number after the words that start a line, counting from 0.
+ * @type {(output: string[], start: string, nth?: number) => number}
+ */
+const after = (output, start, nth = 0) =>
+    median(output, new RegExp(`^[ |]*${start.replaceAll(' ', ' +')}(?:[ |]+[\\d.,]+){${nth}}[ |]+([\\d.,]+)`));
+/** @type {(output: string[], name: string) => number} */
+const ratio = (output, name) => after(output, `ratio ${name}`);
+
+/** @param {number} value */
+const round = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
+/** @param {number} share */
+const percent = (share) => `${round(100 * share)} %`;
+/** @param {number} ms */
+const time = (ms) => (ms < 1000 ? `${round(ms)} ms` : `${round(ms / 1000)} s`);
+/** @type {(output: string[], ...names: string[]) => string} */
+const shares = (output, ...names) => names.map((name) => percent(ratio(output, name))).join(', ');
+/** @type {(output: string[], ...names: string[]) => string} */
+const factors = (output, ...names) => names.map((name) => `${round(ratio(output, name))}×`).join(', ');
+
+/** @type {(output: string[], replicas: number) => string} */
+const pathRate = (output, replicas) => `${round(after(output, `${replicas}`, 1))} events/s`;
+/** @type {(output: string[], replicas: number) => string} */
+const path = (output, replicas) => `${pathRate(output, replicas)}; p99 ${time(after(output, `${replicas}`, 5))} to a webhook, `
+    + `${time(after(output, `${replicas}`, 6))} to a stream`;
+/** @type {(output: string[], ...steps: string[]) => string} */
+const cpu = (output, ...steps) => steps.map((step) => `${round(after(output, `${step} \\(µs\\)`))} µs`).join(', ');
+/** @type {(output: string[], nth: number) => string} */
+const latency = (output, nth) => time(after(output, '20', nth) / 1000);
+
+/** @type {Record<string, Figure[]>} */
+export const TABLES = {
+    path: [
+        ['path', 'one of each process', (o) => path(o, 1)],
+        ['path', 'four of each, on the same cores', (o) => path(o, 4)],
+        ['sse_latency', 'commit to stream, one commit every 20 ms', (o) => `median ${latency(o, 2)}, p99 ${latency(o, 3)}`],
+        ['sse_latency', 'the same to a plain LISTEN client', (o) => `median ${latency(o, 0)}, p99 ${latency(o, 1)}`],
+    ],
+    costs: [
+        ['path', 'PostgreSQL: the write with capture', (o) => cpu(o, 'PostgreSQL: the write, with capture')],
+        ['path', 'PostgreSQL: fan-out, stream log', (o) => cpu(o, 'PostgreSQL: fan-out', 'PostgreSQL: stream log')],
+        ['path', 'PostgreSQL: three webhook jobs', (o) => cpu(o, 'PostgreSQL: webhook jobs')],
+        ['path', 'PostgreSQL: housekeeping, background', (o) => cpu(o, 'PostgreSQL: housekeeping', 'PostgreSQL: vacuum, background')],
+        ['path', 'relay, dispatcher, gateway, Redis', (o) => cpu(o, 'relay', 'dispatcher', 'gateway', 'Redis')],
+        ['path', 'WAL', (o) => `${round(after(o, 'WAL \\(bytes\\)') / 1000)} kB`],
+    ],
+    writers: [
+        ['write_path', 'commit rate kept by 4 and 16 writers', (o) => shares(o, 'write_path_4', 'write_path_16')],
+        ['write_path', 'the same with a minimal hand-written outbox', (o) => shares(o, 'write_minimal_4', 'write_minimal_16')],
+        ['write_path', 'time of an INSERT of 100,000 rows', (o) => factors(o, 'write_bulk_100000')],
+    ],
+    parts: [
+        ['fanout', 'a relay, three subscriptions', (o) => `${round(after(o, 'K=3'))} events/s`],
+        ['webhook', 'signed webhooks over http', (o) => `${round(after(o, 'after 0 ms 1'))}/s`],
+        ['https', 'over https, to 1 and 1,000 endpoints', (o) => `${round(after(o, 'kept 1'))}/s, ${round(after(o, 'kept 1000'))}/s`],
+        ['https', 'with a TLS handshake for each', (o) => `${round(after(o, 'one per delivery 1'))}/s`],
+        ['worker', 'a Node worker, batches of 500 and 1', (o) => `${round(after(o, 'rowbell 500'))}/s, ${round(after(o, 'rowbell 1'))}/s`],
+        ['sse_fanout', 'a gateway, 5,000 streams',
+            (o) => `${round(after(o, 'one rowbell'))} frames/s, p99 ${time(after(o, 'one rowbell', 3) / 1000)}`],
+        ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
+        ['sse_rows', 'CPU per event, 10,000 streams of other rows against one', (o) => factors(o, 'sse_rows_cpu_many_vs_one')],
+    ],
+    peers: [
+        ['webhook', 'webhooks: graphile-worker with undici', (o) => factors(o, 'webhook_vs_graphile_0ms')],
+        ['jobs', 'empty jobs: graphile-worker, pg-boss', (o) => factors(o, 'jobs_vs_graphile', 'jobs_vs_pgboss')],
+        ['worker', 'a worker with batches of 500: the same two', (o) => factors(o, 'worker_vs_graphile_batched', 'worker_vs_pgboss_batched')],
+        ['worker', 'a worker with single jobs: the same two', (o) => factors(o, 'worker_vs_graphile', 'worker_vs_pgboss')],
+        ['sse_fanout', 'streams: nchan, better-sse, Pushpin', (o) => factors(o, 'sse_vs_nchan', 'sse_vs_better_sse', 'sse_vs_pushpin')],
+        ['sse_fanout', 'streams: a minimal epoll server', (o) => factors(o, 'sse_vs_raw')],
+    ],
+    strain: [
+        ['held', 'p99 of streams, webhooks and ordered webhooks, after 5 million events beside an open writer',
+            (o) => factors(o, 'held_stream_p99', 'held_webhook_p99', 'held_ordered_p99')],
+        ['held', 'p99 of webhooks, if the processes then restart',
+            (o) => `${round(after(o, 'the same, during a restart', 1) / after(o, 'before', 1))}×`],
+        ['backlog', 'p99 of other webhooks while a million jobs are paused, or requeued',
+            (o) => factors(o, 'pause_healthy_p99', 'requeue_healthy_p99')],
+        ['soak', 'CPU per event, size of the tables and p99, at the end of half an hour of steady load',
+            (o) => factors(o, 'soak_cpu', 'soak_size', 'soak_p99')],
+    ],
+};
+
+/** @type {Figure[]} */
+export const HEADLINE = [
+    ['path', 'to three webhooks and ten streams each', (o) => `**${pathRate(o, 1)}** at a webhook p99 of ${time(after(o, '1', 5))},`],
+    ['sse_latency', 'from commit to stream at a low rate (median)', (o) => `**${latency(o, 2)}**`],
+    ['write_path', 'of the commit rate remains with capture (four writers)', (o) => `**${shares(o, 'write_path_4')}**`],
+];
