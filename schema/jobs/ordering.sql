@@ -1,7 +1,7 @@
 -- Housekeeping of ordered subscriptions.
 --
 -- An ordered claim must see every open job, so it cannot start after the last one that it claimed. It starts at order_start, which
--- skips delivered jobs that vacuum cannot remove yet. docs/decisions/0006 explains why it misses none.
+-- skips delivered jobs that vacuum cannot remove yet. docs/decisions/0003 explains why it misses none.
 -- Workers fetch their jobs themselves and have no mark.
 
 -- The top, unless work may have appeared below it: a writer has ended, or a parked seq has moved on. The function is STABLE, so it
