@@ -21,6 +21,7 @@ static const struct {
     {"default_tablespace", "pg_default", NULL},
     {"default_text_search_config", "german", NULL},
     {"dynamic_library_path", "/nowhere", NULL},
+    {"dynamic_library_path", "/nowhere:$libdir", NULL},
     {"extension_destdir", "/nowhere", NULL}, // Debian's
     {"extension_control_path", "/nowhere", NULL},
     {"jit_above_cost", "0", NULL},
@@ -174,6 +175,10 @@ static bool left_out(const char *name, const char *value) {
 static int tried;
 static void try_value(PGconn *owner, PGconn *admin, const char *url, const char *login, const char *name,
                       const char *value, const char *expected) {
+    if (strcmp(name, "dynamic_library_path") == 0 && !strstr(value, "$libdir") && PQserverVersion(owner) >= 180000) {
+        fixture_skip_part("since PostgreSQL 18, PL/pgSQL itself needs $libdir in dynamic_library_path");
+        return;
+    }
     char what[300], *literal = PQescapeLiteral(owner, value, strlen(value));
     char sql[500];
     snprintf(what, sizeof what, "%s = %s", name, literal);
