@@ -12,16 +12,15 @@ return array(select r.rolname from pg_roles r
 -- kind is that of a subscription, or 'type'. With --no-roles the schema's owner is a login that may keep them, so they count only during
 -- the upgrade that introduces owners (`upgrading`).
 create or replace function rowbell.unowned(upgrading boolean default false) returns table (kind text, name text)
-language sql stable
-begin atomic
+language sql stable as $$
   with owners as materialized (
     select m.applied_at as since, case when upgrading then current_user else 'rowbell_owner' end as keeper from rowbell.migrations m
      where m.version = 11 and m.applied_at > (select f.applied_at from rowbell.migrations f where f.version = 1))
   select s.kind, s.name from owners o join rowbell.subscriptions s on s.owner = o.keeper where s.kind <> 'sse' and s.created_at < o.since
   union all
   select 'type', t.type from owners o join rowbell.event_types t on t.owner = o.keeper
-   where t.published_id is null and not starts_with(t.type, 'rowbell.');
-end;
+   where t.published_id is null and not starts_with(t.type, 'rowbell.')
+$$;
 
 -- Raises an error for such a subscription. It is no other role's secret, and "not found" would look like a removal that succeeded.
 create or replace function rowbell.refuse_unowned(subscription text) returns void

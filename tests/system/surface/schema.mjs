@@ -2,7 +2,8 @@
 import { captures, readSources } from './build.mjs';
 
 // The manual has users read or change these, so their columns are public.
-const queried = ['attempts', 'event_types', 'events', 'installation', 'search', 'subscriptions'];
+const queried = ['attempts', 'event_types', 'events', 'installation', 'job_states', 'processes', 'search', 'status', 'subscription_health',
+  'subscriptions'];
 // The manual only names these, for example in grants.
 const named = ['jobs', 'jobs_waiting', 'migrations', 'stream_keys', 'stream_log', 'streams'];
 // The roles of people and applications. The rights of the daemons' roles may change with the daemons.
