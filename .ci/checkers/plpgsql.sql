@@ -3,13 +3,19 @@
 \set sources `cat "$SOURCES"`
 create extension plpgsql_check;
 
--- A function belongs to the file that contains its body. A function that is in no file is checked as well.
+-- A function belongs to the file that contains its body. The build fills in constants, so a body may be in no file: then the name
+-- decides. A function that neither finds is checked as well.
 create temp table checked as
   select f.oid::regprocedure as function, f.prorettype = 'trigger'::regtype as is_trigger, coalesce(home.path, 'no file') as path,
-         coalesce(cardinality(string_to_array(split_part(home.text, f.prosrc, 1), E'\n')), 1) as first_line
+         coalesce(cardinality(string_to_array(home.above, E'\n')), 1) as first_line
     from pg_proc f
-    left join lateral (select * from json_to_recordset(:'sources') s (path text, text text, is_new boolean)
-                        where strpos(s.text, f.prosrc) > 0 order by s.is_new desc limit 1) home on true
+    left join lateral (
+      select s.path, s.is_new, left(s.text, coalesce(at.body, at.name + strpos(substr(s.text, at.name), '$$')) - 1) as above
+        from json_to_recordset(:'sources') s (path text, text text, is_new boolean)
+       cross join lateral (values (nullif(strpos(s.text, f.prosrc), 0),
+                                   nullif(strpos(s.text, format('or replace function rowbell.%s(', f.proname)), 0))) at (body, name)
+       where coalesce(at.body, at.name) is not null
+       order by at.body is null, s.is_new desc limit 1) home on true
    where f.pronamespace = 'rowbell'::regnamespace and f.prolang = (select oid from pg_language where lanname = 'plpgsql')
      and home.is_new is not false;
 
