@@ -26,7 +26,7 @@ void fixture_need_server(const PGconn *conn, int major) {
 }
 
 bool fixture_has_icu(PGconn *conn) {
-    return sql_int(conn, "select count(*) from pg_catalog.pg_collation where collprovider = 'i'") > 0;
+    return sql_int(conn, "select count(*) from pg_catalog.pg_collation where collname = 'und-x-icu'") > 0;
 }
 
 void fixture_own_network(void) {
