@@ -155,7 +155,7 @@ static void settings_sql(struct buffer *text, const void *rows) {
         buffer_char(text, '}');
     }
     buffer_format(text,
-                  "}';\n"
+                  "}'::jsonb;\n"
                   "  max_delays       constant int := %d;\n"
                   "  max_pem_bytes    constant int := %d;\n"
                   "  max_statuses     constant int := %d;\n"

@@ -38,6 +38,10 @@ declare
   o record;
   n record;
 begin
+  if false then   -- for plpgsql_check, which cannot see through a cursor. The image may be of any composite type.
+    perform 'PRAGMA:TYPE: o (key text, scope text, gone boolean, image pg_class)';
+    perform 'PRAGMA:TYPE: n (key text, scope text, gone boolean, image pg_class)';
+  end if;
   loop
     fetch old_rows into o;
     fetch new_rows into n;

@@ -6,7 +6,7 @@ create or replace function rowbell.published_now_as(caller name, arguments jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   changed constant text[] := rowbell.call_texts(arguments, 'relations');
-  answer  jsonb := '[]';
+  answer  jsonb := '[]'::jsonb;
   gone    text[];
   p       rowbell.published;
 begin

@@ -12,7 +12,7 @@ begin
   p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
   p.name := coalesce(arguments ->> 'name', class.relname);
   p.capture := coalesce(arguments ->> 'capture', 'rows');
-  p.lastval := arguments ->> 'lastval';
+  p.lastval := (arguments ->> 'lastval')::boolean;
   p.watch := rowbell.call_texts(arguments, 'watch');
   p.key := rowbell.call_texts(arguments, 'key');
   p.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');

@@ -17,7 +17,7 @@ create or replace function rowbell.cancel_job_as(caller name, arguments jsonb) r
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  seq    constant bigint := arguments ->> 'seq';
+  seq    constant bigint := (arguments ->> 'seq')::bigint;
   target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
 begin
   -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
@@ -45,7 +45,8 @@ end $$;
 create or replace function rowbell.cancel_jobs_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  return rowbell.cancel_seqs(rowbell.subscription_require(caller, arguments ->> 'subscription'), rowbell.call_texts(arguments, 'ids')::bigint[]);
+  return to_jsonb(rowbell.cancel_seqs(rowbell.subscription_require(caller, arguments ->> 'subscription'),
+                                      rowbell.call_texts(arguments, 'ids')::bigint[]));
 end $$;
 
 create or replace function rowbell.cancel_seqs(target rowbell.subscriptions, seqs bigint[]) returns bigint

@@ -19,9 +19,9 @@ begin
     values ('replay', jsonb_build_object('subscription', subscription, 'since', since, 'until', until, 'after_seq', after_seq, 'most', most,
                                          'dry_run', dry_run, 'again', again, 'types', types, 'rate', rate, 'start_at', start_at))
     returning result into answer;
-  queued := answer ->> 'queued';
-  last_seq := answer ->> 'last_seq';
-  looked_at := answer ->> 'looked_at';
+  queued := (answer ->> 'queued')::bigint;
+  last_seq := (answer ->> 'last_seq')::bigint;
+  looked_at := (answer ->> 'looked_at')::bigint;
   return next;
 end $$;
 
@@ -35,14 +35,14 @@ create or replace function rowbell.replay_as(caller name, arguments jsonb) retur
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
-  since     constant timestamptz := arguments ->> 'since';
-  until     constant timestamptz := arguments ->> 'until';
-  after_seq constant bigint      := arguments ->> 'after_seq';
+  since     constant timestamptz := (arguments ->> 'since')::timestamptz;
+  until     constant timestamptz := (arguments ->> 'until')::timestamptz;
+  after_seq constant bigint      := (arguments ->> 'after_seq')::bigint;
   most      constant int         := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
   target    constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
   again     constant boolean     := (arguments ->> 'again')::boolean is true;
   types     constant text[]      := rowbell.call_texts(arguments, 'types');
-  rate      constant float8      := arguments ->> 'rate';
+  rate      constant float8      := (arguments ->> 'rate')::float8;
   start_at  constant timestamptz := greatest((arguments ->> 'start_at')::timestamptz, now());
   -- Times rise with seq only roughly, so the end has a margin.
   end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;

@@ -18,7 +18,7 @@ create or replace function rowbell.retry_job_as(caller name, arguments jsonb) re
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  seq    constant bigint := arguments ->> 'seq';
+  seq    constant bigint := (arguments ->> 'seq')::bigint;
   target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
   was    rowbell.jobs_waiting;
   made   int := 0;

@@ -35,7 +35,7 @@ create or replace function rowbell.rotate_secret_as(caller name, arguments jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   name       constant text := arguments ->> 'name';
-  grace_s    numeric := arguments ->> 'grace_s';
+  grace_s    numeric := (arguments ->> 'grace_s')::numeric;
   secret     constant text := arguments ->> 'secret';
   found_row  rowbell.subscriptions;
   new_secret text;

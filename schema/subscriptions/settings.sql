@@ -50,7 +50,7 @@ declare
     "ca": {"type": "certificates"},
     "client_certificate": {"type": "certificates"},
     "client_key": {"type": "sealed"},
-    "allow_http": {"type": "boolean"}}';
+    "allow_http": {"type": "boolean"}}'::jsonb;
   max_delays       constant int := 50;
   max_pem_bytes    constant int := 65536;
   max_statuses     constant int := 50;

@@ -15,7 +15,7 @@ begin
   insert into rowbell.calls (name, arguments)
     values ('add_webhook', jsonb_build_object('name', name, 'url', url, 'types', types, 'scope', scope, 'options', options,
                                               'all_scopes', all_scopes)) returning result into answer;
-  subscription_id := answer ->> 'subscription_id';
+  subscription_id := (answer ->> 'subscription_id')::int;
   secret := answer ->> 'secret';
   return next;
 end $$;
