@@ -9,6 +9,7 @@ function_files = files(
   'base/event_id.sql',
   'access/owners.sql',
   'access/unowned.sql',
+  'subscriptions/kinds.sql',
   'subscriptions/routes.sql',
   'base/seed.sql',
   'capture/record.sql',

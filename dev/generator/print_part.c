@@ -200,6 +200,23 @@ static void states_javascript(struct buffer *text, const void *rows) {
     add_colours(text, "attemptClasses", attempt_classes);
 }
 
+static void kind_events_sql(struct buffer *text, const void *rows) {
+    static const char *const words[] = {
+        [KIND_EVENTS_EXPORTED] = "exported", [KIND_EVENTS_ROWS] = "rows", [KIND_EVENTS_GRANTED] = "granted"};
+    for (const struct kind *kind = kind_table; kind->name; kind++) {
+        buffer_format(text, "  when '%s' then '%s'\n", kind->name, words[kind->events]);
+    }
+}
+
+static void kind_secret_sql(struct buffer *text, const void *rows) {
+    for (const struct kind *kind = kind_table; kind->name; kind++) {
+        if (kind->secret != KIND_SECRET_NONE) {
+            buffer_format(text, "  when '%s' then '%s'\n", kind->name,
+                          kind->secret == KIND_SECRET_SIGNING ? "signing" : "authorization");
+        }
+    }
+}
+
 static void kinds_javascript(struct buffer *text, const void *rows) {
     buffer_text(text, "const kinds = new Map([\n");
     for (const struct kind *kind = kind_table; kind->name; kind++) {
@@ -271,6 +288,8 @@ static const struct part {
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/settings.def and common/webhook", settings_sql, setting_rows},
     {"generated from common/rules/event_types.def", types_sql, event_types},
+    {"generated from common/rules/kinds.def: events", kind_events_sql, NULL},
+    {"generated from common/rules/kinds.def: secret", kind_secret_sql, NULL},
     {"generated from common/rules/kinds.def", kinds_javascript, NULL},
     {"generated from common/rules", states_javascript, NULL},
 };

@@ -79,7 +79,8 @@ grant execute on function rowbell.administer, rowbell.all_scopes, rowbell.declar
 -- The filters of lists, and `event show`. These functions run with the caller's rights.
 grant select on sequence rowbell.events_seq_seq to rowbell_operator;
 grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_digest, rowbell.type_matches,
-  rowbell.warn_unknown_types, rowbell.text_similarity, rowbell.attempt_code, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
+  rowbell.warn_unknown_types, rowbell.kind_events, rowbell.text_similarity,
+  rowbell.attempt_code, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
 -- Status and gauges.
 grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;

@@ -34,7 +34,7 @@ begin
        where p <> '*' and not exists (
                select from rowbell.event_types t
                 where rowbell.type_matches(p, t.type)
-                  and case kind when 'webhook' then t.webhook when 'index' then t.published_id is not null else true end)
+                  and case rowbell.kind_events(kind) when 'exported' then t.webhook when 'rows' then t.published_id is not null else true end)
        limit 5 loop
     select string_agg(b.candidate, ' or ' order by b.score desc, b.candidate) into near
       from (select c.candidate, rowbell.text_similarity(btrim(pattern, '.*'), btrim(c.candidate, '.*')) as score
@@ -46,7 +46,7 @@ begin
      where b.score >= 0.5;
     raise warning '%', format('no known event type matches %L: %s', pattern,
                               coalesce('did you mean ' || near || '?', 'publish its table or declare the type'
-                                       || case kind when 'webhook' then ', with webhooks allowed' else '' end));
+                                       || case rowbell.kind_events(kind) when 'exported' then ', with webhooks allowed' else '' end));
   end loop;
 end $$;
 
@@ -59,7 +59,11 @@ return t.webhook or chosen_by is null
 
 create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean
 language sql stable
-return case s.kind when 'webhook' then t.webhook when 'worker' then rowbell.worker_may_get(s.chosen_by, t) else t.published_id is not null end
+return case rowbell.kind_events(s.kind)
+         when 'exported' then t.webhook
+         when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
+         when 'rows' then t.published_id is not null
+       end
        and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
 
 -- A subscription and a type that are created concurrently would not see each other. So creating a type takes this lock exclusively, and

@@ -48,11 +48,11 @@ begin
   end if;
   new_end_s := ceil(extract(epoch from clock_timestamp()) + grace_s);
   found_row := rowbell.subscription_find(caller, name, true);
-  if found_row.id is null or found_row.kind in ('sse', 'worker') or found_row.settings ->> 'target' = 'postgres' then
+  if found_row.id is null or rowbell.kind_secret(found_row.kind) is null or found_row.settings ->> 'target' = 'postgres' then
     raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %', coalesce(quote_literal(name), 'NULL')
       using errcode = 'undefined_object';
   end if;
-  if found_row.kind = 'index' then
+  if rowbell.kind_secret(found_row.kind) = 'authorization' then
     if secret is null then
       raise exception 'rowbell.rotate_secret: an index needs the authorization itself' using errcode = 'invalid_parameter_value';
     end if;
@@ -62,7 +62,8 @@ begin
     new_secret := rowbell.new_secret();
   else
     problem := coalesce(rowbell.given_form_problem(secret), rowbell.secret_problem(secret,
-                 case found_row.kind when 'index' then 'authorization' else coalesce(found_row.settings ->> 'signature', 'standard') end));
+                 case rowbell.kind_secret(found_row.kind) when 'authorization' then 'authorization'
+                      else coalesce(found_row.settings ->> 'signature', 'standard') end));
     if problem is not null then
       raise exception 'rowbell.rotate_secret: %', problem using errcode = 'invalid_parameter_value';
     end if;

@@ -20,7 +20,7 @@ begin
     raise exception 'rowbell: % is not a type pattern', coalesce(quote_literal(refused), 'NULL')
       using errcode = 'invalid_parameter_value', hint = 'Patterns are posts.update, posts.*, *.delete or *.';
   end if;
-  if kind = 'webhook' then
+  if rowbell.kind_events(kind) = 'exported' then
     select t.type into refused from rowbell.event_types t where t.type = any (types) and not t.webhook limit 1;
     if found then
       raise exception 'rowbell: events of type % may not leave by webhook', quote_literal(refused)
