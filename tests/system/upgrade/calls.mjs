@@ -1,0 +1,101 @@
+// Calls that programs make. A fixture has the results that its release gave, and today's must contain them.
+// A row is [who, a command line or SQL, the first schema version that has it]. They run in order, on a copy of the database.
+import { SINCE } from './releases.mjs';
+
+const CALLS = [
+  // The application's own objects.
+  ['app', 'select key, document from found_posts order by key'],
+  ['app', 'select * from unknown_receipt'],
+  ['operator', 'select * from latest_attempts order by seq'],
+  ['operator', 'select * from open_jobs order by subscription_id, event_seq'],
+  ['operator', 'select count(*) from overview'],
+  ['operator', `select count(*) > 0 as found from problems where problem like '%poisoned%'`],
+
+  // The upgrade disables this webhook of the first release, so the lists below leave it out.
+  ['app', `select rowbell.remove_subscription('by_pattern')`],
+
+  // Reading.
+  ['app', `select name, key, document, headline from rowbell.search_documents('ring', 'acme', 5)`],
+  ['app', `select rowbell.event_id('2024-01-01Z', 7), rowbell.event_seq(rowbell.event_id(now(), 7))`],
+  ['app', 'select rowbell.stream_reached(1)'],
+  ['operator', `select * from rowbell.attempt_log('failing', 'http_5xx') order by seq`],
+  ['operator', 'rowbell subscription list --json'],
+  ['operator', 'rowbell subscription show tuned --json'],
+  ['operator', 'rowbell event list --state poisoned --json'],
+  ['operator', 'rowbell event list --state fanned-out --limit 3 --json'],
+  ['operator', 'rowbell job list --subscription refusing --json'],
+  ['operator', 'rowbell job list --state held --subscription paused --json'],
+  ['operator', 'rowbell attempt list --subscription gone --class http_4xx --json'],
+  ['operator', 'rowbell index status search --json'],
+  ['operator', 'rowbell requeue events --all --dry-run --json'],
+  ['operator', 'rowbell requeue jobs --subscription refusing --state cancelled --dry-run --json'],
+  ['operator', 'rowbell subscription show nobody --json'],
+  ['operator', 'rowbell subscription pause'],
+
+  // The application manages what it had, and adds more.
+  ['app', `select rowbell.declare_type('plan.chosen', 'A customer chose a plan', true)`],
+  ['app', `select rowbell.event_seq(rowbell.record('plan.chosen', 'plans/fifth')) > 0 as recorded`],
+  ['app', `select rowbell.event_seq(choose_plan('sixth', 'pro')) > 0 as recorded`],
+  ['app', `select rowbell.record('plan.undeclared', 'plans/seventh')`],
+  ['app', `select rowbell.set_webhook('customer', '{"rate": 5}')`],
+  ['app', `select left(rowbell.rotate_secret('customer'), 6)`],
+  ['app', `select rowbell.set_subscription_state('customer', 'paused')`],
+  ['operator', 'rowbell subscription show customer --json'],
+  ['app', `select rowbell.remove_subscription('customer')`],
+  ['app', `select rowbell.remove_subscription('customer') as again`],
+  ['app', `select left(add_customer_webhook('second', 'https://127.0.0.1:1/'), 6)`],
+  ['app', `select rowbell.add_index('titles', '{posts.*}', 'acme', '{"target": "postgres"}') > 0 as added`],
+  ['app', `select name from rowbell.rebuild_index('search') order by name`],
+  ['app', 'select count(*) from publish_drafts()'],
+  ['app', `select rowbell.unpublish('drafts')`],
+  ['app', `select rowbell.publish('drafts', name => 'sketches')`],
+  ['app', `select rowbell.unpublish('visits')`],
+  ['app', `select type, subject, scope, data, attempt from rowbell.worker_fetch('mailer', 2)`, SINCE.workers],
+  ['app', `select rowbell.set_worker('mailer', '{"max_in_flight": 2}')`, SINCE.workers],
+
+  // The operator repairs.
+  ['operator', `select rowbell.cancel_job('failing', min(event_seq)) from rowbell.jobs_waiting where state = 'waiting'`],
+  ['operator', `select rowbell.requeue_jobs('refusing', states => '{poisoned}')`],
+  ['operator', 'select rowbell.requeue_events()'],
+  ['operator', 'rowbell subscription resume paused --json'],
+  ['operator', 'rowbell subscription set tuned --rate 7 --json'],
+  ['operator', 'rowbell subscription remove gone --json'],
+  ['operator', 'rowbell prune --json'],
+  ['relay', 'rowbell-relay --once'],
+  ['operator', 'rowbell event list --state pending --limit 5 --json'],
+];
+
+// Loading a fixture changes its times and ports, and ages depend on the clock.
+function withoutClockAndPort(result) {
+  return JSON.parse(JSON.stringify(result, (key, value) => (/_seconds$/.test(key) && value !== null ? 'AGE' : value))
+    .replaceAll(/\d{4}-\d\d-\d\dT[\d:.]+Z/g, 'TIME').replaceAll(/127\.0\.0\.1:\d+/g, 'ADDRESS'));
+}
+
+async function resultOf(installation, who, call) {
+  if (call.startsWith('select')) return installation.sql(who, call).then(rows => ({ rows }), error => ({ sqlstate: error.code }));
+  const { status, output } = await installation.run(who, call.split(' '));
+  return { status, output: output && JSON.parse(output) };
+}
+
+// Returns { call: result }.
+export async function makeCalls(installation, release) {
+  const original = installation.database;
+  await installation.sql('postgres', `create database calls owner app template ${original}`, 'postgres');
+  installation.database = 'calls';
+  const results = {};
+  try {
+    for (const [who, call, since = 0] of CALLS) {
+      if (since <= release.schema) results[call] = withoutClockAndPort(await resultOf(installation, who, call));
+    }
+  } finally {
+    installation.database = original;
+  }
+  return results;
+}
+
+// `value` without the keys that `earlier` lacks: a later release may add columns and fields.
+export function narrowedTo(earlier, value) {
+  if (Array.isArray(earlier) && Array.isArray(value)) return value.map((item, index) => narrowedTo(earlier[index], item));
+  if (earlier?.constructor !== Object || value?.constructor !== Object || !Object.keys(earlier).every(key => key in value)) return value;
+  return Object.fromEntries(Object.keys(earlier).map(key => [key, narrowedTo(earlier[key], value[key])]));
+}

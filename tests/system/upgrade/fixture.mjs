@@ -1,0 +1,66 @@
+// A fixture is an installation as a release left it: a dump (.sql.gz), and what its users know (.json).
+import { readFileSync, writeFileSync } from 'node:fs';
+import { gunzipSync, gzipSync } from 'node:zlib';
+
+const fileOf = (release, { roles }, extension) =>
+  new URL(`fixtures/${release.commit}-${roles ? 'roles' : 'no-roles'}.${extension}`, import.meta.url);
+
+// The application's tables.
+const TABLES = `select oid, format('public.%I', relname) as name from pg_class
+                 where relnamespace = 'public'::regnamespace and relkind in ('r', 'p')`;
+
+export async function saveFixture(installation, release, known) {
+  const dumpRoles = ['pg_dumpall', '--roles-only', '--no-role-passwords', '--dbname', installation.url('postgres')];
+  const roles = (await installation.output('postgres', dumpRoles)).replaceAll(/^(CREATE|ALTER) ROLE postgres\b.*\n/gm, '');
+  const database = await installation.output('postgres', ['pg_dump', installation.url('postgres')]);
+  // Older versions of psql lack \restrict.
+  const dump = (roles + database).replaceAll(/^\\(un)?restrict .*\n/gm, '');
+  const [saved] = await installation.sql('postgres', 'select now() as at, pg_current_xact_id() as xact');
+  saved.tables = Object.fromEntries((await installation.sql('postgres', TABLES)).map(({ oid, name }) => [oid, name]));
+  writeFileSync(fileOf(release, installation, 'sql.gz'), gzipSync(dump, { level: 9 }));
+  const { calls, ...rest } = { saved, ...known };
+  const lines = object => Object.entries(object).map(([key, value]) => `${JSON.stringify(key)}: ${JSON.stringify(value)}`);
+  writeFileSync(fileOf(release, installation, 'json'), `{\n${lines(rest).join(',\n')},\n"calls": {\n${lines(calls).join(',\n')}\n}}\n`);
+}
+
+export const readKnown = (release, mode) => JSON.parse(readFileSync(fileOf(release, mode, 'json'), 'utf8'));
+
+// Users upgrade in place, and Rowbell treats a restored dump differently. So these steps remove the signs of a restore.
+
+// Stored transaction ids must be in the past, and committed.
+const passTransactions = ({ xact }) => `
+  do $$ begin while pg_current_xact_id() <= '${xact}' loop commit; end loop; end $$;`;
+
+// No time has passed since the dump, so nothing has expired or become due. occurred_at stays, because event ids are made of it.
+const shiftTimes = ({ at }) => `
+  select format('update %s set %I = %2$I + %L::interval', attrelid::regclass, attname, now() - '${at}')
+    from pg_attribute join pg_class c on c.oid = attrelid
+   where relnamespace = 'rowbell'::regnamespace and relkind = 'r' and atttypid = 'timestamptz'::regtype and attname <> 'occurred_at' \\gexec
+  update rowbell.subscriptions
+     set secrets[2] = regexp_replace(secrets[2], '[0-9]+', (substring(secrets[2], '[0-9]+')::bigint + extract(epoch from now() - '${at}')::bigint)::text)
+   where secrets[2] like 'until=%';`;
+
+const adoptCluster = () => ['installation', 'streams'].map(table => `
+  update rowbell.${table} set system_identifier = (pg_control_system()).system_identifier;`).join('');
+
+// Schema 6 has the object id of a table in two columns and in the names of its capture functions. Later ones repair themselves.
+const adoptTables = ({ tables }, { schema }) => (schema > 6 ? 'select rowbell.published_follow();' : `
+  create temporary table moved as select key::oid as old, value::regclass::oid as new from json_each_text('${JSON.stringify(tables)}');
+  update rowbell.published set relation = moved.new from moved where relation = moved.old;
+  update rowbell.event_types set relation = moved.new from moved where relation = moved.old;
+  select format('alter function %s rename to %I', oid::regprocedure, replace(proname, old::text, new::text))
+    from pg_proc join moved on proname ~ format('^capture_%s_', old) and old <> new \\gexec
+  select rowbell.capture_create(p) from rowbell.published p;`);
+
+// `origins` are the addresses of today's receiver.
+export async function loadFixture(installation, release, origins) {
+  const known = readKnown(release, installation);
+  await installation.sql('postgres', `create database ${installation.database}`, 'postgres');
+  let dump = gunzipSync(readFileSync(fileOf(release, installation, 'sql.gz'))).toString();
+  dump = dump.replaceAll(/\b(https?):\/\/127\.0\.0\.1:\d+/g, (origin, scheme) => (origin === known.origins[scheme] ? origins[scheme] : origin));
+  const [version] = await installation.values('postgres', 'show server_version_num');
+  if (version < 150000) dump = dump.replaceAll('CREATE UNLOGGED SEQUENCE', 'CREATE SEQUENCE');
+  await installation.psql('postgres', `${passTransactions(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
+  const repairs = [shiftTimes, adoptCluster, adoptTables].map(step => step(known.saved, release));
+  await installation.psql('postgres', `set session_replication_role = replica; ${repairs.join('\n')}`);
+}
