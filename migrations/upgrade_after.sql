@@ -45,6 +45,19 @@ begin
   end if;
 end $$;
 
+-- Since version 12, search_documents calls search_documents_of with the caller's rights.
+do $$
+declare
+  grantee regrole;
+begin
+  for grantee in
+      select a.grantee from pg_proc f cross join aclexplode(f.proacl) a
+       where f.oid = 'rowbell.search_documents'::regproc and a.grantee not in (0, f.proowner)
+         and current_setting('rowbell.upgraded_from')::int < 12 loop
+    execute format('grant execute on function rowbell.search_documents_of to %s', grantee);
+  end loop;
+end $$;
+
 -- Before version 17, a table's types belonged to the schema's owner, so the workers of the table's owner could not get private ones.
 update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
   from rowbell.published_tables() p join pg_class c on c.oid = p.relation

@@ -22,7 +22,7 @@ begin
 
   -- Without applications, only an index needs an owner: it reads with that role's rights, and rowbell_owner has none.
   for item in
-      select * from rowbell.unowned(crossing) u
+      select * from rowbell.unowned() u
        where new_owner is not null or applications <> '{}' or u.kind = 'index' and ours = 'rowbell_owner' order by u.kind, u.name loop
     if new_owner is null then
       raise warning '% % needs an owner', item.kind, item.name;

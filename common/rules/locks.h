@@ -1,7 +1,8 @@
 // locks: the keys of Rowbell's advisory locks. SQL names one as :LOCK_NAME (common/base/embed.py).
 //
 // Processes of two releases run side by side, so a key never changes. Any login can take these locks;
-// rowbell.foreign_locks finds such sessions. All but the last are the first of two int keys.
+// rowbell.foreign_locks finds such sessions. All but the last are the first of two int keys. The locks of
+// search documents have no fixed key: each is a hash of its address (rowbell.index_write_keys).
 #pragma once
 
 // Second key: a lane's offset plus a shard, held by the shard's owner. The offset plus SHARD_COUNT is shared by every

@@ -1,4 +1,4 @@
--- Least privilege for each group role. `migrate --no-roles` skips this file. functions/closed.sql has already revoked the privileges of
+-- Least privilege for each group role. `migrate --no-roles` skips this file. closed.sql has already revoked the privileges of
 -- PUBLIC. tests/hostile/rights.txt lists the result.
 
 -- Remove the grants of earlier versions first.

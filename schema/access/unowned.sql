@@ -1,24 +1,26 @@
 -- Subscriptions and types from before there were owners. They belong to the schema's owner until `rowbell migrate --owner` gives them away.
 
--- The logins that may own subscriptions or types, and are not operators.
+-- The roles that may own subscriptions or types, are not operators, and are in use: logins, and groups that a login can only SET ROLE to.
 create or replace function rowbell.applications() returns name[]
 language sql stable set search_path = pg_catalog, pg_temp
 return array(select r.rolname from pg_roles r
-              where r.rolcanlogin and not rowbell.is_operator(r.rolname)
+              where not rowbell.is_operator(r.rolname)
                 and (has_function_privilege(r.oid, 'rowbell.remove_subscription(text)'::text, 'execute')
                      or has_function_privilege(r.oid, 'rowbell.declare_type(text, text, boolean)'::text, 'execute'))
-              order by r.rolname);
+                and (r.rolcanlogin or exists (select from pg_roles l
+                                               where l.rolcanlogin and pg_has_role(l.oid, r.oid, 'member') and not pg_has_role(l.oid, r.oid, 'usage')))
+              order by starts_with(r.rolname, 'rowbell_'), r.rolname);
 
--- kind is that of a subscription, or 'type'. With --no-roles the schema's owner is a login that may keep them, so they count only during
--- the upgrade that introduces owners (`upgrading`).
-create or replace function rowbell.unowned(upgrading boolean default false) returns table (kind text, name text)
+-- kind is that of a subscription, or 'type'. Types have no time of creation, so all those of the schema's owner count.
+create or replace function rowbell.unowned() returns table (kind text, name text, keeper name)
 language sql stable as $$
   with owners as materialized (
-    select m.applied_at as since, case when upgrading then current_user else 'rowbell_owner' end as keeper from rowbell.migrations m
+    select m.applied_at as since, (select pg_get_userbyid(n.nspowner) from pg_namespace n where n.nspname = 'rowbell') as keeper
+      from rowbell.migrations m
      where m.version = 11 and m.applied_at > (select f.applied_at from rowbell.migrations f where f.version = 1))
-  select s.kind, s.name from owners o join rowbell.subscriptions s on s.owner = o.keeper where s.kind <> 'sse' and s.created_at < o.since
+  select s.kind, s.name, o.keeper from owners o join rowbell.subscriptions s on s.owner = o.keeper where s.kind <> 'sse' and s.created_at < o.since
   union all
-  select 'type', t.type from owners o join rowbell.event_types t on t.owner = o.keeper
+  select 'type', t.type, o.keeper from owners o join rowbell.event_types t on t.owner = o.keeper
    where t.published_id is null and not starts_with(t.type, 'rowbell.')
 $$;
 

@@ -1,4 +1,4 @@
--- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.h, and for workers by
+-- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.c, and for workers by
 -- rowbell.worker_retry_delay.
 
 -- PUBLIC

@@ -98,7 +98,8 @@ begin atomic
   union all
   select 'no owner', u.kind || ' ' || u.name, 'it is from before there were owners, so no application can use or change it',
          'rowbell migrate --owner ' || case when a.role ~ '^[a-z0-9_]+$' then a.role else '''' || replace(a.role, '''', '''\''''') || '''' end
-    from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a where a.role is not null
+    from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a
+   where a.role is not null and u.keeper = 'rowbell_owner'   -- with --no-roles the keeper is a login, which may want them
   union all
   (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription ' || f.subscription, f.fault,
           'rowbell index status ' || f.subscription

@@ -36,5 +36,5 @@ test('only the listed files insert jobs', () => {
 });
 
 test('SQL takes lock keys, channels and the shard count from their tables', () => {
-  assert.deepEqual(having(/advisory\w*\((?!:LOCK_)|classid = \d|notify\('|id % \d/), []);
+  assert.deepEqual(having(/advisory\w*\((x'|\d)|classid = \d|notify\('|id % \d/), []);
 });

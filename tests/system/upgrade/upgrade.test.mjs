@@ -226,6 +226,21 @@ test('another owner of an indexed table is trusted only on request', async t => 
   await assertAllDelivered(shop);
 });
 
+test('without roles, a group that a login only switches to keeps what it was granted by hand', async t => {
+  const shop = await openShop(t, FIRST, MODES['without roles']);
+  await shop.sql('postgres', `create role web; create role authenticator login noinherit in role web;
+    grant usage on schema rowbell to web; grant select on all tables in schema public to web;
+    grant execute on function rowbell.remove_subscription, rowbell.search_documents to web`);
+  await assertOnlySays(shop, 'migrate --no-roles', 4, ['paused', 'search', 'web']);
+
+  // What stays with the schema's owner can be given away later.
+  await shop.rowbell('admin', 'migrate --no-roles --owner app');
+  await assert.rejects(shop.sql('postgres', `set role web; select rowbell.remove_subscription('paused')`), /has no owner yet/);
+  await shop.rowbell('admin', 'migrate --no-roles --owner web');
+  await shop.sql('postgres', `set role web; select rowbell.search_documents('bell'), rowbell.remove_subscription('paused')`);
+  assert.deepEqual(await shop.values('postgres', `select name from rowbell.subscriptions where name = 'paused'`), []);
+});
+
 test('the printed script upgrades as migrate does', async t => {
   const shop = await openShop(t, FIRST, MODES['with follow_ddl']);
   const before = await readRows(shop);
