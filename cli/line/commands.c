@@ -9,8 +9,10 @@ static const struct command_option migrate_options[] = {
     FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
     FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
     FLAG("yes", NULL, "confirm --uninstall"),
-    FLAG("trust", "ROLE,...", "roles that may run code with the rights of this login, or of a dispatcher if they own an indexed table"),
-    FLAG("owner", "ROLE", "give subscriptions and types from before schema 11 to this role, and trust it if it owns an indexed table"),
+    FLAG("trust", "ROLE,...",
+         "roles that may run code with the rights of this login, or of a dispatcher if they own an indexed table"),
+    FLAG("owner", "ROLE",
+         "give subscriptions and types from before schema 11 to this role, and trust it if it owns an indexed table"),
     {0},
 };
 

@@ -1,9 +1,9 @@
 // migrate: updates a database to this program's schema. --print writes the same statements instead of running them.
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
-// then runs the files in the order of migrations/meson.build. A failure changes nothing; a
-// lock timeout is retried. No statement names an object of the schema before verify.sql has passed, because another
-// user's view or function would run with the rights of the migrating login.
+// then runs the files in the order of migrations/meson.build. A failure changes nothing; a lock timeout is retried. No
+// statement names an object of the schema before verify.sql has passed, because another user's view or function would
+// run with the rights of the migrating login.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"

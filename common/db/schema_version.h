@@ -1,6 +1,6 @@
-// schema_version: may this program work on this schema? SCHEMA_VERSION, from migrations/meson.build, is the newest table
-// migration of this build. An older schema is refused. A newer one is accepted unless its compatible_from is above
-// SCHEMA_VERSION, so that rolling deploys work (migrations expand first and contract one release later).
+// schema_version: may this program work on this schema? SCHEMA_VERSION, from migrations/meson.build, is the newest
+// table migration of this build. An older schema is refused. A newer one is accepted unless its compatible_from is
+// above SCHEMA_VERSION, so that rolling deploys work (migrations expand first and contract one release later).
 #pragma once
 #include "common/base/error.h"
 #include "common/db/db_statement.h"
