@@ -25,8 +25,9 @@ select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
        -- Another process may own their shards.
        (select count(rowbell.notify(:CHANNEL_JOBS, n.kind || ' ' || n.shard || ' ' || n.lowest))
-          from (select s.kind, s.id % :SHARD_COUNT as shard, min(m.event_seq) as lowest
-                  from moved m join rowbell.subscriptions s on s.id = m.subscription_id group by 1, 2) n),
+          from (select (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind,   -- a join may read all of them
+                       m.subscription_id % :SHARD_COUNT as shard, min(m.event_seq) as lowest
+                  from moved m group by 1, 2) n),
        (select ceil(extract(epoch from k.run_at - clock_timestamp()) * 1000)::bigint
           from rowbell.jobs_waiting k
          where k.state = 'waiting' and k.run_at > now() and $3::bigint = 9223372036854775807
