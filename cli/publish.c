@@ -1,4 +1,4 @@
-// publish and unpublish: start and stop capturing a table, through the SQL functions of the same names.
+// publish, published set and unpublish: start, change and stop the capture of a table, through their SQL functions.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -51,40 +51,39 @@ static void print_published(const PGresult *published, const struct relation *re
     }
 }
 
-static void print_visibility(bool scoped, bool webhook) {
-    puts("\nEvents show the table's name, the row's key and the operation to:");
-    printf("  stream clients        %s\n", scoped
-                                               ? "whose grant covers the row's scope"
-                                               : "all of them, if the gateway has --auth none or --unscoped deliver");
-    puts(webhook ? "  webhooks and workers  of any role that may subscribe; --no-webhook forbids this"
+// The table may have kept limits that the flags do not name, so the database is asked.
+static bool print_visibility(struct cli *cli, const struct relation *relation, struct error *ret_error) {
+    PGresult *access;
+    if (!cli_query(cli, &sql_published_access, 1, &relation->oid, &access, ret_error)) {
+        return false;
+    }
+    if (PQntuples(access) == 1) {
+        puts("\nEvents show the table's name, the row's key and the operation to:");
+        printf("  stream clients        %s\n",
+               db_bool(access, 0, 0) ? "whose grant covers the row's scope"
+                                     : "all of them, if the gateway has --auth none or --unscoped deliver");
+        puts(db_bool(access, 0, 1)
+                 ? "  webhooks and workers  of any role that may subscribe; --no-webhook forbids this"
                  : "  workers               that an operator or the table's owner sets up; never to webhooks");
+    }
+    PQclear(access);
+    return true;
 }
 
-// Whether webhooks are allowed: by a flag, or else by the installation's default.
-static bool read_webhook(struct cli *cli, bool *ret_webhook, struct error *ret_error) {
+// Runs `statement` with the flags of publish, and with --unset if the command has it. A flag that is absent is NULL.
+static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     bool allowed = option_given(cli, "webhook"), forbidden = option_given(cli, "no-webhook");
     if (allowed && forbidden) {
         return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
     }
-    PGresult *fallback = NULL;
-    if (!cli_query(cli, &sql_webhook_default, 0, NULL, &fallback, ret_error)) {
-        return false;
-    }
-    *ret_webhook = allowed || (!forbidden && db_bool(fallback, 0, 0));
-    PQclear(fallback);
-    return true;
-}
-
-bool run_publish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
-    struct buffer scope = {0}, watch = {0}, key = {0};
+    struct buffer scope = {0}, watch = {0}, key = {0}, unset = {0};
     PGresult *published = NULL;
-    bool webhook = false;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error) &&
-              read_webhook(cli, &webhook, ret_error);
+    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error);
     if (!ok) {
         goto done;
     }
+    bool unsets = option_find(cli, "unset") != NULL;
     const char *values[] = {
         relation.oid,
         parameter_array(cli, "scope", ',', &scope),
@@ -92,11 +91,14 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
         parameter_array(cli, "watch", ',', &watch),
         parameter_array(cli, "key", ',', &key),
         option_value(cli, "name"),
-        webhook ? "true" : "false",
+        allowed     ? "true"
+        : forbidden ? "false"
+                    : NULL,
         option_value(cli, "capture"),
         option_value(cli, "lastval"),
+        unsets ? parameter_array(cli, "unset", ',', &unset) : NULL,
     };
-    ok = cli_query(cli, &sql_publish, 9, values, NULL, ret_error);
+    ok = cli_query(cli, statement, unsets ? 10 : 9, values, NULL, ret_error);
     if (!ok) {
         goto done;
     }
@@ -107,16 +109,23 @@ bool run_publish(struct cli *cli, struct error *ret_error) {
         published = NULL;
     }
     print_published(published, &relation, cli->json);
-    if (!cli->json) {
-        print_visibility(option_given(cli, "scope"), webhook);
-    }
+    ok = cli->json || print_visibility(cli, &relation, ret_error);
 done:
     PQclear(published);
     PQclear(relation.row);
     buffer_free(&scope);
     buffer_free(&watch);
     buffer_free(&key);
+    buffer_free(&unset);
     return ok;
+}
+
+bool run_publish(struct cli *cli, struct error *ret_error) {
+    return publish(cli, &sql_publish, ret_error);
+}
+
+bool run_published_set(struct cli *cli, struct error *ret_error) {
+    return publish(cli, &sql_published_set, ret_error);
 }
 
 bool run_unpublish(struct cli *cli, struct error *ret_error) {

@@ -49,6 +49,7 @@ struct cli {
 
 bool run_migrate(struct cli *cli, struct error *ret_error);
 bool run_publish(struct cli *cli, struct error *ret_error);
+bool run_published_set(struct cli *cli, struct error *ret_error);
 bool run_unpublish(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_index(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_worker(struct cli *cli, struct error *ret_error);

@@ -16,16 +16,25 @@ static const struct command_option migrate_options[] = {
     {0},
 };
 
+#define PUBLISH_OPTIONS                                                                                                \
+    FLAG("scope", "COLUMN,COLUMN", "the columns that decide who may see the row's changes; the tenant first"),         \
+        FLAG("soft-delete", "COLUMN", "the column that is neither null nor false in a deleted row"),                   \
+        FLAG("watch", "A,B", "capture only updates that change one of these columns"),                                 \
+        FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),                          \
+        FLAG("name", "NAME", "the name to use in events, instead of the table's name"),                                \
+        FLAG("no-webhook", NULL, "never send its events to webhooks"),                                                 \
+        FLAG("webhook", NULL, "allow webhooks, even if the installation's default forbids them"),                      \
+        FLAG("capture", "rows|collection", "one event per row, or one per statement at a constant cost"),              \
+        FLAG("lastval", "true|false", "preserve lastval(); the default is true if a column uses a sequence")
+
 static const struct command_option publish_options[] = {
-    FLAG("scope", "COLUMN,COLUMN", "the columns that decide who may see the row's changes; the tenant first"),
-    FLAG("soft-delete", "COLUMN", "the column that becomes non-null when the row is deleted"),
-    FLAG("watch", "A,B", "capture only updates that change one of these columns"),
-    FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),
-    FLAG("name", "NAME", "the name to use in events, instead of the table's name"),
-    FLAG("no-webhook", NULL, "never send its events to webhooks"),
-    FLAG("webhook", NULL, "allow webhooks, even if the installation's default forbids them"),
-    FLAG("capture", "rows|collection", "one event per row, or one per statement at a constant cost"),
-    FLAG("lastval", "true|false", "preserve lastval(); the default is true if a column uses a sequence"),
+    PUBLISH_OPTIONS,
+    {0},
+};
+
+static const struct command_option published_set_options[] = {
+    PUBLISH_OPTIONS,
+    FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, watch, soft-delete, ..."),
     {0},
 };
 
@@ -94,6 +103,8 @@ static const struct command_option set_options[] = {
 #define SETTING SETTING_OPTION
 #define STORED(...)
 #include "common/rules/settings.def"
+    FLAG("add-header", "'NAME: VALUE'", "add or change one header, and keep the others; can be repeated"),
+    FLAG("remove-header", "NAME", "remove one header; can be repeated"),
     FLAG("coalesce", NULL, "for a worker: skip an event if a later one of its subject is queued with it"),
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, rate, header, ordered, ..."),
     {0},
@@ -265,6 +276,8 @@ static const struct command_option dev_options[] = {
 const struct command commands[] = {
     {"migrate", "", 0, 0, "Create the schema, or bring it up to this program's version", migrate_options, run_migrate},
     {"publish", "TABLE", 1, 1, "Capture every change of a table from now on", publish_options, run_publish},
+    {"published set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
+     published_set_options, run_published_set},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
     {"subscription add webhook", "NAME URL", 2, 2, "Send events to an endpoint; prints its secret once",
      webhook_options, run_subscription_add_webhook},

@@ -221,6 +221,20 @@ static bool read_unset(void *arg, const char *flag) {
     return true;
 }
 
+static bool read_header_changes(const struct cli *cli, json_object *changes, struct error *ret_error) {
+    struct setting added = *setting_find("headers");
+    added.key = "add_headers";
+    if (!setting_flag_read(cli, "add-header", &added, changes, ret_error)) {
+        return false;
+    }
+    if (!option_given(cli, "remove-header")) {
+        return true;
+    }
+    struct reading names = {.json = json_object_new_array(), .error = ret_error};
+    json_object_object_add(changes, "remove_headers", names.json);
+    return option_each(cli, "remove-header", ',', read_text, &names);
+}
+
 bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     struct seal_keys keys;
     if (!secrets_keys(&keys, ret_error)) {
@@ -237,6 +251,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
         json_object_object_add(changes, "types", types.json);
         ok = option_each(cli, "type", 0, read_text, &types);
     }
+    ok = ok && read_header_changes(cli, changes, ret_error);
     struct reading unset = {.json = changes, .error = ret_error};
     ok = ok && option_each(cli, "unset", ',', read_unset, &unset);
     if (ok && json_object_object_length(changes) == 0) {

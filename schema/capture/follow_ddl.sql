@@ -19,19 +19,7 @@ begin
     gone := array(select d.part from rowbell.published_parts_changed(p) d join pg_class c on c.oid = d.part where d.op = 'delete' and p.function_oid is not null);
     perform rowbell.published_parts_tell(p);
     continue when not rowbell.owns(caller, p.relation);
-    answer := answer || jsonb_build_array((
-      select jsonb_build_object(
-               'relation', p.relation::oid::bigint::text, 'name', p.name,
-               'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any (p.key))
-                                 then array_agg(c.now::text order by array_position(p.key, c.was)) filter (where c.was = any (p.key)) end, '{}'),
-               'scope', min(c.now::text) filter (where c.was = p.scope),
-               'subscope', array(select n.now::text from unnest(p.subscope) with ordinality as s(was, i)
-                                   left join rowbell.published_columns(p) n on n.was = s.was order by s.i),
-               'soft_delete', min(c.now::text) filter (where c.was = p.soft_delete),
-               'watch', case when p.watch is not null then coalesce(array_agg(c.now::text) filter (where c.was = any (p.watch) and c.now is not null), '{}') end,
-               'webhook', p.webhook, 'capture', p.capture, 'lastval', p.lastval,
-               'lost', array_agg(c.was::text) filter (where c.now is null), 'gone', gone)
-        from rowbell.published_columns(p) c));
+    answer := answer || jsonb_build_array(rowbell.published_options(p) || jsonb_build_object('relation', p.relation::oid::bigint::text, 'gone', gone));
   end loop;
   return answer;
 end $$;
@@ -66,7 +54,7 @@ begin
   end if;
   for p in select n.* from rowbell.published_now(relations) n loop
     begin
-      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
+      perform rowbell.publish(p.relation, coalesce(p.scope, ''), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
       if p.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ');
       end if;

@@ -46,6 +46,7 @@ declare
   class pg_class;
   was   rowbell.published;
   p     rowbell.published;
+  subscribers int[];
 begin
   if arguments ->> 'step' in ('lend', 'return') then
     perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
@@ -57,12 +58,12 @@ begin
       using errcode = 'insufficient_privilege';
   end if;
   perform rowbell.publish_check_table(class);
-  p := rowbell.publish_wanted(class, arguments);
+  was := rowbell.published_of(class.oid);
+  p := rowbell.publish_wanted(class, rowbell.publish_keep_access(was, arguments));
   perform rowbell.publish_check_options(p);
   perform rowbell.publish_check_columns(p);
   perform rowbell.publish_check_key(p);
 
-  was := rowbell.published_of(class.oid);
   p.id := was.id;
   p.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', p.id));
   if was = p and rowbell.capture_is_current(p) then
@@ -73,9 +74,11 @@ begin
 
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   perform rowbell.publish_check_name(p);
+  subscribers := rowbell.published_subscribers(was);
   p.id := rowbell.publish_store(p);
   perform rowbell.capture_create(p);
   if was.id is not null then
+    perform rowbell.publish_tell_losses(caller, was, p, arguments, subscribers);
     was.name := p.name;
     was.scope := p.scope;
     perform rowbell.published_parts_tell(was);
@@ -85,10 +88,10 @@ begin
 end $$;
 
 -- PUBLIC
--- Captures every change of `relation` from now on. Calling it again changes the options. Options:
---   scope        column whose value says who may see the row's address
+-- Captures every change of `relation` from now on. Calling it again replaces the options (see republish.sql). Options:
+--   scope        column whose value says who may see the row's address; NULL: as it is, '': none
 --   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)
---   soft_delete  column that turns non-null when the row is deleted
+--   soft_delete  column that is neither NULL nor false in a deleted row
 --   watch        only updates that change one of these columns count; NULL: every column
 --   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
 --   name         `table` on the wire; NULL: the table's name without its schema

@@ -7,7 +7,7 @@ declare
   p rowbell.published;
 begin
   p.relation := class.oid;
-  p.scope := arguments ->> 'scope';
+  p.scope := nullif(arguments ->> 'scope', '');
   p.soft_delete := arguments ->> 'soft_delete';
   p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
   p.name := coalesce(arguments ->> 'name', class.relname);

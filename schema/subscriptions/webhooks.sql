@@ -66,8 +66,8 @@ exception
 end $$;
 
 -- PUBLIC
--- Changes one of the caller's webhooks. Takes the options of add_webhook except secret, and url, types (array), scope and all_scopes. A
--- null value restores the default. The change applies to deliveries that begin after the commit. Returns false if the caller has no
+-- Changes one of the caller's webhooks. Takes the options of add_webhook except secret, and url, types (array), scope, all_scopes,
+-- add_headers and remove_headers (headers.sql). A null value restores the default. The change applies to deliveries that begin after the commit. Returns false if the caller has no
 -- such webhook.
 create or replace function rowbell.set_webhook(name text, changes jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -88,6 +88,7 @@ declare
   new_scope    text;
   new_settings jsonb;
   problem      text;
+  dropped      text;
 begin
   if jsonb_typeof(changes) is distinct from 'object' then
     raise exception 'rowbell.set_webhook: changes must be a JSON object' using errcode = 'invalid_parameter_value';
@@ -98,7 +99,8 @@ begin
   end if;
   new_types := found_row.types;
   new_scope := found_row.scope;
-  new_settings := jsonb_strip_nulls(found_row.settings || (changes - 'types' - 'scope' - 'all_scopes' - 'ordered' - 'condition'));
+  new_settings := jsonb_strip_nulls(found_row.settings || (changes - '{types,scope,all_scopes,ordered,condition,add_headers,remove_headers}'::text[])
+                                    || jsonb_build_object('headers', rowbell.headers_changed(found_row.settings -> 'headers', changes)));
   problem := case
     when changes ? 'secret' then 'a secret is changed by rotate_secret'
     when changes ? 'types' and jsonb_typeof(changes -> 'types') <> 'array' then 'types must be an array of texts'
@@ -122,6 +124,11 @@ begin
   end if;
   if problem is not null then
     raise exception 'rowbell.set_webhook: %', problem using errcode = 'invalid_parameter_value';
+  end if;
+  select string_agg(k, ', ' order by k) into dropped from jsonb_object_keys(found_row.settings -> 'statuses') k
+   where not new_settings -> 'statuses' ? k;
+  if dropped is not null then
+    raise warning 'rowbell.set_webhook: the new statuses replace all others, so these have their default meaning again: %', dropped;
   end if;
   update rowbell.subscriptions s
      set types = new_types, scope = new_scope,

@@ -16,7 +16,7 @@ START_TEST(test_publish) {
                      "articles/p1 t1");
     expect_status(RUN("publish", "public.posts", "--key", "id", "--no-webhook", "--json"), 0);
     expect_json(
-        "j = '{\"relation\": \"public.posts\", \"name\": \"posts\", \"key\": [\"id\"], \"scope\": null, \"subscope\": null, "
+        "j = '{\"relation\": \"public.posts\", \"name\": \"posts\", \"key\": [\"id\"], \"scope\": \"tenant\", \"subscope\": null, "
         "\"soft_delete\": null, \"watch\": null, \"webhook\": false, \"capture\": \"rows\", \"lastval\": null}'");
     expect_status(RUN("unpublish", "posts"), 0);
     expect_text(out, "public.posts is not captured any more\n");

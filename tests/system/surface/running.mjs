@@ -59,6 +59,7 @@ async function fillDatabase(database, { command, lines }) {
   await database.sql(`create table posts (tenant text, team text, id int primary key, title text, gone timestamptz);
                       create table notes (id int primary key)`);
   await command('publish', ['notes']);
+  await command('published set', ['notes', '--no-webhook']);
   await command('unpublish', ['notes']);
   await command('publish', ['posts', '--scope', 'tenant,team', '--soft-delete', 'gone', '--watch', 'title']);
   const posts = ['--type', 'posts.*'];
