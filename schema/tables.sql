@@ -43,7 +43,7 @@ create table rowbell.published (
   name            text not null unique,                 -- The name in events and types.
   key             name[] not null,                      -- The columns that identify a row. Empty: each event names the whole table.
   scope           name,                                 -- The column with the tenant; NULL if there is none.
-  soft_delete     name,                                 -- The column that is not NULL in a deleted row.
+  soft_delete     name,                                 -- The column that is neither NULL nor false in a deleted row.
   watch           name[],                               -- An update is captured only if it changes one of these columns. NULL: any column.
   attnums         jsonb not null,                       -- The numbers of all these columns, to follow renames.
   webhook         boolean not null,                     -- Whether its events may be sent to webhooks.

@@ -36,7 +36,7 @@ begin
       ('published', 'name', 'The name in events and types.'),
       ('published', 'key', 'The columns that identify a row. Empty: each event names the whole table.'),
       ('published', 'scope', 'The column with the tenant; NULL if there is none.'),
-      ('published', 'soft_delete', 'The column that is not NULL in a deleted row.'),
+      ('published', 'soft_delete', 'The column that is neither NULL nor false in a deleted row.'),
       ('published', 'watch', 'An update is captured only if it changes one of these columns. NULL: any column.'),
       ('published', 'attnums', 'The numbers of all these columns, to follow renames.'),
       ('published', 'webhook', 'Whether its events may be sent to webhooks.'),

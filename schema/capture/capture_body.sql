@@ -29,11 +29,6 @@ return (select format('%s > %s', string_agg(format('octet_length(%s)', rowbell.c
           from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
         having count(*) > 0);
 
--- A condition that is true if a row is soft-deleted. IS NOT NULL would test each field of a composite.
-create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
-language sql stable
-return case when (p).soft_delete is null then 'false' else format('%s.%I is distinct from null', alias, (p).soft_delete) end;
-
 -- The watched columns of a row as one value. The key and the scope need not be among them: their change is a change of address.
 create or replace function rowbell.capture_image_sql(p rowbell.published, alias text) returns text
 language sql stable

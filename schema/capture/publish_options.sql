@@ -20,7 +20,7 @@ begin
     select coalesce(array_agg(a.attname order by k.i), '{}') into p.key
       from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
       join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
-     where i.indrelid = p.relation and i.indisprimary;
+     where i.indrelid = p.relation and i.indisprimary and k.i <= i.indnkeyatts;
   end if;
   p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
                           where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch)), '{}');
@@ -57,6 +57,9 @@ begin
   if p.capture not in ('rows', 'collection') then
     raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture) using errcode = 'invalid_parameter_value';
   end if;
+  if p.capture = 'collection' and (p.watch is not null or p.soft_delete is not null) then
+    raise warning 'rowbell.publish: table % is captured as a collection, so watch and soft_delete have no effect on its events', p.relation;
+  end if;
   if cardinality(p.subscope) > 3 then
     raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
   elsif p.subscope is not null and p.scope is null then
@@ -85,6 +88,11 @@ begin
   if found then
     raise exception 'rowbell.publish: column % of table % is a virtual generated column', quote_ident(column_name), p.relation
       using errcode = 'feature_not_supported', hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
+  end if;
+  if rowbell.capture_all_gone(p) then
+    raise exception 'rowbell.publish: column % of table % is NOT NULL and not a boolean, so every row would count as deleted',
+      quote_ident(p.soft_delete), p.relation
+      using errcode = 'invalid_parameter_value', hint = 'A soft-delete column is NULL or false while the row is alive.';
   end if;
   if exists (select from pg_attribute a where a.attrelid = p.relation and starts_with(a.attname, 'rowbell$')) then
     raise exception 'rowbell.publish: table % has a column whose name begins with rowbell$', p.relation

@@ -203,11 +203,15 @@ return (select string_agg(format(case when rowbell.index_own_type(a.atttypid) th
           from unnest(p.key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = p.relation and a.attname = k.attname and not a.attisdropped);
 
--- The SQL condition that a row is not soft-deleted. It avoids IS NULL, which would match the application's partial indexes: with poor
+-- The SQL condition that a row is not soft-deleted (see capture_gone_sql). It avoids IS NULL, which would match the application's partial indexes: with poor
 -- statistics, the planner would scan such an index in full for each key (docs/decisions/0006).
 create or replace function rowbell.index_alive_sql(p rowbell.published) returns text
-language sql immutable
-return case when p.soft_delete is null then 'true' else format('num_nonnulls("rowbell$r".%I) = 0', p.soft_delete) end;
+language sql stable
+return case when p.soft_delete is null then 'true'
+            else coalesce((select format('coalesce(%s in (''f'', ''false''), true)', rowbell.capture_text_sql(a, format('"rowbell$r".%I', a.attname)))
+                             from pg_attribute a join pg_type t on t.oid = a.atttypid
+                            where a.attrelid = p.relation and a.attname = p.soft_delete and t.typcategory = 'B'),
+                          format('num_nonnulls("rowbell$r".%I) = 0', p.soft_delete)) end;
 
 create or replace function rowbell.index_scope_sql(p rowbell.published) returns text
 language sql stable

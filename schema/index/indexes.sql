@@ -148,6 +148,13 @@ begin
   if found then
     raise exception 'rowbell.add_index: %', fault using errcode = 'insufficient_privilege', hint = 'An index reads what its owner may read.';
   end if;
+  select rowbell.index_unusable(p, options) into fault from rowbell.published_tables() p
+   where cardinality(p.key) > 0 and rowbell.index_unusable(p, options) is not null
+     and exists (select from rowbell.event_types t cross join unnest(types) as pattern
+                  where t.published_id = p.id and rowbell.type_matches(pattern, t.type)) limit 1;
+  if found then
+    raise exception 'rowbell.add_index: %', fault using errcode = 'invalid_parameter_value';
+  end if;
   -- An unavailable target is retried forever. A rejected document is poisoned at once.
   settings := options - 'authorization' - 'secret' - 'coalesce' || jsonb_build_object(
     'max_in_flight', coalesce(options -> 'max_in_flight', '200'),

@@ -85,7 +85,7 @@ begin atomic
                         where c.was = any (p.key) having bool_and(c.now is not null)) k
    where p.relation is not null and not exists (
      select from pg_index i where i.indrelid = p.relation and i.indisunique and i.indisvalid and i.indpred is null
-      and (select array_agg(a.attname order by a.attname) from unnest(i.indkey::int2[]) n
+      and (select array_agg(a.attname order by a.attname) from unnest((i.indkey::int2[])[:i.indnkeyatts - 1]) n
              join pg_attribute a on a.attrelid = i.indrelid and a.attnum = n) = k.columns)
   union all
   select 'key may be NULL', p.relation::regclass::text, string_agg(a.attname, ', ' order by a.attname),
@@ -93,6 +93,10 @@ begin atomic
     from rowbell.published_tables() p cross join rowbell.published_columns(p) c
     join pg_attribute a on a.attrelid = p.relation and a.attname = c.now and not a.attnotnull
    where c.was = any (p.key) group by p.id, p.relation
+  union all
+  select 'every row counts as deleted', p.relation::regclass::text, format('its soft-delete column %I is NOT NULL and not a boolean', p.soft_delete),
+         format('select rowbell.set_published(%L, ''{"soft_delete": null}'')', p.relation::regclass)
+    from rowbell.published_tables() p where rowbell.capture_all_gone(p)
   union all
   select 'follows some changes only', 'follow_ddl', 'it was switched on by an earlier version', 'select rowbell.follow_ddl()'
    where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')

@@ -101,6 +101,12 @@ begin atomic
     from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a
    where a.role is not null and u.keeper = 'rowbell_owner'   -- with --no-roles the keeper is a login, which may want them
   union all
+  select 'index cannot work', 'subscription ' || s.name, f.fault, 'rowbell index status ' || s.name
+    from rowbell.subscriptions s cross join rowbell.published_tables() p
+   cross join lateral (select rowbell.index_unusable(p, s.settings) as fault) f
+   where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.fault is not null
+     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
+  union all
   (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription ' || f.subscription, f.fault,
           'rowbell index status ' || f.subscription
      from rowbell.index_faults() f order by f.subscription, f.relation, f.untrusted nulls first);

@@ -132,6 +132,25 @@ begin
   return path::text::jsonpath;   -- the form that was checked
 end $$;
 
+-- Warns of a condition that looks for what no event of its subscription has. Only the data of row changes is known.
+create or replace function rowbell.condition_warn(s rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  member  constant text := (select m[1] from regexp_matches(s.condition::text, '(\$\."(?:[^"\\]|\\.)*")|"(?:[^"\\]|\\.)*"', 'g') m
+                             where m[1] not in ('$."table"', '$."key"', '$."op"') limit 1);
+  operation constant text := (select m[1] from regexp_matches(s.condition::text, '\$\."op" [=!]= ("\w*")', 'g') m
+                               where m[1] not in ('"create"', '"update"', '"delete"') limit 1);
+begin
+  if coalesce(member, operation) is null
+     or (select bool_and(t.published_id is not null) from rowbell.event_types t where rowbell.route_wanted(s, t)) is not true then
+    return;
+  elsif member is not null then
+    raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member;
+  else
+    raise warning 'rowbell: in the condition of %, op is create, update or delete, and never %', s.name, operation;
+  end if;
+end $$;
+
 -- Keeps invalid conditions from being stored or reactivated, also by direct writes to the table.
 create or replace function rowbell.condition_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -142,9 +161,12 @@ begin
     end if;
     new.condition_aside := false;
   end if;
+  if new.condition is not null and (new.condition::text, new.types) is distinct from (old.condition::text, old.types) then
+    perform rowbell.condition_warn(new);
+  end if;
   return new;
 end $$;
-create or replace trigger condition_of_subscription before insert or update of condition, state on rowbell.subscriptions
+create or replace trigger condition_of_subscription before insert or update of condition, state, types on rowbell.subscriptions
   for each row execute function rowbell.condition_of_subscription();
 
 -- The data of an event that conditions are evaluated on.

@@ -3,6 +3,7 @@
 
 static void add_tests(Suite *suite) {
     publish_tests(suite);
+    options_tests(suite);
     subscription_tests(suite);
     secrets_tests(suite);
     events_tests(suite);

@@ -23,6 +23,7 @@ void add_endpoint(const char *name, const char *url); // a webhook for everythin
 #define KEY_B "//////////////////////////////////////////8="
 
 void publish_tests(Suite *suite);
+void options_tests(Suite *suite);
 void subscription_tests(Suite *suite);
 void secrets_tests(Suite *suite);
 void events_tests(Suite *suite);
