@@ -100,8 +100,10 @@ START_TEST(false_means_alive_in_a_soft_delete_column) {
     sql_run(conn, flag_tables[_i]);
     expect_quiet(RUN("publish", "t", "--soft-delete", "gone"));
     expect_status(RUN("subscription", "add", "index", "i", "--target", "postgres", "--type", "t.*"), 0);
-    sql_run(conn, "insert into t (id) values (1), (2); update t set title = 'b' where id = 1; update t set gone = true;"
-                  "update t set title = 'c'; update t set gone = false where id = 2");
+    sql_run(
+        conn,
+        "insert into t (id) values (1), (2); update t set title = 'b' where id = 1; update t set gone = true where id = 1; update t set gone = true;"
+        "update t set title = 'c'; update t set gone = false where id = 2");
     ck_assert_str_eq(
         sql_text(conn, "select string_agg(op || key, ' ' order by seq) from rowbell.events where op is not null"),
         "create1 create2 update1 delete1 delete2 create2");
