@@ -54,7 +54,7 @@ static const char settings_sql[] =
     "pg_catalog.set_config('jit', 'off', true), pg_catalog.set_config('timezone', 'UTC', true), "
     "pg_catalog.set_config('enable_seqscan', 'off', true), pg_catalog.set_config('enable_bitmapscan', 'off', true), "
     "pg_catalog.set_config('plan_cache_mode', 'auto', true), pg_catalog.set_config('datestyle', 'ISO', true), "
-    "pg_catalog.set_config('client_min_messages', 'warning', true), "
+    "pg_catalog.set_config('client_min_messages', 'warning', true), pg_catalog.set_config('row_security', 'off', true), "
     "pg_catalog.set_config('statement_timeout', '30s', true), pg_catalog.set_config('lock_timeout', '10s', true), "
     "pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true)";
 static const char name_sql[] = "select pg_catalog.set_config('application_name', 'rowbell', true)";

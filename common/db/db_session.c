@@ -23,6 +23,8 @@ static const struct {
     {"tcp_keepalives_interval", NULL, "5"},
     {"tcp_keepalives_count", NULL, "3"},
     {"tcp_user_timeout", NULL, "25000"},
+    // A policy on one of our tables then raises an error. It would otherwise hide rows, and events would be lost.
+    {"row_security", "row_security", "off"},
     {"jit", "jit", "off"},
     // Our statements read few rows of large tables, in the order of an index, whatever the statistics say: see
     // docs/decisions/0006.

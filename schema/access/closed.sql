@@ -27,6 +27,20 @@ grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside to pub
 -- These run with the caller's rights, so they work only for those who may call receipt_status.
 grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid, text, interval) to public;
 
+-- Row security that is forced on one of our tables must raise an error, and not hide rows. Our programs set this for their sessions; these
+-- functions also run in the application's. Of the generated triggers, only the two helpers read a table.
+do $$
+declare
+  entry regprocedure;
+begin
+  for entry in
+      select f.oid from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname !~ '^capture_[0-9]'
+         and (f.prosecdef or f.proname in ('capture_covers', 'truncate_is_covered')) loop
+    execute format('alter function %s set row_security = off', entry);
+  end loop;
+end $$;
+
 -- Some providers have an event trigger that enables row security on each new table. verify.sql has refused existing tables with row
 -- security, so this affects only tables that this migration created.
 do $$

@@ -86,6 +86,49 @@ START_TEST(row_security_ends_each_program_and_doctor_names_each_table) {
 }
 END_TEST
 
+static void hide(const char *table, bool hidden) {
+    char sql[200];
+    snprintf(sql, sizeof sql, "alter table rowbell.%s %s row level security, %sforce row level security", table,
+             hidden ? "enable" : "disable", hidden ? "" : "no ");
+    sql_run(conn, sql);
+}
+
+// The check at a program's start cannot see this.
+START_TEST(row_security_under_a_running_relay_loses_no_event) {
+    five_events();
+    struct daemon *relay = daemon_start("rowbell-relay", WITH("--database-url", fixture_login("rowbell_relay")));
+    sql_wait(conn, HANG_MS, "select count(*) = 0 from rowbell.events where fanned_out_at is null");
+    hide("routes", true);
+    sql_run(conn, "insert into posts select generate_series(101, 102)");
+    daemon_wait_log(relay, "row-level security", HANG_MS);
+    hide("routes", false);
+    ck_assert_int_eq(ONCE("rowbell-relay", database_url), 0);
+    sql_wait(conn, HANG_MS, "select bool_and(coalesce(fanout, '{}') <> '{}') from rowbell.events");
+}
+END_TEST
+
+static const struct {
+    const char *table, *sql;
+} hidden_from_functions[] = {
+    {"subscriptions", "select rowbell.prune_orphans()"},
+    {"subscriptions", "select rowbell.remove_subscription('w')"},
+    {"subscriptions", "select rowbell.declare_type('plan.chosen')"}, // it would get no routes
+    {"jobs", "select rowbell.worker_fetch('w')"},
+    {"published", "insert into parted_1 values (1)"},
+};
+
+START_TEST(row_security_is_an_error_in_every_function) {
+    five_events();
+    sql_run(conn,
+            "select rowbell.add_worker('w', '{*}'); create table parted (id int primary key) partition by range (id);"
+            "create table parted_1 partition of parted default; select rowbell.publish('parted')");
+    hide(hidden_from_functions[_i].table, true);
+    ck_assert_str_eq(sql_error(conn, hidden_from_functions[_i].sql), "42501");
+    hide(hidden_from_functions[_i].table, false);
+    sql_run(conn, hidden_from_functions[_i].sql);
+}
+END_TEST
+
 START_TEST(many_tables_and_the_owner_too) {
     five_events();
     sql_run(conn,
@@ -399,6 +442,9 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *schema = suite_case(suite, "schema", 120);
     tcase_add_test(schema, row_security_ends_each_program_and_doctor_names_each_table);
+    tcase_add_test(schema, row_security_under_a_running_relay_loses_no_event);
+    tcase_add_loop_test(schema, row_security_is_an_error_in_every_function, 0,
+                        sizeof hidden_from_functions / sizeof *hidden_from_functions);
     tcase_add_test(schema, many_tables_and_the_owner_too);
     EACH(schema, other_disturbances_are_named_and_the_remedy_helps, disturbances);
     tcase_add_test(schema, an_event_trigger_that_secures_each_new_table_does_not_stop_us);
