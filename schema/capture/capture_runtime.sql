@@ -60,31 +60,34 @@ end $$;
 -- A TRUNCATE of a table with partitions or children fires the trigger of each of them, the root's first. The BEFORE
 -- trigger counts those that will follow, and their AFTER triggers count down: one event for the whole statement. The count is
 -- in a table of ours, since a setting could be changed by the writer.
+--
+-- The table is never searched. ON CONFLICT and a ctid take no predicate locks, so serializable TRUNCATEs do not conflict here (G8).
 create or replace function rowbell.truncate_is_covered(published_id int, relation oid, trigger_when text) returns boolean
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_tidscan = on as $$
 #variable_conflict use_variable
 declare
   following int;
+  counter   tid;
 begin
   if trigger_when = 'BEFORE' then
-    delete from rowbell.truncating t where t.published_id = published_id and t.xact = pg_current_xact_id() and t.left_to_skip = 0;
     with recursive below as (
       select i.inhrelid from pg_inherits i where i.inhparent = relation and not i.inhdetachpending
       union select i.inhrelid from pg_inherits i join below b on i.inhparent = b.inhrelid where not i.inhdetachpending)
     select count(*) into following from below b
       join pg_trigger g on g.tgrelid = b.inhrelid and g.tgname = '~rowbell_truncate' and g.tgenabled in ('O', 'A');
-    insert into rowbell.truncating (published_id, xact, left_to_skip) values (published_id, pg_current_xact_id(), following)
-      on conflict do nothing;   -- a partition that has partitions: its root has counted
+    insert into rowbell.truncating as t (published_id, xact, left_to_skip) values (published_id, pg_current_xact_id(), following)
+      on conflict on constraint truncating_pkey do update set left_to_skip = excluded.left_to_skip
+        where t.left_to_skip = 0;   -- else this is a partition that has partitions: its root has counted
     return true;
   end if;
   if not exists (select from pg_inherits i where i.inhrelid = relation) then
     return false;
   end if;
-  update rowbell.truncating t set left_to_skip = t.left_to_skip - 1
-   where t.published_id = published_id and t.xact = pg_current_xact_id() and t.left_to_skip > 0;
-  if not found then
-    return false;
+  insert into rowbell.truncating as t (published_id, xact, left_to_skip) values (published_id, pg_current_xact_id(), -1)
+    on conflict on constraint truncating_pkey do update set left_to_skip = t.left_to_skip - 1
+    returning t.ctid, t.left_to_skip into counter, following;
+  if following <= 0 then
+    delete from rowbell.truncating t where t.ctid = counter;
   end if;
-  delete from rowbell.truncating t where t.published_id = published_id and t.xact = pg_current_xact_id() and t.left_to_skip = 0;
-  return true;
+  return following >= 0;
 end $$;

@@ -53,6 +53,12 @@ begin
     perform set_config('lock_timeout', '1s', true);
   end if;
   for p in select n.* from rowbell.published_now(relations) n loop
+    -- Publishing would enable them. ENABLE TRIGGER is followed like any other change.
+    if exists (select from rowbell.publish_relations(p.relation) r join pg_trigger g on g.tgrelid = r
+                where g.tgrelid = any (relations) and starts_with(g.tgname, '~rowbell') and g.tgenabled in ('D', 'R')) then
+      raise warning 'rowbell: changes of table % are not captured while its triggers are disabled', p.relation::regclass;
+      continue;
+    end if;
     begin
       perform rowbell.publish(p.relation, coalesce(p.scope, ''), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
       if p.lost is not null then

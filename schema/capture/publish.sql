@@ -57,6 +57,10 @@ begin
     raise exception 'rowbell.publish: must be owner of table %', coalesce(class.oid::regclass::text, arguments ->> 'relation')
       using errcode = 'insufficient_privilege';
   end if;
+  if not exists (select from rowbell.installation) then   -- a new id could be that of a table whose triggers were loaded
+    raise exception 'rowbell.publish: the schema rowbell was loaded without its data' using errcode = 'object_not_in_prerequisite_state',
+      hint = 'Run rowbell migrate first.';
+  end if;
   perform rowbell.publish_check_table(class);
   was := rowbell.published_of(class.oid);
   p := rowbell.publish_wanted(class, rowbell.publish_keep_access(was, arguments));

@@ -155,6 +155,16 @@ START_TEST(a_condition_that_a_row_change_cannot_meet_is_warned_of) {
 }
 END_TEST
 
+START_TEST(a_path_has_few_subscripts) {
+    set_up();
+    expect_status(RUN("subscription", "add", "worker", "a", "--type", "*", "--condition",
+                      "$.a[*][0].b[1][last] == 2 && $.c[0] == 1"),
+                  0);
+    expect_status(RUN("subscription", "set", "a", "--condition", "$.a[*][0][0][0][0] == 2"), 2);
+    expect_text(err, "a path has at most 4 subscripts");
+}
+END_TEST
+
 static const struct {
     const char *options, *type, *problem;
 } unusable_indexes[] = {
@@ -201,6 +211,7 @@ void options_tests(Suite *suite) {
     tcase_add_test(tcase, publish_checks_that_its_options_can_work);
     tcase_add_test(tcase, a_key_may_include_other_columns);
     tcase_add_test(tcase, a_condition_that_a_row_change_cannot_meet_is_warned_of);
+    tcase_add_test(tcase, a_path_has_few_subscripts);
     tcase_add_loop_test(tcase, an_index_that_can_never_work_is_refused, 0,
                         sizeof unusable_indexes / sizeof *unusable_indexes);
     tcase_add_test(tcase, doctor_names_an_index_whose_column_is_gone);

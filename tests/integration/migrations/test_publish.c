@@ -232,6 +232,42 @@ START_TEST(follow_ddl_does_nothing_where_nothing_of_it_changed) {
 }
 END_TEST
 
+// G8
+START_TEST(serializable_truncates_of_unrelated_tables_both_commit) {
+    PGconn *conn =
+        fresh("create table a (id int primary key) partition by range (id); create table a1 partition of a default;"
+              "create table b (id int primary key) partition by range (id); create table b1 partition of b default;"
+              "select rowbell.publish('a'), rowbell.publish('b')");
+    sql_run(fixture_admin(), "vacuum analyze rowbell.truncating");
+    PGconn *other = fixture_connect();
+    sql_run(conn, "begin isolation level serializable; truncate a");
+    sql_run(other, "begin isolation level serializable; truncate b");
+    sql_run(conn, "truncate a1; commit");
+    sql_run(other, "commit");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events"), "a b a");
+    ck_assert_int_eq(sql_int(fixture_admin(), "select count(*) from rowbell.truncating"), 0);
+}
+END_TEST
+
+START_TEST(following_ddl_leaves_disabled_triggers_disabled) {
+    PGconn *conn =
+        fresh("create table t (id int primary key, note text); select rowbell.publish('t', watch => '{note}')");
+    sql_run(fixture_admin(), "select rowbell.follow_ddl()");
+    sql_run(conn, "alter table t disable trigger user; insert into t values (1); alter table t rename note to memo");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 0);
+    sql_run(conn, "alter table t enable trigger user; update t set memo = 'a'");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(op, ' ') from rowbell.events"), "update");
+}
+END_TEST
+
+// As after a dump without data was loaded. A new publication would take the id, and so the functions, of another table.
+START_TEST(publish_is_refused_until_migrate_has_restored_our_rows) {
+    PGconn *conn = fresh("create table t (id int primary key)");
+    sql_run(fixture_admin(), "delete from rowbell.installation");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.publish('t')"), "55000");
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "publish", 60);
     int table_count = (int)(sizeof tables / sizeof *tables);
@@ -244,6 +280,9 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, publish_kills_no_transaction);
     tcase_add_loop_test(tcase, follow_ddl_does_nothing_where_nothing_of_it_changed, 0,
                         (int)(sizeof unrelated / sizeof *unrelated));
+    tcase_add_test(tcase, serializable_truncates_of_unrelated_tables_both_commit);
+    tcase_add_test(tcase, following_ddl_leaves_disabled_triggers_disabled);
+    tcase_add_test(tcase, publish_is_refused_until_migrate_has_restored_our_rows);
 }
 
 int main(void) {
