@@ -38,9 +38,15 @@ const char *cli_database_url(const struct cli *cli, bool direct) {
     return url ? url : environment("DATABASE_URL");
 }
 
+// Removes prefixes such as "rowbell.publish: ", which only help callers in SQL.
+static const char *without_prefix(const char *text) {
+    size_t name = strspn(text, "abcdefghijklmnopqrstuvwxyz_.");
+    return strncmp(text, "rowbell", 7) == 0 && strncmp(text + name, ": ", 2) == 0 ? text + name + 2 : text;
+}
+
 static void print_notice(void *arg, const PGresult *result) {
     const char *message = PQresultErrorField(result, PG_DIAG_MESSAGE_PRIMARY);
-    fprintf(stderr, "rowbell: %s\n", message ? message : "notice");
+    fprintf(stderr, "rowbell: %s\n", message ? without_prefix(message) : "notice");
 }
 
 // ---- statements
@@ -270,12 +276,6 @@ static const struct remedy {
     {"55P03", "another transaction holds the lock: wait until it ends and try again"},
     {"57014", "the statement took too long and was ended"},
 };
-
-// Removes prefixes such as "rowbell.publish: ", which only help callers in SQL.
-static const char *without_prefix(const char *text) {
-    size_t name = strspn(text, "abcdefghijklmnopqrstuvwxyz_.");
-    return strncmp(text, "rowbell", 7) == 0 && strncmp(text + name, ": ", 2) == 0 ? text + name + 2 : text;
-}
 
 void cli_error_from_result(const PGresult *result, struct error *ret_error) {
     db_error_from_result(result, ret_error);
