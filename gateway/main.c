@@ -247,7 +247,7 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
 int main(int argc, char **argv) {
     static struct gateway gateway;
     struct error error;
-    metrics_init(gateway_metrics, GATEWAY_METRIC_COUNT);
+    gateway_metrics_init();
     if (!process_init(&gateway.process, &gateway_program, argc, argv, &gateway.config)) {
         return gateway.process.exit_status;
     }

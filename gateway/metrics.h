@@ -10,3 +10,6 @@ enum gateway_metric {
 };
 
 extern const struct metric gateway_metrics[GATEWAY_METRIC_COUNT];
+
+// Registers them. Every series of a counter starts at 0, or Prometheus would miss its first increase.
+void gateway_metrics_init(void);

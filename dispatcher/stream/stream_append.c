@@ -473,6 +473,8 @@ static void redis_down(void *arg, const struct error *error) {
 struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_append_options *options) {
     struct stream_append *appender = memory_alloc(sizeof *appender);
     appender->options = *options;
+    metric_add(METRIC_ATTEMPTS, lane, "delivered", 0);
+    metric_add(METRIC_JOBS_POISONED, lane, "rejected", 0);
     appender->system_backoff = (struct backoff){.first_ms = 200, .most_ms = 5000};
     appender->data_backoff = (struct backoff){.first_ms = 2000, .most_ms = 60000};
     appender->progress_ms = clock_ms();

@@ -19,6 +19,14 @@ groups:
           summary: "No dispatcher is running."
           runbook: docs/runbook.md#rowbellnodispatcher
 
+      - alert: RowbellNoGateway
+        expr: absent(rowbell_stream_gap_fills_total) and on () count(count_over_time(rowbell_stream_gap_fills_total[1d]))
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Every gateway is gone."
+          runbook: docs/runbook.md#rowbellnogateway
+
       - alert: RowbellDatabaseDisconnected
         expr: rowbell_database_connected == 0
         for: 2m

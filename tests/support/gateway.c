@@ -31,6 +31,7 @@ double gateway_metric(const struct gateway *gateway, const char *name) {
     ck_assert_int_eq(http_get(url, &body), 200);
     snprintf(pattern, sizeof pattern, "\n%s ", name);
     const char *line = strstr(body, pattern);
+    ck_assert_msg(line || !strstr(name, "_total"), "the counter %s does not start at 0", name);
     return line ? strtod(line + strlen(pattern), NULL) : 0;
 }
 

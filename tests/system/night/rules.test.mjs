@@ -16,6 +16,7 @@ const queries = panels.flatMap(panel => panel.targets.map(target => target.expr.
 const CASES = {
   RowbellNoRelay: ['rowbell_fanout_passes_total', '0+0', '_'],
   RowbellNoDispatcher: ['rowbell_leases_lost_total', '0+0', '_'],
+  RowbellNoGateway: ['rowbell_stream_gap_fills_total', '0+0', '0 _'],
   RowbellDatabaseDisconnected: ['rowbell_database_connected', '1+0', '0+0'],
   RowbellShardsUnowned: ['rowbell_shards_owned{lane="webhook",instance="a"}', '32+0', '31+0'],
   RowbellBacklogOld: ['rowbell_oldest_due_age_seconds{lane="outbox"}', '60+0', '61+0'],

@@ -236,7 +236,11 @@ START_TEST(abort_message_cancels_and_is_no_poison) {
     snprintf(url, sizeof url, "http://127.0.0.1:%d/metrics", daemon_log_port(daemon, "admin"));
     ck_assert_int_eq(http_get(url, &metrics), 200);
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"aborted\"} 1\n"));
-    ck_assert_ptr_null(strstr(metrics, "rowbell_jobs_poisoned_total{"));
+    // Every series is there from the start.
+    ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"http_5xx\"} 0\n"));
+    for (const char *at = metrics; (at = strstr(at + 1, "\nrowbell_jobs_poisoned_total{"));) {
+        ck_assert_int_eq(strncmp(strchr(at, '}'), "} 0\n", 4), 0);
+    }
     ck_assert_ptr_null(strstr(daemon->log, "job_poisoned"));
     ck_assert_int_eq(sql_int(conn,
                              "select count(*) from rowbell.events e join rowbell.event_types t on t.id = e.type_id "
