@@ -81,6 +81,11 @@ begin
   subscribers := rowbell.published_subscribers(was);
   p.id := rowbell.publish_store(p);
   perform rowbell.capture_create(p);
+  -- No event tells an index of the rows of a table that is new to it, or that has other addresses now.
+  if cardinality(p.key) > 0
+     and (was.relation_oid, was.name, was.key, was.scope, was.soft_delete) is distinct from (p.relation_oid, p.name, p.key, p.scope, p.soft_delete) then
+    perform rowbell.queue_walk(s, p.name) from rowbell.subscriptions s where s.kind = 'index' and s.id in (select unnest(rowbell.published_subscribers(p)));
+  end if;
   if was.id is not null then
     perform rowbell.publish_tell_losses(caller, was, p, arguments, subscribers);
     was.name := p.name;

@@ -227,7 +227,8 @@ create or replace function rowbell.index_reading_max_bytes() returns int languag
 
 -- Builds the query for the current state of some rows. $1 text[] keys, $2 text the subscription's scope (NULL: all).
 -- Rows: position of the key, key, scope, document, problem. document is NULL if the row is deleted, outside the scope, or too large (a
--- problem). Where possible, the size is checked before the values are fetched.
+-- problem). Where possible, the size is checked before the values are fetched. The key must also be spelt as the row's: 1.50 equals
+-- 1.5, but is another document.
 create or replace function rowbell.index_rows_sql(p rowbell.published, columns text[], source text) returns text
 language sql stable
 return (
@@ -237,7 +238,7 @@ return (
     'case when s.bytes > %7$s then ''the row has '' || s.bytes || '' bytes, more than a document may have (%7$s)'' end as problem '
     'from (select r.scope, r.document, greatest(r.bytes, octet_length(r.document::text)) as bytes from ('
     'select %1$s as scope, b.bytes, case when b.bytes <= %7$s then (select to_jsonb("rowbell$c") from (select %2$s) as "rowbell$c") end as document '
-    'from %3$s as "rowbell$r" cross join lateral (select %8$s as bytes offset 0) as b where (%4$s) = (%5$s) and %6$s limit 1) as r '
+    'from %3$s as "rowbell$r" cross join lateral (select %8$s as bytes offset 0) as b where (%4$s) = (%5$s) and %9$s = k.key and %6$s limit 1) as r '
     'where $2::text is null or r.scope = $2::text offset 0) as s) as x on true',
     rowbell.index_scope_sql(p), string_agg(format('%s as %I', coalesce(rowbell.index_column_sql(a.atttypid, u.reference), u.reference), u.c), ', ' order by u.i),
     source, rowbell.index_key_columns_sql(p), rowbell.index_key_values_sql(p, 'k.key'), rowbell.index_alive_sql(p), rowbell.index_document_max_bytes(),
@@ -245,7 +246,8 @@ return (
                                     then 'coalesce(octet_length(%s), 0)'
                                     when rowbell.index_base_type(a.atttypid) = 'json'::regtype then 'coalesce(octet_length(%s::text), 0)'
                                     else 'coalesce(pg_column_size(%s), 0)' end, u.reference), '::bigint + ')
-               filter (where a.attlen < 0), '0') || '::bigint')
+               filter (where a.attlen < 0), '0') || '::bigint',
+    rowbell.capture_key_sql(p.relation, p.key, '"rowbell$r"'))
     from unnest(coalesce(columns, array(select a.attname::text from pg_attribute a where a.attrelid = p.relation and a.attnum > 0
                                            and not a.attisdropped order by a.attnum))) with ordinality as v(c, i)
    cross join lateral (select v.c, v.i, format('"rowbell$r".%I', v.c) as reference) as u

@@ -1,24 +1,28 @@
 -- Index subscriptions: add_index and rebuild_index.
 
+-- Queues a walk of one table for an index subscription, and returns its event.
+create or replace function rowbell.queue_walk(s rowbell.subscriptions, table_name text) returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  event bigint;
+begin
+  perform pg_current_xact_id();
+  insert into rowbell.events as e (type_id, subject, data, fanned_out_at, fanout)
+    select t.id, table_name, jsonb_build_object('table', table_name), now(), array[s.id] from rowbell.event_types t where t.type = 'rowbell.index.rebuild'
+    returning e.seq into strict event;
+  insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
+  perform rowbell.jobs_announce(s, event);
+  return event;
+end $$;
+
 -- Queues a walk for each table of an index subscription. Rows: table and event.
 create or replace function rowbell.queue_walks(s rowbell.subscriptions) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_column
-declare
-  type   int;
-  target rowbell.published;
 begin
-  select t.id into strict type from rowbell.event_types t where t.type = 'rowbell.index.rebuild';
-  perform pg_current_xact_id();
-  for target in select p.* from rowbell.published_tables() p
-                 where cardinality(p.key) > 0 and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                                                           where t.published_id = p.id and r.subscription_id = s.id) order by p.name loop
-    insert into rowbell.events as e (type_id, subject, data, fanned_out_at, fanout)
-      values (type, target.name, jsonb_build_object('table', target.name), now(), array[s.id])
-      returning e.seq into event;
-    insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
-    perform rowbell.jobs_announce(s, event);
-    name := target.name;
+  for name in select p.name from rowbell.published_tables() p
+               where cardinality(p.key) > 0 and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                                                         where t.published_id = p.id and r.subscription_id = s.id) order by p.name loop
+    event := rowbell.queue_walk(s, name);
     return next;
   end loop;
 end $$;
@@ -67,6 +71,7 @@ declare
   url      text;
   option   text;
   keyless  text;
+  walked   text[];
   fault    text;
   settings jsonb;
   added    rowbell.subscriptions;
@@ -177,7 +182,15 @@ begin
         using errcode = 'invalid_parameter_value';
   end;
   insert into rowbell.subscription_state (subscription_id) values (added.id);
-  perform rowbell.queue_walks(added);
+  walked := array(select w.name from rowbell.queue_walks(added) w);
+  for fault in
+      select format('the key column %I of table %s has the type %s, so it cannot use its index: each change reads the whole table',
+                    a.attname, p.relation, a.atttypid::regtype)
+        from rowbell.published_tables() p
+        join pg_attribute a on a.attrelid = p.relation and a.attname = any (p.key) and not rowbell.index_own_type(a.atttypid)
+       where p.name = any (walked) loop
+    raise warning 'rowbell.add_index: %', fault;
+  end loop;
   return to_jsonb(added.id);
 end $$;
 

@@ -29,6 +29,7 @@ begin atomic
     ('column is gone', 'critical', null),
     ('not captured', 'critical', null),
     ('not published', 'critical', null),
+    ('table was replaced', 'critical', 'If the newer table is unrelated, give it or the publication another name instead.'),
     ('every row counts as deleted', 'critical', 'Its changes make no events. Alternatively, name another column.'),
     ('role writes without triggers', 'critical', null),
     ('applied without triggers', 'critical', 'Publish the table in the database where it is written, and not here.'),

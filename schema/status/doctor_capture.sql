@@ -17,6 +17,14 @@ begin atomic
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint)))
     from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
   union all
+  -- An online migration copies a table and swaps the names. The triggers stay with the old table.
+  select 'table was replaced', c.oid::regclass::text, format('the triggers of %s are on %s, and this newer table has none', p.name, p.relation),
+         format('select rowbell.unpublish(%L); ', p.relation)
+           || rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.oid::bigint)))
+    from rowbell.published_tables() p join pg_class o on o.oid = p.relation
+    join pg_class c on c.relnamespace = o.relnamespace and c.relname in (p.name::name, p.relation_name) and c.oid > o.oid and c.relkind in ('r', 'p')
+   where not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))
+  union all
   select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
          || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
          rowbell.publish_command(p)

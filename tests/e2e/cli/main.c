@@ -4,6 +4,7 @@
 static void add_tests(Suite *suite) {
     publish_tests(suite);
     options_tests(suite);
+    index_follows_tests(suite);
     subscription_tests(suite);
     secrets_tests(suite);
     events_tests(suite);
