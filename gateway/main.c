@@ -248,6 +248,9 @@ int main(int argc, char **argv) {
     static struct gateway gateway;
     struct error error;
     gateway_metrics_init();
+    for (int reason = 0; reason < RESET_REASON_COUNT; reason++) {
+        metric_add(METRIC_STREAM_RESETS, reset_reason_name((enum reset_reason)reason), NULL, 0);
+    }
     if (!process_init(&gateway.process, &gateway_program, argc, argv, &gateway.config)) {
         return gateway.process.exit_status;
     }

@@ -22,7 +22,4 @@ void gateway_metrics_init(void) {
                  "rewound");
     START_SERIES(METRIC_STREAM_REJECTED, "too_long", "version", "key", "signature", "damaged");
     START_SERIES(METRIC_STREAM_REFUSED, "not_ready", "full", "subject", "scopes", "address", "asking", "auth");
-#define REASON(id, name, meaning) START_SERIES(METRIC_STREAM_RESETS, name);
-#include "gateway/stream/reset_reasons.def"
-#undef REASON
 }
