@@ -444,7 +444,7 @@ START_TEST(publish_again_changes_options_and_unpublish_stops) {
         fresh("create table p (id int primary key, t text); select rowbell.publish('p'); select rowbell.publish('p')");
     PLAY(conn, {"insert into p values (1, 'x')", "p.create - 1"}, {"select rowbell.publish('p', scope => 't')", ""},
          {"insert into p values (2, 'x')", "p.create x 2"}, {"select rowbell.publish('p', name => 'other')", ""},
-         {"insert into p values (3, 'x')", "other.create - 3"}, {"select rowbell.unpublish('p')", ""},
+         {"insert into p values (3, 'x')", "other.create x 3"}, {"select rowbell.unpublish('p')", ""},
          {"insert into p values (4, 'x'); update p set t = 'y'; delete from p; truncate p", ""},
          {"select rowbell.publish('p')", ""}, {"insert into p values (5, 'x')", "p.create - 5"});
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('p')"), "t");
@@ -505,7 +505,8 @@ START_TEST(a_dropped_column_is_an_error_that_says_what_to_do) {
     ck_assert_str_eq(PQresultErrorField(result, PG_DIAG_SQLSTATE), "42703");
     ck_assert_ptr_nonnull(strstr(PQresultErrorMessage(result), "rowbell.publish must be called again"));
     PQclear(result);
-    sql_run(conn, "select rowbell.publish('p'); insert into p values (1)");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p')"), "42703"); // that would widen access
+    sql_run(conn, "select rowbell.set_published('p', '{\"scope\": null}'); insert into p values (1)");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 1);
 }
 END_TEST
