@@ -62,15 +62,16 @@ begin atomic
   select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s;
 end;
 
--- A condition that is true if a row is soft-deleted: the column is neither NULL nor false. A flag is compared as text, so the condition
--- stays right if the column gets another type. IS NOT NULL would test each field of a composite.
+-- A condition that is true if a row is soft-deleted: the column is neither NULL nor false. Both forms stay right if the column
+-- becomes a flag or stops being one. IS NOT NULL would test each field of a composite.
 create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
 language sql stable
 return case when (p).soft_delete is null then 'false'
             else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
                              from pg_attribute a join pg_type t on t.oid = a.atttypid
                             where a.attrelid = (p).relation and a.attname = (p).soft_delete and t.typcategory = 'B'),
-                          format('%s.%I is distinct from null', alias, (p).soft_delete)) end;
+                          format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
+                                 'else %1$s.%2$I is distinct from null end)', alias, (p).soft_delete, 'bool'::regtype::oid)) end;
 
 -- True if the soft-delete column marks every row as deleted.
 create or replace function rowbell.capture_all_gone(p rowbell.published) returns boolean
