@@ -52,12 +52,11 @@ begin
   if (select s.setting::int not between 1 and 1000 from pg_settings s where s.name = 'lock_timeout') then
     perform set_config('lock_timeout', '1s', true);
   end if;
+  perform set_config('rowbell.following', 'on', true);   -- see publish_triggers
   for p in select n.* from rowbell.published_now(relations) n loop
-    -- Publishing would enable them. ENABLE TRIGGER is followed like any other change.
     if exists (select from rowbell.publish_relations(p.relation) r join pg_trigger g on g.tgrelid = r
                 where g.tgrelid = any (relations) and starts_with(g.tgname, '~rowbell') and g.tgenabled in ('D', 'R')) then
       raise warning 'rowbell: changes of table % are not captured while its triggers are disabled', p.relation::regclass;
-      continue;
     end if;
     begin
       perform rowbell.publish(p.relation, coalesce(p.scope, ''), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
@@ -66,7 +65,7 @@ begin
       end if;
     exception when others then
       raise warning 'rowbell: cannot follow the change of table %: %', p.relation::regclass, sqlerrm
-        using hint = 'Run rowbell.publish for it again, else writes to it may fail.';
+        using hint = 'Call rowbell.set_published for it, else writes to it may fail.';
     end;
     -- The command has already locked the detached tables.
     for target in
@@ -79,7 +78,7 @@ begin
       end;
     end loop;
   end loop;
-  perform set_config('lock_timeout', was, true);
+  perform set_config('rowbell.following', '', true), set_config('lock_timeout', was, true);
 end $$;
 
 create or replace function rowbell.on_ddl() returns event_trigger

@@ -46,6 +46,7 @@ declare
   class pg_class;
   was   rowbell.published;
   p     rowbell.published;
+  earlier     rowbell.published;
   subscribers int[];
 begin
   if arguments ->> 'step' in ('lend', 'return') then
@@ -63,7 +64,8 @@ begin
   end if;
   perform rowbell.publish_check_table(class);
   was := rowbell.published_of(class.oid);
-  p := rowbell.publish_wanted(class, rowbell.publish_keep_access(was, arguments));
+  earlier := case when was.id is null then rowbell.published_abandoned(coalesce(arguments ->> 'name', class.relname), class.oid) else was end;
+  p := rowbell.publish_wanted(class, rowbell.publish_keep_access(earlier, arguments));
   perform rowbell.publish_check_options(p);
   perform rowbell.publish_check_columns(p);
   perform rowbell.publish_check_key(p);
@@ -78,16 +80,14 @@ begin
 
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   perform rowbell.publish_check_name(p);
-  subscribers := rowbell.published_subscribers(was);
+  subscribers := rowbell.published_subscribers(earlier);
   p.id := rowbell.publish_store(p);
   perform rowbell.capture_create(p);
-  -- No event tells an index of the rows of a table that is new to it, or that has other addresses now.
-  if cardinality(p.key) > 0
-     and (was.relation_oid, was.name, was.key, was.scope, was.soft_delete) is distinct from (p.relation_oid, p.name, p.key, p.scope, p.soft_delete) then
-    perform rowbell.queue_walk(s, p.name) from rowbell.subscriptions s where s.kind = 'index' and s.id in (select unnest(rowbell.published_subscribers(p)));
+  perform rowbell.publish_walk(was, p);
+  if earlier.id is not null then
+    perform rowbell.publish_tell_losses(caller, earlier, p, arguments, subscribers);
   end if;
   if was.id is not null then
-    perform rowbell.publish_tell_losses(caller, was, p, arguments, subscribers);
     was.name := p.name;
     was.scope := p.scope;
     perform rowbell.published_parts_tell(was);

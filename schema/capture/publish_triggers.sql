@@ -13,7 +13,7 @@ end;
 -- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right form. If a
 -- trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So tables that are
 -- captured as a collection or have a foreign descendant use no transition tables: the TRUNCATE function reports each statement as a
--- change of the whole collection.
+-- change of the whole collection. A disabled trigger counts as missing, except while DDL is followed: that must not undo DISABLE TRIGGER.
 create or replace function rowbell.publish_triggers(published_id int, root oid, capture text, lastval boolean)
 returns table (target regclass, name name, is_there boolean, ddl text)
 language sql stable set search_path = pg_catalog, pg_temp
@@ -26,7 +26,8 @@ begin atomic
       from rowbell.publish_relations(root) as r)
   select t.oid::regclass, w.name,
          exists (select from pg_trigger g
-                  where g.tgrelid = t.oid and g.tgname = w.name and g.tgenabled in ('O', 'A')
+                  where g.tgrelid = t.oid and g.tgname = w.name
+                    and (g.tgenabled in ('O', 'A') or current_setting('rowbell.following', true) = 'on')
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
                     and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new),
          format('create or replace trigger %I %s on %s %s for each statement execute function rowbell.%I()',

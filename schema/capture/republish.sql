@@ -20,6 +20,17 @@ begin atomic
     from rowbell.published_columns(p) c;
 end;
 
+-- The publication of this name, if it has lost its table, as that of the table that takes the name. The id is NULL if there is none.
+create or replace function rowbell.published_abandoned(name text, heir oid) returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  p rowbell.published;
+begin
+  select t.* into p from rowbell.published_tables() t where t.name = published_abandoned.name and t.relation is null;
+  p.relation := heir;
+  return p;
+end $$;
+
 -- The arguments of publish, with the limits on access that they leave out: scope, subscope and a ban on webhooks. The scope '' asks for
 -- none.
 create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb) returns jsonb
@@ -35,7 +46,7 @@ begin
   if arguments ->> 'scope' is null and was.scope is not null then
     if options ->> 'scope' is null then
       raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope) using errcode = 'undefined_column',
-        hint = format('Name another, or let every subscriber see its changes: select rowbell.set_published(%L, ''{"scope": null}'').', was.relation);
+        hint = 'Name another. To let every subscriber see its changes, give the empty text as the scope.';
     end if;
     kept := kept || jsonb_build_object('scope', options -> 'scope');
   end if;
@@ -70,12 +81,12 @@ declare
 begin
   -- capture has a default of its own, so its absence cannot be seen.
   select string_agg(format('%s %s', o.name, before -> o.name), ', ' order by o.name) into dropped
-    from unnest('{capture,key,lastval,name,soft_delete,watch,webhook}'::text[]) as o (name)
-   where (arguments ->> o.name is null or o.name = 'capture' and p.capture = 'rows')
+    from unnest('{capture,key,lastval,name,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
+   where (arguments ->> o.name is null or o.name in ('scope', 'subscope') or o.name = 'capture' and p.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
-    raise warning 'rowbell.publish: table % no longer has %. publish replaces all options; rowbell published set and '
-                  'rowbell.set_published change only those that you name', p.relation, dropped;
+    raise warning 'rowbell.publish: table % no longer has %. Only rowbell published set and rowbell.set_published keep the options '
+                  'that you leave out', p.relation, dropped;
   end if;
 
   select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
@@ -84,6 +95,21 @@ begin
    where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(p)));
   if silenced <> '' then
     raise warning 'rowbell.publish: these subscriptions get no more events of table %: %', p.relation, silenced;
+  end if;
+end $$;
+
+-- Walks a table for its indexes, if no event tells them of its rows: the table is new to them, or its rows have other addresses now.
+create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost}'::text[];
+begin
+  if cardinality(p.key) > 0 and (was.relation_oid is distinct from p.relation_oid
+                                 or rowbell.published_options(was) - unrelated <> rowbell.published_options(p) - unrelated
+                                 or rowbell.published_options(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]) then
+    perform rowbell.queue_walk(s, p.name) from rowbell.subscriptions s
+      where s.kind = 'index' and s.id in (select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                                           where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
   end if;
 end $$;
 

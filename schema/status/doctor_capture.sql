@@ -19,8 +19,9 @@ begin atomic
   union all
   -- An online migration copies a table and swaps the names. The triggers stay with the old table.
   select 'table was replaced', c.oid::regclass::text, format('the triggers of %s are on %s, and this newer table has none', p.name, p.relation),
-         format('select rowbell.unpublish(%L); ', p.relation)
-           || rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.oid::bigint)))
+         -- One statement, so that a publish that fails undoes the unpublish. The old table's column numbers mean nothing in the new one.
+         format('select rowbell.unpublish(%L), %s', p.relation,
+                substr(rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.oid::bigint, 'attnums', '{}'::jsonb))), 8))
     from rowbell.published_tables() p join pg_class o on o.oid = p.relation
     join pg_class c on c.relnamespace = o.relnamespace and c.relname in (p.name::name, p.relation_name) and c.oid > o.oid and c.relkind in ('r', 'p')
    where not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))

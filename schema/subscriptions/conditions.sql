@@ -15,7 +15,7 @@ declare
   path_text constant text := condition::text;
   most_characters constant int := 1000;
   most_paths constant int := 16;
-  most_subscripts constant int := 4;   -- in one path. Lax mode lets [0] stay on the same value, so each costs a pass over all items.
+  most_subscripts constant int := 6;   -- in one path and its filters. Lax mode lets [0] stay on the same value, so each costs a pass over all items.
   subscripts int := 0;
   is_strict constant boolean := starts_with(path_text, 'strict ');
   rest text := case when is_strict then substr(path_text, 8) else path_text end;
@@ -70,9 +70,9 @@ begin
     elsif letter = '?(' and strpos(opened, '?') > 0 then
       return format('at %s: a filter inside of a filter', left(rest, 30));
     end if;
-    subscripts := case when letter in ('$', '@') then 0 else subscripts + starts_with(token, '[')::int end;
+    subscripts := case when letter = '$' then 0 else subscripts + starts_with(token, '[')::int end;
     if subscripts > most_subscripts then
-      return format('at %s: a path has at most %s subscripts such as [0] or [*]', left(rest, 30), most_subscripts);
+      return format('at %s: a path with its filters has at most %s subscripts such as [0] or [*]', left(rest, 30), most_subscripts);
     end if;
     paths := paths + case when letter in ('$', '@') then 1 else 0 end;
     opened := case when right(letter, 1) = '(' then opened || left(letter, 1)

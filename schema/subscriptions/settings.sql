@@ -25,7 +25,7 @@ begin
     if found then
       raise exception 'rowbell: events of type % may not leave by webhook', quote_literal(refused)
         using errcode = 'insufficient_privilege',
-              hint = format('Allow it: rowbell.publish(..., webhook => true) or select rowbell.declare_type(%L, webhook => true).', refused);
+              hint = format('Allow it: rowbell.set_published(..., ''{"webhook": true}'') or select rowbell.declare_type(%L, webhook => true).', refused);
     end if;
   end if;
   perform rowbell.warn_unknown_types(types, kind);

@@ -5,12 +5,15 @@ static void index_all(const char *tables) {
     set_up();
     sql_run(conn, tables);
     expect_status(RUN("subscription", "add", "index", "i", "--target", "postgres", "--type", "t.*"), 0);
+    daemon_start("rowbell-relay", (const char *const[]){NULL});
+    daemon_start("rowbell-dispatcher", (const char *const[]){NULL});
 }
 
 // The keys of the documents, after all work is done.
 static const char *documents(void) {
-    expect_status(program_run("rowbell-relay", WITH("--once"), &out, &err), 0);
-    expect_status(program_run("rowbell-dispatcher", WITH("--once"), &out, &err), 0);
+    sql_wait(
+        conn, HANG_MS,
+        "select not exists (select from rowbell.events where fanned_out_at is null) and not exists (select from rowbell.job_states)");
     return sql_text(conn, "select string_agg(key, ' ' order by key) from rowbell.search");
 }
 
@@ -25,6 +28,11 @@ START_TEST(a_table_that_is_published_later_or_made_again_is_walked) {
     ck_assert_str_eq(documents(), "7 8");
     sql_run(conn, "select rowbell.set_published('t', '{\"soft_delete\": \"gone\"}')");
     ck_assert_str_eq(documents(), "7");
+    int64_t events = sql_int(conn, "select count(*) from rowbell.events");
+    sql_run(conn, "alter table t rename gone to removed; select rowbell.set_published('t', '{}')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), events); // a rename changes no address
+    sql_run(conn, "alter table t drop removed; select rowbell.set_published('t', '{}')");
+    ck_assert_str_eq(documents(), "7 8");
 }
 END_TEST
 

@@ -25,9 +25,28 @@ START_TEST(publishing_again_keeps_the_limits_on_access_and_names_what_it_drops) 
     expect_text(err, "get no more events of table public.posts: mine\n");
     expect_text(out, "never to webhooks");
 
+    expect_status(RUN("publish", "posts", "--scope", "org", "--watch", "body"), 0);
+    ck_assert_str_eq(options(), "posts org {body} {body} f");
+
     // The caller says so.
-    expect_quiet(RUN("publish", "posts", "--scope", "org", "--webhook", "--watch", "body"));
+    expect_status(RUN("published", "set", "posts", "--scope", "org", "--unset", "no-webhook"), 0);
+    expect_text(err, "no longer has subscope [\"body\"]");
     ck_assert_str_eq(options(), "posts org {body} t");
+}
+END_TEST
+
+START_TEST(a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits) {
+    set_up();
+    expect_quiet(RUN("publish", "posts", "--scope", "tenant", "--no-webhook"));
+    sql_run(
+        conn,
+        "drop table posts; create table drafts (id int primary key); create table articles (id int primary key, tenant text)");
+    expect_status(RUN("publish", "drafts", "--name", "posts"), 1);
+    expect_status(RUN("publish", "articles", "--name", "posts"), 0);
+    ck_assert_str_eq(options(), "posts tenant f");
+    sql_run(conn, "drop table articles");
+    expect_status(RUN("publish", "drafts", "--name", "posts", "--scope", ""), 0);
+    ck_assert_str_eq(options(), "posts f");
 }
 END_TEST
 
@@ -107,7 +126,8 @@ START_TEST(false_means_alive_in_a_soft_delete_column) {
     ck_assert_str_eq(
         sql_text(conn, "select string_agg(op || key, ' ' order by seq) from rowbell.events where op is not null"),
         "create1 create2 update1 delete1 delete2 create2");
-    expect_status(program_run("rowbell-dispatcher", WITH("--once"), &out, &err), 0);
+    daemon_start("rowbell-dispatcher", (const char *const[]){NULL});
+    sql_wait(conn, HANG_MS, "select not exists (select from rowbell.job_states)");
     ck_assert_str_eq(sql_text(conn, "select string_agg(key, ' ') from rowbell.search"), "2");
 }
 END_TEST
@@ -160,8 +180,8 @@ START_TEST(a_path_has_few_subscripts) {
     expect_status(RUN("subscription", "add", "worker", "a", "--type", "*", "--condition",
                       "$.a[*][0].b[1][last] == 2 && $.c[0] == 1"),
                   0);
-    expect_status(RUN("subscription", "set", "a", "--condition", "$.a[*][0][0][0][0] == 2"), 2);
-    expect_text(err, "a path has at most 4 subscripts");
+    expect_status(RUN("subscription", "set", "a", "--condition", "$.a[*][0][0][0] ? (@ > 0)[0][0][0] == 2"), 2);
+    expect_text(err, "has at most 6 subscripts");
 }
 END_TEST
 
@@ -204,6 +224,7 @@ END_TEST
 void options_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "options", 60);
     tcase_add_test(tcase, publishing_again_keeps_the_limits_on_access_and_names_what_it_drops);
+    tcase_add_test(tcase, a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits);
     tcase_add_test(tcase, a_dropped_scope_column_needs_a_decision);
     tcase_add_test(tcase, published_set_changes_only_what_it_is_given);
     tcase_add_test(tcase, one_header_changes_and_the_others_stay);

@@ -254,8 +254,15 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
     struct daemon *daemon =
         daemon_start("rowbell-relay", (const char *const[]){"--poll", "20ms", "--database-url", url, NULL});
     daemon_wait_log(daemon, "relay_started", 10000);
+    // A relay refuses policies, so its first pass allows them for its session.
+    sql_run(conn, "create function allow() returns trigger language plpgsql as $$ begin "
+                  "perform set_config('row_security', 'on', false); return null; end $$;"
+                  "create trigger allow after update on rowbell.events for each row execute function allow()");
     if (conditions) {
         look_at_events(conn);
+    } else {
+        sql_run(conn, "insert into posts values (0, 'x', null)");
+        sql_wait(conn, 10000, ALL_FANNED);
     }
     sql_run(other, "select pg_advisory_lock(4242)");
     sql_run(
@@ -272,7 +279,7 @@ START_TEST(a_row_changed_between_snapshot_and_lock_is_fanned_out_once) { // G3: 
             "update rowbell.events set last_error = 'touched' where key = '2'"); // committed before the claim goes on
     sql_run(other, "select pg_advisory_unlock(4242)");
     sql_wait(conn, 10000, ALL_FANNED);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), conditions ? 1 + 3 * 2 : 3);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs"), conditions ? 1 + 3 * 2 : 1 + 3);
     // Two passes: the second one took the row that the first had to leave.
     ck_assert_int_eq(sql_int(conn, "select count(distinct fanned_out_at) from rowbell.events where key <> '0'"), 2);
     ck_assert_int_eq(sql_int(conn, "select sum(fanout_attempts) from rowbell.events"), 0);
