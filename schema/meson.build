@@ -43,6 +43,7 @@ function_files = files(
   'index/index_read.sql',
   'index/index_faults.sql',
   'index/index_write.sql',
+  'index/index_options.sql',
   'index/indexes.sql',
   'index/failover.sql',
   'index/search.sql',
