@@ -59,7 +59,7 @@ begin
       raise warning 'rowbell: changes of table % are not captured while its triggers are disabled', p.relation::regclass;
     end if;
     begin
-      perform rowbell.publish(p.relation, coalesce(p.scope, ''), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
+      perform rowbell.publish(p.relation, coalesce(p.scope, '*'), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
       if p.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ');
       end if;

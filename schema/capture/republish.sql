@@ -31,7 +31,7 @@ begin
   return p;
 end $$;
 
--- The arguments of publish, with the limits on access that they leave out: scope, subscope and a ban on webhooks. The scope '' asks for
+-- The arguments of publish, with the limits on access that they leave out: scope, subscope and a ban on webhooks. The scope * asks for
 -- none.
 create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -46,11 +46,11 @@ begin
   if arguments ->> 'scope' is null and was.scope is not null then
     if options ->> 'scope' is null then
       raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope) using errcode = 'undefined_column',
-        hint = 'Name another. To let every subscriber see its changes, give the empty text as the scope.';
+        hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
     end if;
     kept := kept || jsonb_build_object('scope', options -> 'scope');
   end if;
-  if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '' then
+  if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '*' then
     kept := kept || jsonb_build_object('subscope', options -> 'subscope');
   end if;
   if arguments ->> 'webhook' is null and not was.webhook and rowbell.webhook_default() then
@@ -145,7 +145,7 @@ begin
     raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user) using errcode = 'undefined_object',
       hint = 'Only its owner may change it. If it is not published, or its triggers are gone, call rowbell.publish.';
   end if;
-  perform rowbell.publish(relation, case when changes -> 'scope' = 'null' then '' else options.scope end, options.soft_delete, options.watch,
+  perform rowbell.publish(relation, case when changes -> 'scope' = 'null' then '*' else options.scope end, options.soft_delete, options.watch,
                           options.key, options.name, coalesce(options.webhook, rowbell.webhook_default()), options.capture, options.lastval,
                           coalesce(options.subscope, '{}'));
   if options.lost is not null then

@@ -45,7 +45,8 @@ START_TEST(a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits) {
     expect_status(RUN("publish", "articles", "--name", "posts"), 0);
     ck_assert_str_eq(options(), "posts tenant f");
     sql_run(conn, "drop table articles");
-    expect_status(RUN("publish", "drafts", "--name", "posts", "--scope", ""), 0);
+    expect_status(RUN("publish", "drafts", "--name", "posts", "--scope", ""), 1);
+    expect_status(RUN("publish", "drafts", "--name", "posts", "--scope", "*"), 0);
     ck_assert_str_eq(options(), "posts f");
 }
 END_TEST

@@ -142,6 +142,7 @@ export class Installation {
       const actions = {
         'sudo systemctl start rowbell-relay@1': () => this.start('relay'),
         'sudo systemctl start rowbell-dispatcher@1': () => this.start('dispatcher'),
+        'sudo systemctl start rowbell-gateway@1': () => this.start('gateway'),
         'sudo systemctl start redis-server': () => this.start('redis'),
         'sudo timedatectl set-ntp true': () => this.setClock('+0'),
       };

@@ -92,7 +92,7 @@ test('install: the man pages have every command and flag, and bash completes the
   }
   for (const [line, expected] of [
     ['rowbell subscription add w', 'webhook worker'],
-    ['rowbell --database-url status pub', 'publish'],
+    ['rowbell --database-url status pub', 'publish published'],
     ['rowbell publish posts --scope t --ca', '--capture'],
     ['rowbell check d', 'dispatcher'],
     ['rowbell-gateway --demo --auth j', 'jwt'],
