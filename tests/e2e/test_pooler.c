@@ -110,6 +110,7 @@ static const struct {
     {{"check", "dispatcher"}, 2}, // it needs a direct address
     {{"migrate", "--uninstall", "--dry-run"}, 0},
     {{"generate", "client"}, 0},
+    {{"published", "set", "posts", "--no-webhook"}, 0},
     {{"unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},
 };
