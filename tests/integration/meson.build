@@ -14,6 +14,7 @@ test_programs += {'db_conn-integration': {
 
 test_programs += {'http_client-integration': {
   'sources': files(
+    'common/http/client/llhttp_major.c',
     'common/http/client/main.c',
     'common/http/client/world.c',
     'common/http/client/test_answers.c',

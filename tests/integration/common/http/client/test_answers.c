@@ -295,7 +295,10 @@ static const char *const unclear_ends[] = {
 START_TEST(an_answer_with_an_unclear_end_closes_the_connection) {
     start_allowing_loopback();
     struct result result = post_script((struct script){.answer = unclear_ends[_i]});
-    CHECK_FAILURE(result, HTTP_OK);
+    // llhttp 9 refuses a Transfer-Encoding after a Content-Length, even an empty one.
+    bool refused = llhttp_major >= 9 && strstr(unclear_ends[_i], "3\r\nTransfer-Encoding:");
+    enum http_failure expected = refused ? HTTP_BAD_ANSWER : HTTP_OK;
+    CHECK_FAILURE(result, expected);
     result = post_script((struct script){.answer = "HTTP/1.1 202 OK\r\nContent-Length: 0\r\n\r\n"});
     CHECK_FAILURE(result, HTTP_OK);
     ck_assert_int_eq(result.outcome.status, 202);

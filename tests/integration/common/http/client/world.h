@@ -47,3 +47,5 @@ void requests_tests(Suite *suite);
 void answers_tests(Suite *suite);
 void connections_tests(Suite *suite);
 void tls_tests(Suite *suite);
+
+extern const int llhttp_major; // the version of the parser of answers
