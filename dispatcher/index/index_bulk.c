@@ -2,14 +2,13 @@
 // write that comes later is a conflict, and a conflict counts as success.
 // Elasticsearch reference: "Bulk API", "Index API: external versioning", "Delete by query API".
 #include "common/base/memory.h"
+#include "common/rules/index_names.h"
 #include "dispatcher/index/index_engine.h"
 #include <inttypes.h>
 #include <json-c/json.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { ID_MAX_BYTES = 512 };
 
 static const char *name_fault(const char *index) {
     size_t length = strlen(index);
@@ -22,18 +21,13 @@ static const char *name_fault(const char *index) {
     return NULL;
 }
 
-static bool id_allowed(const char *key) {
-    size_t length = strlen(key);
-    return length > 0 && length <= ID_MAX_BYTES;
-}
-
 static void write_item(const struct index_target *target, const struct index_document *document, struct buffer *body) {
     struct buffer text = {0};
     buffer_format(body, "{\"%s\":{\"_index\":", document->body ? "index" : "delete");
     index_target_name(target, document->table, &text);
     buffer_json_string(body, text.bytes, text.length);
     buffer_clear(&text);
-    index_document_id(document->key, id_allowed, &text);
+    index_names_bulk_id(document->key, &text);
     buffer_text(body, ",\"_id\":");
     buffer_json_string(body, text.bytes, text.length);
     buffer_format(body, ",\"version\":%" PRId64 ",\"version_type\":\"external_gte\"}}\n", document->version);

@@ -1,6 +1,6 @@
 #include "dispatcher/index/index_engine.h"
 #include "common/base/memory.h"
-#include <openssl/sha.h>
+#include "common/rules/index_names.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,27 +27,7 @@ void index_document_judge(struct index_document *document, enum document_state s
 }
 
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name) {
-    static const char placeholder[] = "{table}";
-    const char *rest = target->index;
-    for (const char *at; (at = strstr(rest, placeholder)); rest = at + sizeof placeholder - 1) {
-        buffer_append(name, rest, (size_t)(at - rest));
-        buffer_text(name, table);
-    }
-    buffer_text(name, rest);
-}
-
-void index_document_id(const char *key, bool (*allowed)(const char *key), struct buffer *id) {
-    // A key that looks like a digest is hashed too, so that two keys never share an id.
-    if (strncmp(key, "sha256-", 7) != 0 && allowed(key)) {
-        buffer_text(id, key);
-        return;
-    }
-    unsigned char digest[SHA256_DIGEST_LENGTH];
-    SHA256((const unsigned char *)key, strlen(key), digest);
-    buffer_text(id, "sha256-");
-    for (size_t i = 0; i < sizeof digest; i++) {
-        buffer_format(id, "%02x", digest[i]);
-    }
+    index_names_index(target->index, table, name);
 }
 
 void index_document_write(const struct index_document *document, const char *more, struct buffer *json) {

@@ -88,7 +88,5 @@ struct index_target {
 };
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name); // appends
 
-// Appends the id of a document: the key if the engine allows it, otherwise its digest.
-void index_document_id(const char *key, bool (*allowed)(const char *key), struct buffer *id);
 // Appends the document as JSON: the columns of the row, rowbell_key, rowbell_scope, then more (such as `,"x":1`).
 void index_document_write(const struct index_document *document, const char *more, struct buffer *json);

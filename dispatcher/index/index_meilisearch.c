@@ -3,6 +3,7 @@
 // for its documents is sent again in halves. Meilisearch API reference: "Documents", "Tasks", "Errors".
 #include "common/base/memory.h"
 #include "common/db/db_array.h"
+#include "common/rules/index_names.h"
 #include "dispatcher/index/index_engine.h"
 #include <inttypes.h>
 #include <json-c/json.h>
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { ID_MAX_BYTES = 400, NAME_MAX_BYTES = 400 };
+enum { NAME_MAX_BYTES = 400 };
 
 static const char word_characters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
 
@@ -19,11 +20,6 @@ static const char *name_fault(const char *index) {
     return length > 0 && length <= NAME_MAX_BYTES && strspn(index, word_characters) == length
                ? NULL
                : "letters, digits, _ -, at most 400 bytes";
-}
-
-static bool id_allowed(const char *key) {
-    size_t length = strlen(key);
-    return length > 0 && length <= ID_MAX_BYTES && strspn(key, word_characters) == length;
 }
 
 static void write_path(const struct index_target *target, const char *table, const char *rest, struct buffer *path) {
@@ -45,7 +41,7 @@ static size_t build(const struct index_target *target, const struct index_docume
            (taken == 0 || request->body.length < INDEX_REQUEST_BYTES)) {
         buffer_char(&request->body, taken == 0 ? '[' : ',');
         buffer_clear(&id);
-        index_document_id(documents[taken].key, id_allowed, &id);
+        index_names_meilisearch_id(documents[taken].key, &id);
         buffer_clear(&more);
         buffer_text(&more, ",\"rowbell_id\":");
         buffer_json_string(&more, id.bytes, id.length);
