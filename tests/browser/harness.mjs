@@ -17,6 +17,7 @@ export const psqlWait = (query) =>
     psql(`set statement_timeout = '2min'; do $$ begin while (${query}) is not true loop perform pg_sleep(0.1); end loop; end $$`);
 
 const daemons = [];
+process.on('exit', () => daemons.forEach((daemon) => daemon.kill('SIGTERM')));
 export function daemonStart(name, ...args) {
     // A flag wins over the variable.
     return programStart(`${binaries}/${name}/rowbell-${name}`, args, { ROWBELL_AUTH: 'none' });
