@@ -1,9 +1,11 @@
-// The happy path is: resolve the name, redisAsyncConnect, AUTH, SELECT and SUBSCRIBE (or PING) in one go; the answer to
-// the last of them is on_up. When nothing arrives for a while a PING goes out, and when that is not answered either the
-// link is dead.
+// The happy path is: resolve the name, redisAsyncConnect, AUTH, SELECT and SUBSCRIBE (or INFO) in one go; the answer to
+// the last of them is on_up. A subscriber sends PING when nothing arrives for a while, and a publisher repeats INFO. If
+// that is not answered, the link is dead.
 //
-// The failure modes are: the name, the connect, a refused command, a closed or silent link, the owner's reset. All end
-// in conn_drop. hiredis frees its context itself after a failed connect callback and after the disconnect callback; in
+// The failure modes are: the name, the connect, a refused command, a closed or silent link, a publisher's server that
+// is a replica, the owner's reset. All end in conn_drop.
+//
+// hiredis frees its context itself after a failed connect callback and after the disconnect callback; in
 // every other case conn_drop does. An abandoned context has data NULL, so that what it still reports is ignored.
 #include "common/redis/redis_conn.h"
 #include "common/base/backoff.h"
@@ -82,6 +84,8 @@ struct redis_conn {
     bool sent_wrong;    // the guard rejected a reply on the closing context
     uint64_t read_ms;   // when the last byte came
     uint64_t pinged_ms; // 0: no PING since then
+    uint64_t asked_ms;  // when the last PING or INFO went
+    bool info_refused;  // by the server of this context
     uint64_t up_since_ms;
     bool down_owed;
     bool down_told; // in this outage
@@ -289,10 +293,7 @@ static void ping_send(struct redis_conn *conn) {
     }
 }
 
-static void on_pong(redisAsyncContext *context, void *reply, void *arg) {
-    // Receiving the reply is enough.
-}
-
+static bool publisher_ask(struct redis_conn *conn);
 static void timer_start(struct redis_conn *conn, uint64_t in_ms);
 
 // Sends a PING on a silent link, and drops the link after DEAD_MS without a reply. The time counts from the PING, so a
@@ -300,7 +301,7 @@ static void timer_start(struct redis_conn *conn, uint64_t in_ms);
 static void silence_check(struct redis_conn *conn) {
     uint64_t now = clock_ms();
     uint64_t ping_ms = conn->options.channel ? SUBSCRIBER_PING_MS : PUBLISHER_PING_MS;
-    uint64_t silent_ms = now - conn->read_ms;
+    uint64_t silent_ms = now - (conn->options.channel ? conn->read_ms : conn->asked_ms);
     if (conn->pinged_ms && now - conn->pinged_ms >= DEAD_MS - ping_ms) {
         struct error error;
         error_set(&error, ERROR_TIMEOUT, "no answer from Redis to a PING within %d ms", (int)(DEAD_MS - ping_ms));
@@ -308,11 +309,11 @@ static void silence_check(struct redis_conn *conn) {
         return;
     }
     if (!conn->pinged_ms && silent_ms >= ping_ms) {
-        conn->pinged_ms = now;
+        conn->pinged_ms = conn->asked_ms = now;
         if (conn->options.channel) {
             ping_send(conn);
         } else {
-            command_send(conn, on_pong, 1, (const char *const[]){"PING"});
+            publisher_ask(conn);
         }
     }
     timer_start(conn, conn->pinged_ms ? DEAD_MS - ping_ms - (now - conn->pinged_ms) : ping_ms - silent_ms);
@@ -374,7 +375,7 @@ static void context_error(const redisAsyncContext *context, struct error *ret_er
 
 static void conn_is_up(struct redis_conn *conn) {
     conn->state = STATE_UP;
-    conn->up_since_ms = conn->read_ms = clock_ms();
+    conn->up_since_ms = conn->read_ms = conn->asked_ms = clock_ms();
     conn->pinged_ms = 0;
     conn->down_told = false;
     silence_check(conn);
@@ -414,11 +415,35 @@ static void on_select(redisAsyncContext *context, void *reply, void *arg) {
     reply_owner(context, reply, "SELECT");
 }
 
-static void on_first_pong(redisAsyncContext *context, void *reply, void *arg) {
+static void on_pong(redisAsyncContext *context, void *reply, void *arg) {
     struct redis_conn *conn = reply_owner(context, reply, "PING");
-    if (conn) {
+    if (conn && conn->state == STATE_CONNECTING) {
         conn_is_up(conn);
     }
+}
+
+// A replica accepts PUBLISH, but only its own subscribers get the message. In a cluster, every node broadcasts.
+static void on_info(redisAsyncContext *context, void *argument, void *arg) {
+    const redisReply *reply = argument;
+    struct redis_conn *conn = context->data;
+    if (!conn || !reply) {
+        return;
+    }
+    if (reply->type == REDIS_REPLY_ERROR) {
+        conn->info_refused = true;
+        publisher_ask(conn);
+    } else if (reply->str && strstr(reply->str, "\nrole:slave") && !strstr(reply->str, "\ncluster_enabled:1")) {
+        struct error error;
+        error_set(&error, ERROR_CONNECT, "the server is a replica: give the Redis URL a name that follows the primary");
+        conn_drop(conn, &error);
+    } else {
+        on_pong(context, argument, arg);
+    }
+}
+
+static bool publisher_ask(struct redis_conn *conn) {
+    return conn->info_refused ? command_send(conn, on_pong, 1, (const char *const[]){"PING"})
+                              : command_send(conn, on_info, 3, (const char *const[]){"INFO", "replication", "cluster"});
 }
 
 static void on_subscription(redisAsyncContext *context, void *argument, void *arg) {
@@ -471,7 +496,7 @@ static bool greeting_send(struct redis_conn *conn) {
     if (sent && conn->options.channel) {
         return command_send(conn, on_subscription, 2, (const char *const[]){"SUBSCRIBE", conn->options.channel});
     }
-    return sent && command_send(conn, on_first_pong, 1, (const char *const[]){"PING"});
+    return sent && publisher_ask(conn);
 }
 
 static void conn_open(struct redis_conn *conn, const char *ip) {
@@ -496,7 +521,7 @@ static void conn_open(struct redis_conn *conn, const char *ip) {
     context->data = conn;
     conn->context = context;
     conn->unanswered = 0;
-    conn->sent_wrong = false;
+    conn->sent_wrong = conn->info_refused = false;
     conn->tls = NULL;
     if (conn->address.tls && !redis_tls_start(context, conn->address.host, conn->options.ca_file, &conn->tls, &error)) {
         conn_drop(conn, &error);

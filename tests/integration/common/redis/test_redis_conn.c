@@ -136,6 +136,52 @@ START_TEST(messages_arrive_as_they_are) {
 }
 END_TEST
 
+static void publish_always(uv_timer_t *timer) {
+    redis_conn_publish(((struct probe *)timer->data)->conn, "busy", "x", 1);
+}
+
+// Sentinel demotes a server with REPLICAOF. The publisher is never silent, so no PING would ask.
+START_TEST(a_publisher_leaves_a_replica_until_it_is_the_primary_again) {
+    struct redis primary = {0}, redis = {0};
+    redis_start(&primary);
+    redis_start(&redis);
+    struct probe publisher = {0}, late = {0};
+    probe_up(&publisher, redis.url, NULL);
+    uv_timer_t busy = {.data = &publisher};
+    uv_timer_init(&loop, &busy);
+    uv_timer_start(&busy, publish_always, 0, 20);
+    redis_command(&redis, "REPLICAOF 127.0.0.1 %d", primary.port);
+    turn_until(&publisher.downs, 1, HANG_MS, "on_down");
+    ck_assert_msg(strstr(publisher.down.text, "is a replica"), "%s", publisher.down.text);
+    probe_start(&late, redis.url, NULL);
+    turn_until(&late.downs, 1, HANG_MS, "on_down");
+    ck_assert_int_eq(late.ups, 0);
+    redis_command(&redis, "REPLICAOF NO ONE");
+    turn_until(&publisher.ups, 2, HANG_MS, "on_up");
+    uv_close((uv_handle_t *)&busy, NULL);
+    probe_close(&publisher);
+    probe_close(&late);
+    redis_stop(&redis);
+    redis_stop(&primary);
+}
+END_TEST
+
+START_TEST(a_publisher_needs_no_right_to_info) {
+    struct redis redis = {0};
+    redis_start(&redis);
+    redis_command(&redis, "ACL SETUSER default -info");
+    struct probe subscriber = {0}, publisher = {0};
+    probe_up(&subscriber, redis.url, channel());
+    probe_up(&publisher, redis.url, NULL);
+    ck_assert(redis_conn_publish(publisher.conn, channel(), "x", 1));
+    turn_until(&subscriber.messages, 1, HANG_MS, "message");
+    ck_assert_int_eq(publisher.downs, 0);
+    probe_close(&publisher);
+    probe_close(&subscriber);
+    redis_stop(&redis);
+}
+END_TEST
+
 START_TEST(idle_links_stay_up) {
     struct probe subscriber = {0}, publisher = {0};
     probe_up(&subscriber, fixture_redis(), channel());
@@ -530,6 +576,8 @@ static void add_tests(Suite *suite) {
     tcase_add_test(links, tls_verifies_who_it_talks_to);
     tcase_add_loop_test(links, a_hostile_redis_is_left, 0, (int)(sizeof wrong_answers / sizeof wrong_answers[0]));
     tcase_add_test(links, idle_links_stay_up);
+    tcase_add_test(links, a_publisher_leaves_a_replica_until_it_is_the_primary_again);
+    tcase_add_test(links, a_publisher_needs_no_right_to_info);
     tcase_add_test(links, server_away_for_a_while);
     tcase_add_test(links, silent_link_is_dead_after_three_seconds);
     tcase_add_test(links, silent_server_is_given_up);
