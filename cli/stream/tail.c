@@ -65,7 +65,8 @@ static void print_json(const struct sse_event *event) {
 
 static void on_event(void *arg, const struct sse_event *event) {
     struct tail *tail = arg;
-    if (tail->wanted > 0 && tail->seen >= tail->wanted) {
+    bool only_position = strcmp(event->type, "ping") == 0 && !strstr(buffer_cstr(&tail->url), "ping=");
+    if (only_position || (tail->wanted > 0 && tail->seen >= tail->wanted)) {
         return;
     }
     tail->seen++;

@@ -83,8 +83,8 @@ void frame_append_retry(struct buffer *buffer, unsigned long retry_ms) {
     buffer_format(buffer, "retry: %lu\n\n", retry_ms);
 }
 
-void frame_append_position(struct buffer *buffer, int64_t position, bool ping) {
-    buffer_text(buffer, ping ? "event: ping\ndata: {}\n" : "");
+void frame_append_position(struct buffer *buffer, int64_t position) {
+    buffer_text(buffer, "event: ping\ndata: {}\n");
     end_with_id(buffer, position);
 }
 

@@ -26,8 +26,8 @@ void frame_free(struct frame *frame);
 // Frames for a single subscriber.
 void frame_append_opening(struct buffer *buffer, unsigned long retry_ms); // retry and a comment, so that onopen fires
 void frame_append_retry(struct buffer *buffer, unsigned long retry_ms);   // before we close
-// Moves Last-Event-ID: an id-only block, which fires no event, or (ping) a `ping` event that a script can keep.
-void frame_append_position(struct buffer *buffer, int64_t position, bool ping);
+// Moves Last-Event-ID with a `ping` event. Some clients (npm eventsource 3 and 4) ignore a block that has only an id.
+void frame_append_position(struct buffer *buffer, int64_t position);
 void frame_append_reset(struct buffer *buffer, int64_t position, const char *reason);
 
 // Without an id: a heartbeat says nothing about the position.

@@ -287,7 +287,7 @@ void subscriber_start(struct subscriber *subscriber, struct buffer *head, struct
     const struct ring *ring = subscriber->shared->ring;
     frame_append_opening(head, subscriber->shared->retry_ms);
     if (ask.kind == RESUME_ASK_FRESH) {
-        frame_append_position(head, ring_head(ring), subscriber->ping);
+        frame_append_position(head, ring_head(ring));
     }
     if (!subscriber_send(subscriber, head->bytes, head->length)) {
         return;

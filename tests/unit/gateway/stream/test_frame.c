@@ -51,9 +51,7 @@ START_TEST(opening_position_reset_and_heartbeats) {
     struct buffer buffer = {0};
     frame_append_opening(&buffer, 3000);
     check_appended(&buffer, "retry: 3000\n: rowbell\n\n");
-    frame_append_position(&buffer, 41, false);
-    check_appended(&buffer, "id: 41\n\n");
-    frame_append_position(&buffer, 41, true);
+    frame_append_position(&buffer, 41);
     check_appended(&buffer, "event: ping\ndata: {}\nid: 41\n\n");
     frame_append_reset(&buffer, 42, "history_expired");
     check_appended(&buffer, "event: reset\ndata: {\"reason\":\"history_expired\"}\nid: 42\n\n");
