@@ -1,12 +1,14 @@
 -- Writes the bodies of the capture functions. capture_body, at the end, puts the parts together.
 
 -- True if statements on a table preserve lastval(). Without an explicit option, they do if a column takes values from a sequence.
+-- The default is read as a tree, because its text depends on the session's settings.
 create or replace function rowbell.keeps_lastval(relation oid, told boolean) returns boolean
 language sql stable
 begin atomic
   select coalesce(told, exists (
     select from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
-     where a.attrelid = relation and not a.attisdropped and (a.attidentity <> '' or pg_get_expr(d.adbin, d.adrelid) like '%nextval(%')));
+     where a.attrelid = relation and not a.attisdropped
+       and (a.attidentity <> '' or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0)));
 end;
 
 -- The alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes it when a captured column is
@@ -20,13 +22,16 @@ create or replace function rowbell.capture_type_id(p rowbell.published, event_op
 language sql stable
 return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
 
--- A condition that is true if a row's rendered key may exceed 1,024 bytes. It estimates without escaping: a byte becomes one %XX, or up
--- to three if the encoding is not UTF-8. NULL if no key can be that long.
-create or replace function rowbell.capture_long_sql(p rowbell.published, alias text) returns text
+-- A key is unfit for a URL path if it exceeds 1,024 bytes, or if a part is . or .., which URLs resolve even when percent-encoded.
+-- This condition is true if a row's key may be unfit. It estimates without escaping: a byte becomes one %XX, or up to three if the
+-- encoding is not UTF-8. NULL if no key can be unfit.
+create or replace function rowbell.capture_unfit_sql(p rowbell.published, alias text) returns text
 language sql stable
-return (select format('%s > %s', string_agg(format('octet_length(%s)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname))), ' + '),
-                      (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end)
-          from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
+return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
+                      (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
+                      string_agg(part || $sql$ in ('.', '..')$sql$, ' or '))
+          from pg_attribute a cross join rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)) as part
+         where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
         having count(*) > 0);
 
 -- The watched columns of a row as one value. The key and the scope need not be among them: their change is a change of address.
@@ -46,11 +51,12 @@ begin
                 rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), side, alias);
 end $$;
 
--- The end of a statement, which turns the rows of changes(op, scope, key) into events. long_keys: a key of more than 1,024 bytes becomes
+-- The end of a statement, which turns the rows of changes(op, scope, key) into events. unfit_keys: an unfit key becomes
 -- an event for the whole collection.
-create or replace function rowbell.capture_emit_sql(p rowbell.published, long_keys boolean) returns text
+create or replace function rowbell.capture_emit_sql(p rowbell.published, unfit_keys boolean) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  fits    constant text := $sql$octet_length(c.key) <= 1024 and c.key collate "C" !~ '(^|/)[.][.]?(/|$)'$sql$;
   type_id constant text := format($sql$case c.op when 'create' then %s when 'update' then %s else %s end$sql$,
     rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'));
 begin
@@ -58,10 +64,10 @@ begin
     insert into rowbell.events (type_id, scope, key, op, subject)
     select %s, c.scope, c.key, c.op, %L || c.key
       from changes c$sql$, type_id, p.name || '/')
-    || case when long_keys then format($sql$ where octet_length(c.key) <= 1024
+    || case when unfit_keys then format($sql$ where %s
     union all
     select distinct %s, c.scope, null, c.op, %L
-      from changes c where octet_length(c.key) > 1024$sql$, type_id, p.name) else '' end;
+      from changes c where not (%1$s)$sql$, fits, type_id, p.name) else '' end;
 end $$;
 
 -- The start of a statement that reads pairs: the old and new rows of an UPDATE (rowbell.capture_pairs).
@@ -73,28 +79,28 @@ return format($sql$
     with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p)$sql$,
   rowbell.capture_side_sql(p, 'old'), rowbell.capture_side_sql(p, 'new'));
 
--- An event for each row of one transition table. For an UPDATE, the caller has found that no key is long.
+-- An event for each row of one transition table. For an UPDATE, the caller has found that no key is unfit.
 create or replace function rowbell.capture_rows_sql(p rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  side     constant text := case event_op when 'delete' then 'old' else 'new' end;
-  long_sql constant text := rowbell.capture_long_sql(p, rowbell.capture_alias());
-  changes  constant text := format($sql$
+  side      constant text := case event_op when 'delete' then 'old' else 'new' end;
+  unfit_sql constant text := rowbell.capture_unfit_sql(p, rowbell.capture_alias());
+  changes   constant text := format($sql$
     with sides as (%s), changes as (select %L as op, s.scope, s.key from sides s where not s.gone)$sql$,
     rowbell.capture_side_sql(p, side), event_op);
 begin
-  if long_sql is null or event_op = 'update' then
+  if unfit_sql is null or event_op = 'update' then
     return changes || rowbell.capture_emit_sql(p, false) || ';';
   end if;
   return format($sql$
-    select true into long from "rowbell$%s" as %s where %s limit 1;
+    select true into unfit from "rowbell$%s" as %s where %s limit 1;
     if found then%s;
     else%s;
-    end if;$sql$, side, rowbell.capture_alias(), long_sql,
+    end if;$sql$, side, rowbell.capture_alias(), unfit_sql,
     changes || rowbell.capture_emit_sql(p, true), changes || rowbell.capture_emit_sql(p, false));
 end $$;
 
--- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not long.
+-- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not unfit.
 create or replace function rowbell.capture_stays_sql(p rowbell.published, old_row text, new_row text) returns text
 language sql stable
 return (select concat_ws(' and ',
@@ -102,7 +108,7 @@ return (select concat_ws(' and ',
                         string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
                         string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
                  'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
-                 'not ' || rowbell.capture_long_sql(p, new_row))
+                 'not ' || rowbell.capture_unfit_sql(p, new_row))
           from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
 
 -- An event for each row that an UPDATE changed.
@@ -145,7 +151,7 @@ begin
     end if;$sql$,
     rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
     old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_pairs_sql(p),
-    rowbell.capture_emit_sql(p, rowbell.capture_long_sql(p, new_row) is not null));
+    rowbell.capture_emit_sql(p, rowbell.capture_unfit_sql(p, new_row) is not null));
 end $$;
 
 -- An event for each scope that a statement touched.
@@ -247,7 +253,7 @@ begin
   return null;
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
-         when rowbell.capture_long_sql(p, rowbell.capture_alias()) is not null then E'\n  long boolean;' end,
+         when rowbell.capture_unfit_sql(p, rowbell.capture_alias()) is not null then E'\n  unfit boolean;' end,
     p.relation::oid, class.relname, class.nspname, case when rows_sql is not null then ' and ' || by_row end,
     coalesce(rows_sql, whole_sql),
     p.id,

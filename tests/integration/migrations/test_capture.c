@@ -200,6 +200,17 @@ START_TEST(long_keys_name_the_collection_once_and_long_scopes_their_digest) {
          {"insert into p values (repeat('y', 1025), 'a'), (repeat('é', 200), 'a'), ('k', 'a')",
           "p.create a k\np.create a -"},
          {"update p set tenant = 'b' where length(id) = 1025", "p.delete a -\np.create b -"});
+    // A URL resolves these, also as %2E: /api/p/.. is /api/.
+    PLAY(conn, {"insert into p values ('..', 'a'), ('.', 'a'), ('...', 'a')", "p.create a -\np.create a ..."},
+         {"update p set id = 'a/..' where id = '..'", "p.delete a -\np.create a a%2F.."},
+         {"update p set id = '..' where id = '...'", "p.delete a ...\np.create a -"},
+         {"delete from p where id = '.'", "p.delete a -"});
+    sql_run(conn, "create table two (n int, a text, b text, primary key (a, n, b)); select rowbell.publish('two');"
+                  "insert into two values (1, '..', 'x'); insert into two values (1, 'x', '.'); insert into two values "
+                  "(1, '.x', 'x.'); alter table two add v int; update two set v = 1 where a = '..'");
+    ck_assert_str_eq(
+        sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events where subject ^@ 'two'"),
+        "two two two/.x/1/x. two");
     sql_run(conn, "insert into p values ('z', repeat('s', 257))");
     ck_assert_str_eq(sql_text(conn, "select scope from rowbell.events where key = 'z'"),
                      sql_text(conn, "select 'sha256:' || encode(sha256(repeat('s', 257)::bytea), 'hex')"));

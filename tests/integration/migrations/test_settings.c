@@ -259,6 +259,38 @@ static const char *const meanings[] = {
     "check_function_bodies = off",
 };
 
+// What publish stores and generates, and what doctor finds in it.
+static const char *publication_of(PGconn *conn) {
+    return sql_text(
+        conn,
+        "select concat((select string_agg(prosrc || obj_description(oid, 'pg_proc'), '' order by proname::text collate \"C\") "
+        "from pg_proc where proname ~ '^capture_[0-9]'), (select string_agg(parts::text, '' order by id) from rowbell.published), "
+        "(select string_agg(concat(problem, subject, remedy), '') from rowbell.doctor()))");
+}
+
+START_TEST(a_publication_does_not_depend_on_its_session) {
+    fixture_database();
+    PGconn *plain = fixture_admin(), *other = fixture_admin();
+    const char *const publish = "select rowbell.publish('public.n', scope => 'tenant')";
+    sql_run(plain,
+            "create table n (id serial, tenant text, primary key (id, tenant)) partition by list (tenant);"
+            "create table n1 partition of n default; create table word (id text primary key default 'nextval(')");
+    sql_run(plain, publish);
+    const char *expected = publication_of(plain);
+    char sql[200];
+    snprintf(sql, sizeof sql, "set %s", meanings[_i]);
+    sql_run(other, sql);
+    ck_assert_msg(strcmp(publication_of(other), expected) == 0, "read with %s", meanings[_i]);
+    sql_run(other, publish);
+    ck_assert_msg(strcmp(publication_of(plain), expected) == 0, "published with %s", meanings[_i]);
+    ck_assert_str_eq(
+        sql_text(
+            other,
+            "select concat(rowbell.keeps_lastval('public.n'::regclass, null), rowbell.keeps_lastval('public.word'::regclass, null))"),
+        "tf");
+}
+END_TEST
+
 START_TEST(every_function_means_the_same) {
     fixture_database();
     PGconn *owner = fixture_connect();
@@ -385,7 +417,9 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "settings", 500);
     tcase_add_loop_test(suite_long_case(suite, "every", 500), every_setting_leaves_the_same_events, 0, PARTS);
-    tcase_add_loop_test(suite_long_case(suite, "functions", 600), every_function_means_the_same, 0,
+    TCase *functions = suite_long_case(suite, "functions", 600);
+    tcase_add_loop_test(functions, every_function_means_the_same, 0, (int)(sizeof meanings / sizeof *meanings));
+    tcase_add_loop_test(functions, a_publication_does_not_depend_on_its_session, 0,
                         (int)(sizeof meanings / sizeof *meanings));
     tcase_add_test(tcase, no_body_depends_on_how_strings_are_read);
     tcase_add_test(tcase, nothing_of_ours_changes_a_setting);
