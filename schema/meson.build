@@ -65,6 +65,7 @@ function_files = files(
   'jobs/attempts.sql',
   'status/doctor_capture.sql',
   'status/doctor_delivery.sql',
+  'status/doctor_replication.sql',
   'status/doctor_system.sql',
   'status/doctor.sql',
   'base/comments.sql',

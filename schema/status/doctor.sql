@@ -21,6 +21,7 @@ begin atomic
     union all select *, null from rowbell.doctor_writes()
     union all select *, null from rowbell.doctor_processes()
     union all select *, null from rowbell.doctor_server()
+    union all select *, null from rowbell.doctor_replication()
   ),
   -- A problem that is not listed is a warning.
   kinds (problem, severity, advice) as (values
@@ -32,7 +33,9 @@ begin atomic
     ('table was replaced', 'critical', 'If the newer table is unrelated, give it or the publication another name instead.'),
     ('every row counts as deleted', 'critical', 'Its changes make no events. Alternatively, name another column.'),
     ('role writes without triggers', 'critical', null),
-    ('applied without triggers', 'critical', 'Publish the table in the database where it is written, and not here.'),
+    ('applied without triggers', 'critical', 'Publish the table where it is written. If this database will take over, keep it published and copy the schema rowbell too: see docs/backup.md.'),
+    ('half copied', 'critical', 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/backup.md.'),
+    ('process on a subscriber', 'critical', 'Start relays and dispatchers here only after the switch-over: see docs/backup.md.'),
     ('lock in other hands', 'critical', 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
     ('notification queue fills up', 'critical', 'Find and end the session that listens and stays in a transaction.'),
     ('failing', 'warning', 'Rowbell keeps retrying. When the receiver is back, this sends the waiting jobs at once.'),
@@ -51,6 +54,7 @@ begin atomic
     ('key is not unique', 'warning', 'Alternatively, publish the table with another key.'),
     ('key may be NULL', 'warning', 'This scans the table under a lock. Alternatively, publish it with another key.'),
     ('table is gone', 'warning', 'Run this only if the table was dropped on purpose.'),
+    ('logical subscriber', 'notice', 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/backup.md.'),
     ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),

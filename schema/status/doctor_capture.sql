@@ -111,10 +111,6 @@ begin atomic
    where exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_ddl')
      and not exists (select from pg_event_trigger e where e.evtname = 'rowbell_follow_drop')
   union all
-  select 'applied without triggers', r.srrelid::regclass::text, 'logical replication fires no triggers: its changes are not captured',
-         format('select rowbell.unpublish(%L)', r.srrelid::regclass)
-    from pg_subscription_rel r join rowbell.published_tables() p on p.relation = r.srrelid
-  union all
   select 'role writes without triggers', case when s.setrole = 0 then '(all)' else s.setrole::regrole::text end, 'session_replication_role = replica',
          'alter ' || case when s.setrole = 0 then format('database %I', current_database())
                           else format('role %s', s.setrole::regrole) || case when s.setdatabase <> 0 then format(' in database %I', current_database()) else '' end

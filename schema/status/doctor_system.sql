@@ -48,7 +48,7 @@ begin atomic
   with running as materialized (select p.*, format('%s %s on %s', p.program, p.pid, p.host) as name from rowbell.processes p)
   select 'no process', w.program, 'none is connected', format('sudo systemctl start %s@1', w.program)
     from (values ('rowbell-relay'), ('rowbell-dispatcher')) w(program)
-   where not exists (select from running r where r.program = w.program)
+   where not exists (select from running r where r.program = w.program) and not rowbell.is_logical_copy()
      -- A process has no heartbeat in its first second, or if it is of an earlier version. Any login can choose such a name.
      and not exists (select from pg_stat_activity a
                       where a.datname = current_database() and starts_with(a.application_name, w.program)
