@@ -105,7 +105,7 @@ static void update_readiness(struct gateway *gateway) {
     }
 }
 
-static void on_source_up(void *arg, const char *installation) {
+static void on_source_up(void *arg) {
     struct gateway *gateway = arg;
     log_info("database_connected");
     stream_wake(gateway->core.stream);
@@ -187,7 +187,7 @@ static void start_core(struct gateway *gateway) {
     struct stream_source source =
         source_log_new(loop, config->common.database_url, config->common.direct_database_url, !config->redis_url);
     if (config->redis_url) {
-        source = source_redis_new(loop, config->redis_url, config->redis_ca, STREAM_ID, source);
+        source = source_redis_new(loop, config->redis_url, config->redis_ca, source);
     }
     struct subscribers_options options = {
         .port = stream_socket_port,

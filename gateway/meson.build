@@ -1,6 +1,5 @@
 gateway_sql = custom_target('gateway-sql',
   input: files(
-    'sql/installation.sql',
     'sql/log_after.sql',
     'sql/log_begin.sql',
     'sql/log_newest_held.sql',

@@ -331,11 +331,12 @@ static void rowbell_start(void) {
     PQclear(result);
     result = PQexec(
         database,
-        "select (select id from rowbell.installation), (select max(position) from rowbell.stream_log),"
+        "select (select rowbell.stream_channel(id, 1) from rowbell.installation),"
+        "       (select max(position) from rowbell.stream_log),"
         "       k.id, encode(k.key, 'hex') from rowbell.stream_keys k where k.id = rowbell.stream_signing_key()");
     database_check(result);
     stream_keys_add(&signing, PQgetvalue(result, 0, 2), PQgetvalue(result, 0, 3));
-    stream_channel(channel_name, sizeof channel_name, PQgetvalue(result, 0, 0), 1);
+    snprintf(channel_name, sizeof channel_name, "%s", PQgetvalue(result, 0, 0));
     log_newest = strtoll(PQgetvalue(result, 0, 1), NULL, 10);
     PQclear(result);
     result = PQprepare(database, "append",

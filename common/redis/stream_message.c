@@ -273,8 +273,3 @@ enum stream_message_fault stream_message_read(char *bytes, size_t length, const 
     struct reader reader = {bytes + FIRST_LINE_BYTES, bytes + length};
     return read_body(reader, each, arg) ? STREAM_MESSAGE_GOOD : STREAM_MESSAGE_DAMAGED;
 }
-
-void stream_channel(char *ret_channel, size_t size, const char *installation, int stream_id) {
-    int length = snprintf(ret_channel, size, "rowbell:%s:stream:%d", installation, stream_id);
-    assert(length > 0 && (size_t)length < size);
-}

@@ -1,5 +1,5 @@
-// stream_message: the bytes on the Redis channel `rowbell:<installation>:stream:<id>`. Written by the dispatcher after
-// an append commits, read by every gateway. An invalid message is dropped, and the log is read instead.
+// stream_message: the bytes on a stream's Redis channel (rowbell.stream_channel). Written by the dispatcher after an
+// append commits, read by every gateway. An invalid message is dropped, and the log is read instead.
 //
 //   rowbell-stream 2 <key id> <signature>\n
 //   <prev> <first> <count>\n
@@ -9,7 +9,7 @@
 //
 // Redis is not trusted. The signature is HMAC-SHA-256 (RFC 2104) over "rowbell-stream 2\n<channel>\n" and all that
 // follows the first line, the leftmost 128 bits, in lower-case hex: a message is valid for one stream of one
-// installation. The keys are in rowbell.stream_keys; several are valid at a time, so that they can be rotated.
+// database. The keys are in rowbell.stream_keys; several are valid at a time, so that they can be rotated.
 #pragma once
 #include "common/base/buffer.h"
 #include <stdbool.h>
@@ -69,5 +69,3 @@ const char *stream_message_fault_name(enum stream_message_fault fault);
 enum stream_message_fault stream_message_read(char *bytes, size_t length, const struct stream_keys *keys,
                                               const char *channel,
                                               void (*each)(void *arg, const struct stream_entry *entry), void *arg);
-// "rowbell:<installation>:stream:<id>"
-void stream_channel(char *ret_channel, size_t size, const char *installation, int stream_id);

@@ -28,6 +28,7 @@
 #include "common/rules/channels.h"
 #include "dispatcher/metrics.h"
 #include "dispatcher/sql.h"
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -408,7 +409,7 @@ static void stream_listed(void *arg, const struct db_reply *reply, const struct 
     stream_keys_clear(&appender->keys);
     if (active) {
         appender->id = db_int(row, 0, 0);
-        stream_channel(appender->channel, sizeof appender->channel, PQgetvalue(row, 0, 1), appender->id);
+        snprintf(appender->channel, sizeof appender->channel, "%s", PQgetvalue(row, 0, 1));
         stream_keys_add(&appender->keys, PQgetvalue(row, 0, 2), PQgetvalue(row, 0, 3));
         appender->notify_requested = db_bool(row, 0, 4);
     }

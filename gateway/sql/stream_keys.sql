@@ -1,3 +1,4 @@
--- The keys that sign the dispatchers' messages on Redis, the newest first.
--- Parameters: none. Rows: key id, key in hex. Locks: none. Index: none needed; the table is small.
-select id, encode(key, 'hex') from rowbell.stream_keys order by id desc limit 8;
+-- The Redis channel, and the keys that sign the dispatchers' messages on it, the newest first.
+-- Parameters: $1 int stream. Rows: channel, key id, key in hex (both NULL without a key). Locks: none. Index: none needed; the tables are small.
+select rowbell.stream_channel(i.id, $1::int), k.id, encode(k.key, 'hex')
+  from rowbell.installation i left join rowbell.stream_keys k on true order by k.id desc limit 8;

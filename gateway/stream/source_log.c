@@ -1,4 +1,4 @@
-// The happy path is: connect, LISTEN, read the installation's id, then on_up. If a connection is lost, its reads fail
+// The happy path is: connect, LISTEN, ask for NOTIFY if needed, then on_up. If a connection is lost, its reads fail
 // and the core repeats them.
 //
 // There are three connections. One follows the log. One reads what clients missed, so that many reconnecting clients do
@@ -39,29 +39,22 @@ struct pending_read {
 
 // ---- connections ----
 
-static void on_installation(void *arg, const struct db_reply *reply, const struct error *error) {
+static void on_notify_requested(void *arg, const struct db_reply *reply, const struct error *error) {
     struct source_log *source = arg;
-    if (error) {
-        if (error->code != ERROR_CANCELLED) {
-            log_warn("installation_unknown", LOG_TEXT("error", error->text));
-        }
-        if (db_conn_is_up(source->follow)) {
-            db_conn_reset(source->follow, error->text); // tries again, with the connection's backoff
-        }
-        return;
+    if (!error) {
+        source->listener.on_up(source->listener.arg);
+    } else if (db_conn_is_up(source->follow)) {
+        db_conn_reset(source->follow, error->text); // tries again, with the connection's backoff
     }
-    const PGresult *result = reply->results[0];
-    source->listener.on_up(source->listener.arg, PQntuples(result) > 0 ? PQgetvalue(result, 0, 0) : "");
 }
 
 static void on_follow_up(void *arg, struct db_conn *conn) {
     const struct source_log *source = arg;
-    struct db_batch *batch = db_batch_begin(conn);
-    db_batch_add(batch, &sql_installation, 0, NULL);
     if (source->needs_notify) {
-        db_batch_add(batch, &sql_request_notify, 0, NULL);
+        db_query(conn, &sql_request_notify, 0, NULL, READ_DEADLINE_MS, on_notify_requested, arg);
+    } else {
+        source->listener.on_up(source->listener.arg);
     }
-    db_batch_send(batch, READ_DEADLINE_MS, on_installation, arg);
 }
 
 static void on_follow_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
@@ -134,10 +127,12 @@ static uint64_t port_now_ms(void *arg) {
 static void on_keys(void *arg, const struct db_reply *reply, const struct error *error) {
     struct pending_read *pending = arg;
     struct stream_keys keys = {0};
+    const char *channel = "";
     for (int row = 0; !error && row < PQntuples(reply->results[0]); row++) {
-        stream_keys_add(&keys, PQgetvalue(reply->results[0], row, 0), PQgetvalue(reply->results[0], row, 1));
+        channel = PQgetvalue(reply->results[0], row, 0);
+        stream_keys_add(&keys, PQgetvalue(reply->results[0], row, 1), PQgetvalue(reply->results[0], row, 2));
     }
-    pending->keys_done(pending->arg, error ? NULL : &keys, error);
+    pending->keys_done(pending->arg, channel, error ? NULL : &keys, error);
     stream_keys_clear(&keys);
     free(pending);
 }
@@ -146,7 +141,7 @@ static void port_read_keys(void *arg, stream_keys_done *done, void *done_arg) {
     struct source_log *source = arg;
     struct pending_read *pending = memory_alloc(sizeof *pending);
     *pending = (struct pending_read){.keys_done = done, .arg = done_arg};
-    db_query(source->follow, &sql_stream_keys, 0, NULL, READ_DEADLINE_MS, on_keys, pending);
+    db_query(source->follow, &sql_stream_keys, DB_VALUES(DB_INT(STREAM_ID)), READ_DEADLINE_MS, on_keys, pending);
 }
 
 // A result is one position, or it has facts about the log and then the columns of an entry. Only the statements of

@@ -1,4 +1,4 @@
-// The happy path is: the log reports the installation's id, we subscribe to its channel, and entries are pushed as they
+// The happy path is: the log reports its channel and keys, we subscribe to the channel, and entries are pushed as they
 // arrive. The failure modes are a link that is down (redis_conn reconnects) and a link that is up but delivers nothing,
 // for example after a Redis failover. While reads find entries that Redis did not deliver, the log is polled. If that
 // continues, the link is reopened.
@@ -14,7 +14,9 @@
 #include "common/redis/redis_conn.h"
 #include "gateway/metrics.h"
 #include "gateway/stream/stream.h"
+#include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 // The link counts as dead after MISSES_MOST misses in a row. A dispatcher without --redis-url looks the same, so the
 // link is reopened at most once per REOPEN_MS.
@@ -27,8 +29,7 @@ struct source_redis {
     struct stream_listener listener;
     uv_loop_t *loop;
     const char *url, *ca_file;
-    int stream_id;
-    struct redis_conn *conn; // NULL until the installation is known
+    struct redis_conn *conn; // NULL until the channel is known
     struct buffer message;   // messages are read in place
     unsigned misses;         // in a row
     uint64_t reopened_ms;    // 0: never
@@ -111,10 +112,13 @@ static void feed_overlooked(void *arg, size_t count) {
 
 // ---- the log behind it ----
 
-static void connect_once(struct source_redis *source) {
-    if (source->conn) {
+// The channel changes when the database's server restarts or fails over.
+static void subscribe(struct source_redis *source, const char *channel) {
+    if (strcmp(channel, source->channel) == 0) {
         return;
     }
+    snprintf(source->channel, sizeof source->channel, "%s", channel);
+    redis_conn_close(source->conn, NULL, NULL);
     source->conn = redis_conn_new(source->loop, &(struct redis_conn_options){
                                                     .url = source->url,
                                                     .ca_file = source->ca_file,
@@ -124,24 +128,24 @@ static void connect_once(struct source_redis *source) {
                                                     .on_down = on_redis_down,
                                                     .on_message = on_message,
                                                 });
+    on_redis_down(source, NULL);
 }
 
-static void on_keys(void *arg, const struct stream_keys *keys, const struct error *error) {
+static void on_keys(void *arg, const char *channel, const struct stream_keys *keys, const struct error *error) {
     struct source_redis *source = arg;
     source->asking_keys = false;
-    if (error && error->code == ERROR_CANCELLED) {
-        return;
-    }
-    if (error) {
-        log_warn("stream_keys_unknown", LOG_TEXT("error", error->text)); // the known keys stay valid
-    } else {
+    if (!error) {
         source->keys = *keys;
+        subscribe(source, channel);
+    } else if (error->code != ERROR_CANCELLED && source->conn) {
+        log_warn("stream_keys_unknown", LOG_TEXT("error", error->text)); // the known keys stay valid
+    } else if (error->code != ERROR_CANCELLED) {
+        log_warn("installation_unknown", LOG_TEXT("error", error->text));
     }
-    connect_once(source);
 }
 
 static void ask_keys(struct source_redis *source) {
-    if (!source->asking_keys && source->channel[0] != '\0' && source->log.read_keys) {
+    if (!source->asking_keys && source->log.read_keys) {
         source->asking_keys = true;
         source->log.read_keys(source->log.arg, on_keys, source);
     }
@@ -154,14 +158,11 @@ static void on_keys_due(uv_timer_t *timer) {
     }
 }
 
-static void on_log_up(void *arg, const char *installation) {
+static void on_log_up(void *arg) {
     struct source_redis *source = arg;
-    if (source->channel[0] == '\0') {
-        stream_channel(source->channel, sizeof source->channel, installation, source->stream_id);
-        uv_timer_start(&source->keys_timer, on_keys_due, KEYS_MS, KEYS_MS);
-    }
+    uv_timer_start(&source->keys_timer, on_keys_due, KEYS_MS, KEYS_MS);
     ask_keys(source);
-    source->listener.on_up(source->listener.arg, installation);
+    source->listener.on_up(source->listener.arg);
 }
 
 static void on_log_down(void *arg, const struct error *error, bool first) {
@@ -214,10 +215,9 @@ static void feed_close(void *arg) {
     closing_done(closing);
 }
 
-struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, int stream_id,
-                                      struct stream_source log) {
+struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, struct stream_source log) {
     struct source_redis *source = memory_alloc(sizeof *source);
-    *source = (struct source_redis){.log = log, .loop = loop, .url = url, .ca_file = ca_file, .stream_id = stream_id};
+    *source = (struct source_redis){.log = log, .loop = loop, .url = url, .ca_file = ca_file};
     uv_timer_init(loop, &source->keys_timer);
     source->keys_timer.data = source;
     struct stream_source port = log; // reads are the log's

@@ -5,5 +5,4 @@
 #include <uv.h>
 
 // Takes log, and accepts only messages signed with one of its keys. Keeps url and ca_file (NULL: the system's CAs).
-struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, int stream_id,
-                                      struct stream_source log);
+struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const char *ca_file, struct stream_source log);

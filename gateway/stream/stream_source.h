@@ -13,8 +13,8 @@
 
 struct stream_listener {
     void *arg;
-    // The log can be read, for the first time or again. `installation` identifies the log.
-    void (*on_up)(void *arg, const char *installation);
+    // The log can be read, for the first time or again.
+    void (*on_up)(void *arg);
     void (*on_down)(void *arg, const struct error *error, bool first); // first: it was never up
     void (*on_change)(void *arg);                                      // check_ms or is_up changed
     void (*on_news)(void *arg, int64_t newest);                        // a hint that the log reaches this position
@@ -52,13 +52,14 @@ struct stream_page {
 
 // Called exactly once, never from inside the read. The arguments are views.
 typedef void stream_read_done(void *arg, const struct stream_page *page, const struct error *error);
-typedef void stream_keys_done(void *arg, const struct stream_keys *keys, const struct error *error);
+typedef void stream_keys_done(void *arg, const char *channel, const struct stream_keys *keys,
+                              const struct error *error);
 
 struct stream_source {
     void *arg;                     // the log
     uint64_t (*now_ms)(void *arg); // monotonic; the core's only clock
     void (*read)(void *arg, const struct stream_read *read, stream_read_done *done, void *done_arg);
-    // The keys that sign pushed entries. NULL if the log has no keys.
+    // The channel of pushed entries, and the keys that sign them. NULL if the log has no keys.
     void (*read_keys)(void *arg, stream_keys_done *done, void *done_arg);
 
     void *feed;

@@ -19,7 +19,7 @@ end $$;
 -- The triggers of follow_ddl run as the role that alters a table.
 grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, rowbell.publish_triggers, rowbell.publish_relations,
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
-  rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences to public;
+  rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel to public;
 -- It runs with the caller's rights, so it works only for those who may publish.
 grant execute on function rowbell.set_published to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.
@@ -29,6 +29,7 @@ grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid,
 
 -- Row security that is forced on one of our tables must raise an error, and not hide rows. Our programs set this for their sessions; these
 -- functions also run in the application's. Of the generated triggers, only the two helpers read a table.
+-- The text that they generate, store and compare must not depend on how the session quotes names.
 do $$
 declare
   entry regprocedure;
@@ -37,7 +38,7 @@ begin
       select f.oid from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace and f.proname !~ '^capture_[0-9]'
          and (f.prosecdef or f.proname in ('capture_covers', 'truncate_is_covered')) loop
-    execute format('alter function %s set row_security = off', entry);
+    execute format('alter function %s set row_security = off set quote_all_identifiers = off', entry);
   end loop;
 end $$;
 

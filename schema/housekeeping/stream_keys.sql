@@ -1,4 +1,4 @@
--- The keys of messages on Redis. Every key in the table is accepted; one of them signs.
+-- The channel and the keys of messages on Redis. Every key in the table is accepted; one of them signs.
 
 -- The current signing key: the newest key that is old enough for all gateways to know it (they read the keys every 5 s). If no key is
 -- that old, the newest one.
@@ -20,3 +20,10 @@ begin atomic
   delete from rowbell.stream_keys k where forget or k.id <> rowbell.stream_signing_key();
   insert into rowbell.stream_keys default values returning id;
 end;
+
+-- The Redis channel of a stream. A copy of the database has the same installation id and keys, so the name also has what no copy
+-- shares: the database's OID and the start of its server. Processes follow a new name as they follow a new key.
+create or replace function rowbell.stream_channel(installation text, stream int) returns text
+language sql stable
+return format('rowbell:%s:stream:%s:%s:%s', installation, stream, (select d.oid from pg_database d where d.datname = current_database()),
+              (extract(epoch from pg_postmaster_start_time()) * 1000000)::bigint);

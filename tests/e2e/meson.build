@@ -129,6 +129,7 @@ test_programs += {'stream-e2e': {
   'sources': files(
     'gateway/stream/main.c',
     'gateway/stream/world.c',
+    'gateway/stream/test_copies.c',
     'gateway/stream/test_failover.c',
     'gateway/stream/test_field.c',
     'gateway/stream/test_position.c',
@@ -165,6 +166,11 @@ test_programs += {'sequences-e2e': {
   'sources': files('migrations/test_sequences.c'),
   'suites': ['guest', 'capture', 'migrate', 'relay'],
   'logins': 'long',
+}}
+
+test_programs += {'logical_subscriber-e2e': {
+  'sources': files('migrations/test_subscriber.c'),
+  'suites': ['migrate', 'long'],
 }}
 
 test_programs += {'relay-e2e': {

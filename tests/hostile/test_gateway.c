@@ -20,7 +20,7 @@ static char channel[STREAM_CHANNEL_SIZE];
 static struct gateway gateway_on(struct redis *redis) {
     fresh_database();
     redis_start(redis);
-    stream_channel(channel, sizeof channel, sql_text(db, "select id from rowbell.installation"), 1);
+    snprintf(channel, sizeof channel, "%s", stream_channel_read(db));
     struct gateway gateway = gateway_start(WITH("--redis-url", redis->url));
     daemon_wait_log(gateway.daemon, "redis_connected", SOON_MS);
     return gateway;
@@ -75,8 +75,7 @@ START_TEST(who_reaches_redis_forges_no_address) {
     publish(&redis, &message);
     wait_rejected(&gateway, "signature", 1);
     write_message(&message, head, "forged");
-    char other[STREAM_CHANNEL_SIZE];
-    stream_channel(other, sizeof other, "another", 1); // of another installation that has, say, our dump
+    const char *other = "rowbell:another:stream:1"; // of another installation that has, say, our dump
     stream_message_sign(&message, &keys.keys[0], other);
     publish(&redis, &message);
     wait_rejected(&gateway, "signature", 2);

@@ -111,7 +111,7 @@ const char *fixture_database(void) {
     const char *url = database_new("template rowbell_template"); // before PostgreSQL 15 this forces checkpoints
     const char *wake = getenv("ROWBELL_TEST_WAKE");
     char sql[200];
-    // A clone is another installation: Redis channels are named after it, and tests run at once. Writers wake relays as
+    // A clone is another installation: its receipts are its own. Writers wake relays as
     // they do in production (the tests' server knows prepared transactions, so that the migration chose to poll).
     snprintf(sql, sizeof sql,
              "update rowbell.installation set id = replace(gen_random_uuid()::text, '-', ''), wake = '%s'",

@@ -197,7 +197,7 @@ static void feed_start(void *feed, const struct stream_listener *listener) {
     struct source_memory *source = feed;
     source->listener = *listener;
     if (listener->on_up) {
-        listener->on_up(listener->arg, "memory");
+        listener->on_up(listener->arg);
     }
 }
 

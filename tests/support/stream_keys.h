@@ -9,3 +9,7 @@ static inline struct stream_keys stream_keys_read(PGconn *conn) {
                     sql_text(conn, "select encode(key, 'hex') from rowbell.stream_keys order by id desc limit 1"));
     return keys;
 }
+
+static inline const char *stream_channel_read(PGconn *conn) {
+    return sql_text(conn, "select rowbell.stream_channel(id, 1) from rowbell.installation");
+}

@@ -18,7 +18,7 @@ static void publish_entry(void *arg, int64_t position, int64_t prev, const char 
     struct redis *redis = arg;
     struct buffer message = {0};
     char channel[200];
-    stream_channel(channel, sizeof channel, sql_text(db, "select id from rowbell.installation"), 1);
+    snprintf(channel, sizeof channel, "%s", stream_channel_read(db));
     stream_message_begin(&message, prev, position, 1);
     stream_message_entry(&message, &(struct stream_entry){.name = "posts", .key = key, .op = "update"});
     sign(&message, channel);
@@ -94,7 +94,7 @@ START_TEST(a_message_larger_than_the_ring_loses_nothing) { // G5
     int64_t newest = log_append_quietly("posts", "p", COUNT, 5);
     struct buffer message = {0};
     char channel[200];
-    stream_channel(channel, sizeof channel, sql_text(db, "select id from rowbell.installation"), 1);
+    snprintf(channel, sizeof channel, "%s", stream_channel_read(db));
     stream_message_begin(&message, start, newest - COUNT + 1, COUNT);
     for (int i = 0; i < COUNT; i++) {
         stream_message_entry(&message, &(struct stream_entry){.name = "posts", .key = "p", .op = "update"});
@@ -118,7 +118,7 @@ START_TEST(garbage_on_the_channel_changes_nothing) {
     int64_t start = log_newest();
     wait_position(client, start);
     char channel[200];
-    stream_channel(channel, sizeof channel, sql_text(db, "select id from rowbell.installation"), 1);
+    snprintf(channel, sizeof channel, "%s", stream_channel_read(db));
     redis_command(&redis, "PUBLISH %s %s", channel, "rowbell-stream 99 something newer");
     redis_command(&redis, "PUBLISH %s %s", channel, "");
     redis_command(&redis, "PUBLISH %s %s", channel, "rowbell-stream 1 1 2 1\n\\N\tposts\tforged\tupdate\n");

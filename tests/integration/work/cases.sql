@@ -107,7 +107,6 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_survey', 10, 100000 + 30 * subscriptions() + 12 * dead(), ''),
   ('dispatcher_unblock_subjects', 1, 3000, $$'0'$$),
 
-  ('gateway_installation', 1, 10, ''),
   ('gateway_log_after', 100, 200, '1, unit(2), 100, unit(1)'),
   ('gateway_log_begin', 1, 700, '1, 100'),
   ('gateway_log_newest_held', 1, 50, '1, seqs(2)'),
@@ -118,7 +117,7 @@ create view cases (statement, work, reads, arguments) as values
   ('gateway_replay_rows', 30, 50, $$1, 1, unit(3), 1001, null, 50000, '{*}', true, '{}', '{scope_prefix}', '{team}', '{NULL}'$$),
   ('gateway_replay_scoped', 20, 700, $$1, unit(1), unit(3), 20, null, 200, '{7,*}', true$$),
   ('gateway_request_notify', 1, 0, ''),
-  ('gateway_stream_keys', 1, 10, ''),
+  ('gateway_stream_keys', 1, 30, '1'),
 
   -- Counts stop at 100,000 for each state.
   ('cli/sql/status.sql', 1, 800000 + 30 * subscriptions() + 12 * dead(), ''),

@@ -158,7 +158,7 @@ START_TEST(entries_are_published_on_redis) {
     ck_assert(redis && !redis->err);
     redisSetTimeout(redis, (struct timeval){.tv_sec = HANG_MS / 1000});
     char channel[128];
-    stream_channel(channel, sizeof channel, sql_text(conn, "select id from rowbell.installation"), 1);
+    snprintf(channel, sizeof channel, "%s", stream_channel_read(conn));
     freeReplyObject(redisCommand(redis, "SUBSCRIBE %s", channel));
     struct daemon *daemon = start((const char *const[]){"--lanes", "sse", "--redis-url", url, NULL});
     daemon_wait_log(daemon, "redis_connected", WAIT_MS);

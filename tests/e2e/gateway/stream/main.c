@@ -4,6 +4,7 @@ static void add_tests(Suite *suite) {
     field_tests(suite);
     position_tests(suite);
     failover_tests(suite);
+    copy_tests(suite);
     property_tests(suite);
 }
 

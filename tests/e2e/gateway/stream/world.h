@@ -51,6 +51,7 @@ int watcher_count_key(const struct watcher *watcher, const char *key);
 int watcher_resets(const struct watcher *watcher);
 void watcher_free(struct watcher *watcher);
 
+void copy_tests(Suite *suite);
 void failover_tests(Suite *suite);
 void field_tests(Suite *suite);
 void position_tests(Suite *suite);

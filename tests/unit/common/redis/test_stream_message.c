@@ -244,13 +244,6 @@ START_TEST(stream_message_above_the_most_is_a_bug) {
 }
 END_TEST
 
-START_TEST(stream_channel_names_installation_and_stream) {
-    char channel[100];
-    stream_channel(channel, sizeof channel, "0123abcd", 1);
-    ck_assert_str_eq(channel, "rowbell:0123abcd:stream:1");
-}
-END_TEST
-
 void stream_message_tests(Suite *suite) {
     TCase *message = suite_case(suite, "stream_message", 10);
     tcase_add_test(message, stream_message_has_these_bytes);
@@ -263,5 +256,4 @@ void stream_message_tests(Suite *suite) {
     tcase_add_test(message, stream_message_keys_are_32_bytes_in_hex);
     tcase_add_test(message, stream_message_that_is_too_long_is_not_sent);
     tcase_add_test_raise_signal(message, stream_message_above_the_most_is_a_bug, SIGABRT);
-    tcase_add_test(message, stream_channel_names_installation_and_stream);
 }
