@@ -118,7 +118,11 @@ static void subscribe(struct source_redis *source, const char *channel) {
         return;
     }
     snprintf(source->channel, sizeof source->channel, "%s", channel);
-    redis_conn_close(source->conn, NULL, NULL);
+    if (source->conn) {
+        redis_conn_close(source->conn, NULL, NULL);
+        source->conn = NULL;
+        on_redis_down(source, NULL);
+    }
     source->conn = redis_conn_new(source->loop, &(struct redis_conn_options){
                                                     .url = source->url,
                                                     .ca_file = source->ca_file,
@@ -128,7 +132,6 @@ static void subscribe(struct source_redis *source, const char *channel) {
                                                     .on_down = on_redis_down,
                                                     .on_message = on_message,
                                                 });
-    on_redis_down(source, NULL);
 }
 
 static void on_keys(void *arg, const char *channel, const struct stream_keys *keys, const struct error *error) {

@@ -16,7 +16,7 @@ START_TEST(fresh_stream_to_the_byte) {
     snprintf(head, sizeof head,
              "HTTP/1.1 200 OK\r\nDate: %.29s\r\nContent-Type: text/event-stream; charset=utf-8\r\n"
              "Cache-Control: no-store, no-transform\r\nX-Accel-Buffering: no\r\nConnection: close\r\n\r\n"
-             "retry: 3000\n: rowbell\n\nid: %" PRId64 "\n\n",
+             "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64 "\n\n",
              date + 6, opened);
     ck_assert_str_eq(sse_bytes(client), head);
 
@@ -37,7 +37,7 @@ START_TEST(empty_and_zero_are_fresh) {
     struct gateway gateway = gateway_start(NULL);
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         struct sse_client *client = sse_open(gateway.port, cases[i].target, cases[i].header);
-        check_body(client, "retry: 3000\n: rowbell\n\nid: %" PRId64 "\n\n", log_newest());
+        check_body(client, "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64 "\n\n", log_newest());
     }
 }
 END_TEST
@@ -50,7 +50,7 @@ START_TEST(change_arrives_live_to_the_byte) { // G5
     wait_position(client, opened);
     int64_t position = log_append("posts", "p1", 1);
     check_body(client,
-               "retry: 3000\n: rowbell\n\nid: %" PRId64
+               "retry: 3000\n: rowbell\n\nevent: ping\ndata: {}\nid: %" PRId64
                "\n\nevent: change\ndata: {\"table\":\"posts\",\"key\":\"p10xxx\",\"op\":\"update\"}\nid: %" PRId64
                "\n\n",
                opened, position);

@@ -53,15 +53,14 @@ static void check_frame(struct story *story, const char *frame) {
     while (!key && index > 0 && model_log.entries[index].entry.position != position) {
         index--;
     }
-    sim_trace("client %d, at entry %d, receives entry %d %s", story->client, story->last, index,
-              id == frame ? "as its start" : strchr(frame, '{'));
+    sim_trace("client %d, at entry %d, receives entry %d %s", story->client, story->last, index, strchr(frame, '{'));
     sim_require(model_log.entries[index].entry.position == position, "an id was never in the log");
     if (key || strstr(frame, "stream_damaged")) {
         sim_require(may_see(story, index), "an event of a foreign scope or table");
         sim_require(index > story->last, "an event is repeated or out of order");
         const char *hole = find_hole(story, model_log.entries[index].parent);
         sim_require(!hole, "%s", hole);
-    } else if (id == frame) {
+    } else if (strstr(frame, "event: ping")) {
         sim_require(story->last < 0, "a client that resumes is treated as fresh");
     } else {
         sim_require(has_cause(story, frame), "a reset without a cause");

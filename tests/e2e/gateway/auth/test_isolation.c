@@ -178,8 +178,8 @@ START_TEST(nobody_ever_sees_anothers_events) {
                  "        or (scope ~ '^t[0-9]$' and (%u >> substr(scope, 2)::int) & 1 = 1))",
                  begin, anything ? "true" : "false", readers[r].table < 0 ? "true" : "false",
                  tables[readers[r].table & 1], deliver ? "true" : "false", readers[r].scopes);
-        for (const char *at = readers[r].got; (at = strstr(at, "}\nid: ")); at++) {
-            buffer_format(&got, "%s%" PRId64, got.length > 0 ? " " : "", (int64_t)strtoll(at + 6, NULL, 10));
+        for (const char *at = readers[r].got; (at = strstr(at, "\"}\nid: ")); at++) {
+            buffer_format(&got, "%s%" PRId64, got.length > 0 ? " " : "", (int64_t)strtoll(at + 7, NULL, 10));
         }
         ck_assert_msg(strcmp(buffer_cstr(&got), sql_text(db, sql)) == 0, "seed %d reader %d scopes %x table %d\n%s\n%s",
                       _i, r, readers[r].scopes, readers[r].table, buffer_cstr(&got), sql_text(db, sql));

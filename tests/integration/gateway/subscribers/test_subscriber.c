@@ -193,8 +193,8 @@ START_TEST(what_a_full_socket_gets_is_whole) {
     }
     int64_t expected = position - EVENTS;
     int count = 0;
-    for (const char *at = all; (at = strstr(at, "}\nid: ")); at++) {
-        ck_assert_int_eq(strtoll(at + 6, NULL, 10), ++expected);
+    for (const char *at = all; (at = strstr(at, "\"}\nid: ")); at++) {
+        ck_assert_int_eq(strtoll(at + 7, NULL, 10), ++expected);
         count++;
     }
     ck_assert_int_eq(count, EVENTS);
