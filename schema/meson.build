@@ -46,6 +46,8 @@ function_files = files(
   'index/index_options.sql',
   'index/indexes.sql',
   'index/failover.sql',
+  'index/index_verify.sql',
+  'index/index_repair.sql',
   'index/search.sql',
   'housekeeping/alerts.sql',
   'housekeeping/prune.sql',

@@ -77,7 +77,7 @@ create table rowbell.events (
   op              text,                                 -- create, update or delete; NULL for a domain event. A CHECK would slow every
                                                         -- write.
   subject         text,                                 -- What it is about: table/key for a row. Order and coalescing are by subject.
-  data            jsonb,                                -- The payload of a domain event; NULL for a row change.
+  data            jsonb,                                -- The payload of a domain event; NULL for a row change, unless it repairs an index.
   fanned_out_at   timestamptz,                          -- When its jobs were created; NULL until then. With poisoned_at: it was cancelled.
   fanout          int[],                                -- The subscriptions that got a job.
   fanout_via      bigint[],                             -- The later events whose jobs stand for it in coalescing subscriptions.

@@ -56,6 +56,7 @@ bool run_subscription_add_worker(struct cli *cli, struct error *ret_error);
 bool run_worker(struct cli *cli, struct error *ret_error);
 bool run_index_rebuild(struct cli *cli, struct error *ret_error);
 bool run_index_status(struct cli *cli, struct error *ret_error);
+bool run_index_verify(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error);
 bool run_subscription_set(struct cli *cli, struct error *ret_error);
 bool run_subscription_set_owner(struct cli *cli, struct error *ret_error);

@@ -121,9 +121,19 @@ static const struct command_option resume_options[] = {
     {0},
 };
 
+#define OUTBOUND_OPTIONS                                                                                               \
+    FLAG("allow-egress", "CIDR", "private addresses that the dispatchers may reach, instead of ROWBELL_ALLOW_EGRESS"), \
+        FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)")
+
 static const struct command_option test_options[] = {
-    FLAG("allow-egress", "CIDR", "private addresses that the dispatchers may reach, instead of ROWBELL_ALLOW_EGRESS"),
-    FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)"),
+    OUTBOUND_OPTIONS,
+    {0},
+};
+
+static const struct command_option index_verify_options[] = {
+    FLAG("repair", NULL, "queue jobs that correct the differences"),
+    FLAG("trust", "ROLE,...", "owners of indexed tables that may run code with the rights of this login"),
+    OUTBOUND_OPTIONS,
     {0},
 };
 
@@ -307,6 +317,8 @@ const struct command commands[] = {
     {"index rebuild", "SUBSCRIPTION", 1, 1, "Rebuild an index online and show the progress", index_rebuild_options,
      run_index_rebuild},
     {"index status", "SUBSCRIPTION", 1, 1, "Show the last walk over each table of an index", NULL, run_index_status},
+    {"index verify", "SUBSCRIPTION", 1, 1, "Compare an index with its tables; exit with 5 if they differ",
+     index_verify_options, run_index_verify},
     {"event list", "", 0, 0, "List the newest events", event_list_options, run_event_list},
     {"event show", "ID", 1, 1, "Show an event, why each subscription got it or not, and every attempt",
      event_show_options, run_event_show},

@@ -9,6 +9,7 @@
 #include "cli/line/output.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
+#include "cli/subscription/outbound.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/db/db_row.h"
@@ -219,10 +220,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
 }
 
 static void send_event(struct test *test, const PGresult *row) {
-    struct http_client *client =
-        http_client_new(&test->loop, &(struct http_client_options){.user_agent = "rowbell/" ROWBELL_VERSION,
-                                                                   .egress = &test->egress,
-                                                                   .ca_file = option_value(test->cli, "ca-file")});
+    struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->egress);
     struct buffer body = {0}, headers = {0}, data = {0};
     buffer_text(&data, "{\"test\":true,\"subscription\":");
     buffer_json_string(&data, test->cli->arguments[0], strlen(test->cli->arguments[0]));
@@ -247,41 +245,6 @@ static void send_event(struct test *test, const PGresult *row) {
 
 // ---- the command
 
-struct ranges {
-    const char *items[64];
-    size_t count;
-    char *copy; // of the variable
-};
-
-static bool add_range(void *arg, const char *value) {
-    struct ranges *ranges = arg;
-    if (ranges->count < sizeof ranges->items / sizeof *ranges->items) {
-        ranges->items[ranges->count++] = memory_copy_text(value);
-    }
-    return true;
-}
-
-// Reads --allow-egress, or else ROWBELL_ALLOW_EGRESS as the dispatchers do.
-static bool read_egress(struct test *test, struct error *ret_error) {
-    struct ranges ranges = {0};
-    const char *variable = getenv("ROWBELL_ALLOW_EGRESS");
-    if (option_given(test->cli, "allow-egress")) {
-        option_each(test->cli, "allow-egress", ',', add_range, &ranges);
-    } else if (variable) {
-        ranges.copy = memory_copy_text(variable);
-        for (char *rest = ranges.copy, *item; (item = strsep(&rest, ","));) {
-            add_range(&ranges, item);
-        }
-    }
-    bool ok = egress_policy_init(&test->egress, &(struct config_list){ranges.items, ranges.count}, ret_error) ||
-              error_wrap(ret_error, "--allow-egress");
-    for (size_t i = 0; i < ranges.count; i++) {
-        free((char *)ranges.items[i]);
-    }
-    free(ranges.copy);
-    return ok;
-}
-
 static bool verdict(struct test *test, struct error *ret_error) {
     if (test->steps) {
         json_object *json = json_object_new_object();
@@ -296,9 +259,7 @@ static bool verdict(struct test *test, struct error *ret_error) {
 bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     struct test test = {.cli = cli};
     PGresult *row = NULL;
-    bool ok = (resolver_set_servers(getenv("ROWBELL_DNS_SERVERS"), ret_error) ||
-               error_wrap(ret_error, "ROWBELL_DNS_SERVERS")) &&
-              read_egress(&test, ret_error) && secrets_keys(&test.keys, ret_error) &&
+    bool ok = outbound_read(cli, &test.egress, ret_error) && secrets_keys(&test.keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_test, 1, cli->arguments, &row, ret_error);
     if (ok && PQntuples(row) == 0) {

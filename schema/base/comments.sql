@@ -59,7 +59,7 @@ begin
       ('events', 'key', 'The key of the changed row. NULL: the whole table, or a domain event.'),
       ('events', 'op', 'create, update or delete; NULL for a domain event. A CHECK would slow every write.'),
       ('events', 'subject', 'What it is about: table/key for a row. Order and coalescing are by subject.'),
-      ('events', 'data', 'The payload of a domain event; NULL for a row change.'),
+      ('events', 'data', 'The payload of a domain event; NULL for a row change, unless it repairs an index.'),
       ('events', 'fanned_out_at', 'When its jobs were created; NULL until then. With poisoned_at: it was cancelled.'),
       ('events', 'fanout', 'The subscriptions that got a job.'),
       ('events', 'fanout_via', 'The later events whose jobs stand for it in coalescing subscriptions.'),

@@ -45,18 +45,11 @@ begin
   limit 1);
 end $$;
 
--- True when code of this role may run with the rights of a dispatcher.
+-- True if code of this role gains nothing by running with the rights of the current user.
 create or replace function rowbell.index_trusts(role oid) returns boolean
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (
-  select coalesce(bool_or(r.rolsuper or r.rolname = current_user or pg_has_role(r.oid, n.nspowner, 'member')
-                          or exists (select from pg_roles t where t.rolname = 'rowbell_trusted' and pg_has_role(r.oid, t.oid, 'member'))), false)
-    from pg_roles r cross join pg_namespace n
-   where n.nspname = 'rowbell'
-     and r.oid = case when role = (select g.oid from pg_roles g where g.rolname = 'pg_database_owner')
-                      then (select d.datdba from pg_database d where d.datname = current_database()) else role end);
-end $$;
+language sql stable
+return exists (select from pg_roles r cross join pg_namespace n
+                where r.oid = role and n.nspname = 'rowbell' and (r.rolsuper or r.rolname = current_user or pg_has_role(r.oid, n.nspowner, 'member')));
 
 -- A table with its partitions and children.
 create or replace function rowbell.index_tree(relation oid) returns setof oid
@@ -100,6 +93,19 @@ begin
   select 'type ' || y.oid::regtype, y.typowner from named n join pg_type y on n.refclassid = 'pg_type'::regclass and y.oid = n.refobjid;
 end $$;
 
+-- Those whose owners could gain rights from a reader. accepted: the owner may have the rights of a dispatcher.
+create or replace function rowbell.index_risks(relation oid) returns table (what text, owner name, accepted boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select c.what, pg_get_userbyid(o.role), pg_has_role(o.role, to_regrole('rowbell_trusted')::oid, 'member') is true
+    from rowbell.index_code(relation) as c
+   -- pg_database_owner stands for a role, and cannot be given a membership itself.
+   cross join lateral (select coalesce(nullif(c.owner, 'pg_database_owner'::regrole::oid),
+                                       (select d.datdba from pg_database d where d.datname = current_database())) as role) as o
+   where not rowbell.index_trusts(o.role);
+end $$;
+
 -- Locks a table and checks that it may be read for a subscription. Returns its name for a FROM clause. The caller must have the
 -- settings of index_read_rows.
 create or replace function rowbell.index_lock(s rowbell.subscriptions, p rowbell.published) returns text
@@ -136,10 +142,10 @@ begin
   if fault is not null then
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
   end if;
-  select c.what, c.owner into code from rowbell.index_code(p.relation) as c where not rowbell.index_trusts(c.owner) limit 1;
+  select c.what, c.owner into code from rowbell.index_risks(p.relation) as c where not c.accepted limit 1;
   if found then
     raise exception 'rowbell: the owner of % is not trusted: grant rowbell_trusted to %, if its code may run with the rights of a dispatcher',
-      code.what, quote_ident(pg_get_userbyid(code.owner)) using errcode = 'object_not_in_prerequisite_state';
+      code.what, quote_ident(code.owner) using errcode = 'object_not_in_prerequisite_state';
   end if;
   fault := rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings));
   if fault is not null then
@@ -203,15 +209,11 @@ return (select string_agg(format(case when rowbell.index_own_type(a.atttypid) th
           from unnest(p.key) with ordinality as k(attname, i)
           join pg_attribute a on a.attrelid = p.relation and a.attname = k.attname and not a.attisdropped);
 
--- The SQL condition that a row is not soft-deleted (see capture_gone_sql). It avoids IS NULL, which would match the application's partial indexes: with poor
--- statistics, the planner would scan such an index in full for each key (docs/decisions/0006).
+-- The SQL condition that a row is not soft-deleted. NOT would turn it into IS NULL, which matches the application's partial indexes:
+-- with poor statistics, the planner would scan such an index in full for each key (docs/decisions/0006).
 create or replace function rowbell.index_alive_sql(p rowbell.published) returns text
 language sql stable
-return case when p.soft_delete is null then 'true'
-            else coalesce((select format('coalesce(%s in (''f'', ''false''), true)', rowbell.capture_text_sql(a, format('"rowbell$r".%I', a.attname)))
-                             from pg_attribute a join pg_type t on t.oid = a.atttypid
-                            where a.attrelid = p.relation and a.attname = p.soft_delete and t.typcategory = 'B'),
-                          format('num_nonnulls("rowbell$r".%I) = 0', p.soft_delete)) end;
+return format('(%s) is not true', rowbell.capture_gone_sql(p, '"rowbell$r"'));
 
 create or replace function rowbell.index_scope_sql(p rowbell.published) returns text
 language sql stable

@@ -15,16 +15,33 @@ begin
   return event;
 end $$;
 
+-- The tables of an index subscription.
+create or replace function rowbell.index_tables(subscription int) returns setof rowbell.published
+language sql stable
+begin atomic
+  select p.* from rowbell.published_tables() p
+   where cardinality(p.key) > 0 and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                                             where t.published_id = p.id and r.subscription_id = subscription);
+end;
+
 -- Queues a walk for each table of an index subscription. Rows: table and event.
 create or replace function rowbell.queue_walks(s rowbell.subscriptions) returns table (name text, event bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  for name in select p.name from rowbell.published_tables() p
-               where cardinality(p.key) > 0 and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                                                         where t.published_id = p.id and r.subscription_id = s.id) order by p.name loop
+  for name in select p.name from rowbell.index_tables(s.id) p order by p.name loop
     event := rowbell.queue_walk(s, name);
     return next;
   end loop;
+end $$;
+
+-- Makes the next writes overwrite every document of an engine that keeps versions. A stored version can be above the event sequence,
+-- for example after a restore that follow_failover cannot detect.
+create or replace function rowbell.raise_versions(s rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if s.settings ->> 'target' in ('opensearch', 'elasticsearch') then
+    perform rowbell.raise_seq();
+  end if;
 end $$;
 
 -- The worker of rebuild_index.
@@ -38,10 +55,7 @@ begin
   if s.kind <> 'index' then
     raise exception 'rowbell.rebuild_index: % is not an index', quote_literal(wanted) using errcode = 'undefined_object';
   end if;
-  -- The caller may have restored a dump, which follow_failover cannot always detect.
-  if s.settings ->> 'target' in ('opensearch', 'elasticsearch') then
-    perform rowbell.raise_seq();
-  end if;
+  perform rowbell.raise_versions(s);
   return (select coalesce(jsonb_agg(jsonb_build_object('name', w.name, 'event', w.event)), '[]') from rowbell.queue_walks(s) as w);
 end $$;
 

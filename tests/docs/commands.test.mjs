@@ -76,7 +76,7 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']]);
-  const [first, engines, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
+  const [first, engines, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   const [search, ...grants] = blocks('docs/indexing.md', 'sql');
   sh(first);
@@ -92,6 +92,7 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   sql(`delete from rowbell.search`);
   sh(rebuild);
   assert.equal(sql(search).split('\n').length, 2);
+  assert.match(sh(verify), /^posts: 3 rows, 3 documents, 0 missing/m);
 });
 
 test('docs/workers.md: the runner, Node, Python and SQL', { timeout: 300_000 }, async t => {

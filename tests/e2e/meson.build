@@ -25,6 +25,12 @@ test_programs += {'console-e2e': {
   'logins': 'long',
 }}
 
+test_programs += {'verify-e2e': {
+  'sources': files('cli/test_verify.c', 'cli/verify_cases.c', 'cli/world.c'),
+  'suites': ['cli', 'index'],
+  'logins': 'long',
+}}
+
 test_programs += {'migrate-e2e': {
   'sources': files('cli/test_migrate.c'),
 }}

@@ -126,6 +126,10 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
   ('cli/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
   ('cli/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
+  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'rows', unit(2), null, 20$$),
+  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'documents', '1', null, 20$$),
+  ('cli/sql/index_verify_compare.sql', 20, 25000 + dead(), $$'search', 'posts', null, 'rows', seqs(2), null, unit(10)$$),
+  ('cli/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
   ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
 
   ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),

@@ -154,6 +154,7 @@ async function changingCommands({ command }, database, seq) {
   await command('replay', ['hook', '--since', '1h']);
   for (const verb of ['resume', 'enable', 'remove']) await command(`subscription ${verb}`, ['hook']);
   await command('index rebuild', ['search']);
+  await command('index verify', ['search']);
   await command('prune');
   await command('secrets rekey', ['--dry-run'], { variables: { ROWBELL_SECRET_KEY: Buffer.alloc(32).toString('base64') } });
 }

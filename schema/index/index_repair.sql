@@ -1,0 +1,40 @@
+-- `rowbell index verify --repair` queues ordinary jobs, so that dispatchers stay the only writers of an index.
+
+-- The worker of repair_index. The event of a repair looks like an update of the row, but it goes only to this index. Its data tells it
+-- from a change, so that replay leaves it out.
+create or replace function rowbell.repair_index_as(caller name, arguments jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  s          constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  table_name constant text := arguments ->> 'table';
+  keys       constant text[] := rowbell.call_texts(arguments, 'keys');
+  p          rowbell.published;
+  lowest     bigint;
+begin
+  select * into p from rowbell.index_tables(s.id) o where o.name = table_name;
+  if s.kind <> 'index' or not found then
+    raise exception 'rowbell.repair_index: % is not an index of table %', quote_literal(s.name), quote_nullable(table_name) using errcode = 'undefined_object';
+  end if;
+  perform rowbell.raise_versions(s);
+  if keys is null then
+    perform rowbell.queue_walk(s, table_name);
+    return null;
+  end if;
+  perform pg_current_xact_id();
+  with repairs as (
+    insert into rowbell.events (type_id, key, op, subject, data, fanned_out_at, fanout)
+      select rowbell.capture_type_id(p, 'update'), k, 'update', table_name || '/' || k, jsonb_build_object('repair', s.name), now(), array[s.id]
+        from unnest(keys) as k
+      returning seq),
+  queued as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from repairs r)
+  select min(r.seq) into lowest from repairs r;
+  perform rowbell.jobs_announce(s, lowest);
+  return null;
+end $$;
+
+-- Queues a job for each of these keys of one table of an index. keys NULL: one walk of the table.
+create or replace function rowbell.repair_index(subscription text, table_name text, keys text[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  insert into rowbell.calls (name, arguments) values ('repair_index', jsonb_build_object('subscription', subscription, 'table', table_name, 'keys', keys));
+end $$;
