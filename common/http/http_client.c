@@ -169,6 +169,10 @@ static void copy_facts(struct call *call) {
 
 // A failed send does not end the call: the peer may have answered before it closed.
 static void send_more(struct call *call) {
+    // After a stall of this process the socket can be ready before the timer fires. The request is outdated by then.
+    if (ms_since(call->started_ns) >= call->deadline_ms) {
+        return;
+    }
     const char *error;
     size_t left = call->request.length - call->sent;
     ptrdiff_t count = http_connection_send(call->connection, call->request.bytes + call->sent, left, &error);
@@ -219,7 +223,9 @@ static bool read_more(struct call *call) {
         if (state == HTTP_ANSWER_BAD) {
             set_failure(call, HTTP_BAD_ANSWER, "%s", call->answer.reason);
         }
-        keep = state == HTTP_ANSWER_DONE && call->answer.keep_alive && call->sent == call->request.length;
+        // After a 413 the server has not read the body, and some never answer on that connection again.
+        keep = state == HTTP_ANSWER_DONE && call->answer.keep_alive && call->sent == call->request.length &&
+               call->answer.status != 413;
     }
     release_connection(call, keep);
     call_finish(call);
@@ -357,7 +363,7 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
         has_accept = has_accept || is_header(header, "accept");
     }
     buffer_clear(out);
-    buffer_text(out, spec->get ? "GET " : "POST ");
+    buffer_text(out, spec->get ? "GET " : spec->put ? "PUT " : "POST ");
     buffer_text(out, target->resource);
     buffer_text(out, " HTTP/1.1\r\nHost: ");
     buffer_text(out, target->authority);

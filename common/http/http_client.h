@@ -1,7 +1,7 @@
-// http_client: HTTP/1.1 requests (POST or GET) on a libuv loop. A name is resolved once per call, and only addresses
-// that the egress policy allows are used, so DNS rebinding has no effect. TLS is always verified. Each call sends at
-// most one request. There are no redirects, proxies, compression or HTTP/2. It reads at most 16 KiB of headers and, by
-// default, 64 KiB of body.
+// http_client: HTTP/1.1 requests (POST, PUT or GET) on a libuv loop. A name is resolved once per call, and only
+// addresses that the egress policy allows are used, so DNS rebinding has no effect. TLS is always verified. Each call
+// sends at most one request. There are no redirects, proxies, compression or HTTP/2. It reads at most 16 KiB of headers
+// and, by default, 64 KiB of body.
 #pragma once
 #include "common/base/error.h"
 #include "common/http/http_failure.h"
@@ -32,6 +32,7 @@ struct http_call {
     unsigned connect_ms;  // TCP and TLS
     bool allow_http;
     bool get;                    // a GET: body is not sent
+    bool put;                    // a PUT
     const char *ca_pem;          // certificates that this call trusts instead of the client's; NULL. Copied
     const char *certificate_pem; // of the client, with key_pem; NULL. Copied
     const char *key_pem;

@@ -250,6 +250,29 @@ START_TEST(the_next_address_is_tried) {
 }
 END_TEST
 
+static void stall(uv_prepare_t *prepare) {
+    uv_sleep(300); // as a paused machine, after the timers of this turn
+    uv_close((uv_handle_t *)prepare, NULL);
+}
+
+START_TEST(a_stalled_process_sends_no_request_after_its_deadline) {
+    start_allowing_loopback();
+    struct result result = {0};
+    struct http_call call = usual;
+    call.url = url_to("127.0.0.1", "/late");
+    call.deadline_ms = 200;
+    http_client_send(client, &call, on_done, &result);
+    uv_prepare_t prepare;
+    uv_prepare_init(&loop, &prepare);
+    uv_prepare_start(&prepare, stall);
+    wait_done(&result);
+    CHECK_FAILURE(result, HTTP_TIMEOUT);
+    CHECK_FAILURE(post_to(url_to("127.0.0.1", "/next")), HTTP_OK); // by now the server has read all that was sent
+    ck_assert_int_eq(server.requests, 1);
+    stop();
+}
+END_TEST
+
 void connections_tests(Suite *suite) {
     TCase *connections = suite_case(suite, "connections", 20);
     tcase_add_test(connections, a_name_goes_to_its_allowed_address);
@@ -258,6 +281,7 @@ void connections_tests(Suite *suite) {
     tcase_add_test(connections, a_connection_that_is_closed_while_it_opens_is_connect);
     tcase_add_test(connections, a_refused_port_is_connect);
     tcase_add_test(connections, connections_are_used_again);
+    tcase_add_test(connections, a_stalled_process_sends_no_request_after_its_deadline);
     tcase_add_test(connections, a_kept_connection_that_was_closed_is_replaced);
     tcase_add_test(connections, a_connection_idles_three_seconds);
     tcase_add_loop_test(connections, the_next_address_is_tried, 0, 3);
