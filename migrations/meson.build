@@ -24,6 +24,7 @@ table_migrations = [
   '0023_cheaper_jobs.sql',
   '0024_order_window.sql',
   '0025_replaced_functions.sql',
+  '0026_index_warnings.sql',
 ]
 add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
 

@@ -7,6 +7,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include "dispatcher/index/index_outcome.h"
+#include "dispatcher/index/index_walk.h"
 #include "dispatcher/index/index_write.h"
 #include "dispatcher/sql.h"
 #include <stdlib.h>
@@ -23,7 +24,7 @@ struct batch {
     struct index_document *documents;
     size_t document_count;
     uint64_t started_ms;
-    int64_t ownership_epoch;
+    struct index_reading reading;
 };
 
 static void finish(struct batch *batch, struct index_item **items, struct attempt_outcome outcome) {
@@ -52,6 +53,7 @@ static void on_written(void *arg, struct attempt_outcome overall) {
     };
     struct batch *batch = arg;
     index_queue_pace(batch->queue, &overall);
+    index_walk_note_batch(batch->queue, batch->documents, batch->document_count);
     for (size_t i = 0; i < batch->document_count; i++) {
         struct index_document *document = &batch->documents[i];
         struct attempt_outcome outcome = overall;
@@ -147,7 +149,7 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
         return;
     }
     merge_documents(batch);
-    index_write_start(batch->queue->io, batch->target, batch->documents, batch->document_count, batch->ownership_epoch,
+    index_write_start(batch->queue->io, batch->target, batch->documents, batch->document_count, batch->reading,
                       on_written, batch);
 }
 
@@ -157,7 +159,7 @@ void index_batch_start(struct index_queue *queue, struct index_item *items) {
                             .target = index_target_ref(items->delivery->subscription->sink_state),
                             .items = items,
                             .started_ms = clock_ms(),
-                            .ownership_epoch = queue->io->ownership_epoch};
+                            .reading = index_io_begin_reading(queue->io)};
     queue->uses++;
     struct buffer seqs = {0};
     db_array_begin(&seqs);

@@ -1,5 +1,5 @@
 // index_bulk: OpenSearch and Elasticsearch by _bulk. Each item has the event's seq as its external version, so an older
-// write that comes later is a conflict, and a conflict counts as success.
+// write that comes later is a conflict. index_write.c decides whether the stored version is one of ours.
 // Elasticsearch reference: "Bulk API", "Index API: external versioning", "Delete by query API".
 #include "common/base/memory.h"
 #include "common/rules/index_names.h"
@@ -54,7 +54,43 @@ static size_t build(const struct index_target *target, const struct index_docume
 
 static const char *text_of(struct json_object *object, const char *key) {
     struct json_object *value;
-    return object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : NULL;
+    const char *text = object && json_object_object_get_ex(object, key, &value) ? json_object_get_string(value) : NULL;
+    return text ? text : "";
+}
+
+// Errors of an item with status 400 that every document of the index gets.
+static bool is_fault_of_index(const char *type, const char *reason) {
+    static const struct {
+        const char *type, *words; // of the reason
+    } faults[] = {
+        {"index_not_found_exception", ""},
+        {"index_closed_exception", ""},
+        {"invalid_index_name_exception", ""},
+        {"routing_missing_exception", ""},
+        {"validation_exception", "shards"},
+        {"strict_dynamic_mapping_exception", "within [_doc]"}, // a column, not a key inside a JSON value
+        {"illegal_argument_exception", "no write index is defined"},
+        {"illegal_argument_exception", "pipeline with id"},
+        {"illegal_argument_exception", "op_type of create"},      // a data stream
+        {"mapper_parsing_exception", "failed to parse field [_"}, // a column has the name of a metadata field
+        {"document_parsing_exception", "failed to parse field [_"},
+    };
+    for (size_t i = 0; i < sizeof faults / sizeof *faults; i++) {
+        if (strcmp(type, faults[i].type) == 0 && strstr(reason, faults[i].words)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+// "[ID]: version conflict, current version [9] is higher than the one provided [3]". 0: the reason is another.
+static int64_t stored_version(const char *reason) {
+    static const char words[] = "current version [";
+    const char *last = NULL; // the id may contain the words too
+    for (const char *at = reason; (at = strstr(at, words)); at++) {
+        last = at;
+    }
+    return last ? strtoll(last + sizeof words - 1, NULL, 10) : 0;
 }
 
 static bool judge_item(struct index_document *document, struct json_object *item) {
@@ -74,12 +110,13 @@ static bool judge_item(struct index_document *document, struct json_object *item
     json_object_object_get_ex(result, "error", &error);
     const char *type = text_of(error, "type"), *reason = text_of(error, "reason");
     char problem[400];
-    snprintf(problem, sizeof problem, "the target says %d %.80s: %.280s", status, type ? type : "",
-             reason ? reason : "");
-    bool no_index = type && strcmp(type, "index_not_found_exception") == 0;
-    if ((status >= 200 && status < 300) || status == 409 || (status == 404 && !document->body)) {
+    snprintf(problem, sizeof problem, "the target says %d %.80s: %.280s", status, type, reason);
+    if (status == 409 && stored_version(reason) > 0) {
+        document->stored_version = stored_version(reason);
         index_document_judge(document, DOCUMENT_WRITTEN, NULL);
-    } else if (status == 429 || status >= 500 || status == 401 || status == 403 || no_index) {
+    } else if ((status >= 200 && status < 300) || (status == 404 && !document->body)) {
+        index_document_judge(document, DOCUMENT_WRITTEN, NULL);
+    } else if (status != 400 || is_fault_of_index(type, reason)) {
         index_document_judge(document, DOCUMENT_RETRY, problem);
     } else {
         index_document_judge(document, DOCUMENT_REJECTED, problem);
@@ -130,11 +167,33 @@ static bool judge_sweep(const char *answer, bool *ret_more) {
     return good;
 }
 
+static void build_highest(const struct index_target *target, const char *table, struct index_request *request) {
+    buffer_char(&request->path, '/');
+    index_target_name(target, table, &request->path);
+    buffer_text(&request->path, "/_search?allow_partial_search_results=false&filter_path=timed_out,hits.hits.sort");
+    buffer_text(&request->body, "{\"size\":1,\"_source\":false,\"track_total_hits\":false,"
+                                "\"sort\":[{\"rowbell_seq\":{\"order\":\"desc\",\"unmapped_type\":\"long\"}}]}");
+    request->content_type = "content-type: application/json";
+}
+
+static bool judge_highest(const char *answer, int64_t *ret_version) {
+    struct json_object *root = json_tokener_parse(answer), *timed_out = NULL, *version = NULL;
+    bool good = json_object_object_get_ex(root, "timed_out", &timed_out) && !json_object_get_boolean(timed_out);
+    bool found = good && json_pointer_get(root, "/hits/hits/0/sort/0", &version) == 0;
+    // A document without the field sorts as the lowest number.
+    *ret_version = found && json_object_get_int64(version) > 0 ? json_object_get_int64(version) : 0;
+    json_object_put(root);
+    return good;
+}
+
 const struct index_engine index_bulk = {
+    .has_mappings = true,
     .name_fault = name_fault,
     .build = build,
     .judge = judge,
     .build_refresh = build_refresh,
     .build_sweep = build_sweep,
     .judge_sweep = judge_sweep,
+    .build_highest = build_highest,
+    .judge_highest = judge_highest,
 };

@@ -10,6 +10,7 @@ void index_document_clear(struct index_document *document) {
     free(document->scope);
     free(document->body);
     free(document->problem);
+    free(document->read_problem);
     *document = (struct index_document){0};
 }
 
@@ -28,6 +29,18 @@ void index_document_judge(struct index_document *document, enum document_state s
 
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name) {
     index_names_index(target->index, table, name);
+}
+
+char *index_target_name_fault(const struct index_target *target, const char *table) {
+    struct buffer name = {0}, text = {0};
+    index_target_name(target, table, &name);
+    const char *rule = target->engine->name_fault(buffer_cstr(&name));
+    if (rule) {
+        buffer_format(&text, "%.200s is not a valid index name (%s): publish the table with another name",
+                      buffer_cstr(&name), rule);
+    }
+    buffer_free(&name);
+    return text.bytes;
 }
 
 void index_document_write(const struct index_document *document, const char *more, struct buffer *json) {

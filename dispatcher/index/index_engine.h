@@ -18,11 +18,13 @@ enum document_state { DOCUMENT_PENDING, DOCUMENT_WRITTEN, DOCUMENT_RETRY, DOCUME
 // The document of one row. All texts are owned.
 struct index_document {
     char *table, *key;
-    char *scope;     // NULL: none
-    char *body;      // a JSON object; NULL: delete the document
-    int64_t version; // a seq: every change up to it is in the body
+    char *scope;            // NULL: none
+    char *body;             // a JSON object; NULL: delete the document
+    int64_t version;        // a seq: every change up to it is in the body
+    int64_t stored_version; // the engine kept a document with this higher version; 0: it did not
     enum document_state state;
     char *problem;            // with DOCUMENT_RETRY and DOCUMENT_REJECTED
+    char *read_problem;       // in a walk: why the row has no body
     struct index_item *items; // in a batch: the deliveries that wait for this document
 };
 void index_document_clear(struct index_document *document);
@@ -30,7 +32,7 @@ void index_documents_free(struct index_document *documents, size_t count);
 void index_document_judge(struct index_document *document, enum document_state state, const char *problem);
 
 struct index_request {
-    bool get;
+    bool get, put; // neither: POST
     const char *content_type;
     struct buffer path; // begins with /
     struct buffer body;
@@ -54,12 +56,15 @@ struct index_engine {
     bool in_database;
     // The engine has no document versions, so it gets one write at a time, in the order of reading.
     bool serial;
+    bool has_mappings; // see index_mapping.h
     // Returns the rule that an index name breaks (static), or NULL if the name is valid.
     const char *(*name_fault)(const char *index);
     // Builds a request for the first documents. Returns how many it took, at least 1.
     size_t (*build)(const struct index_target *target, const struct index_document *documents, size_t count,
                     struct index_request *request);
     index_judge *judge;
+    // Whether one document can have caused this answer with status 400. NULL: never.
+    bool (*blames_document)(const char *answer);
     void (*build_task)(int64_t task, struct index_request *request); // NULL if answers are final
     index_judge *judge_task;
     // An engine has one of two sweeps. By query: deletes up to INDEX_SWEEP_DOCUMENTS documents older than version.
@@ -67,6 +72,9 @@ struct index_engine {
     void (*build_sweep)(const struct index_target *target, const char *table, int64_t version,
                         struct index_request *request);
     bool (*judge_sweep)(const char *answer, bool *ret_more);
+    // A sweep by query misses documents with higher versions. These find the highest one; 0 if there is none.
+    void (*build_highest)(const struct index_target *target, const char *table, struct index_request *request);
+    bool (*judge_highest)(const char *answer, int64_t *ret_version);
     // By list: judge_list counts the documents of a page, and appends the keys of ours to a db_array.
     void (*build_list)(const struct index_target *target, const char *table, int64_t offset, int limit,
                        struct index_request *request);
@@ -85,8 +93,11 @@ struct index_target {
     char *index;         // "{table}" stands for the table
     char *authorization; // header line; NULL: none
     bool allow_http;
+    struct index_checked *checked; // owned: the tables whose mapping was checked
 };
 void index_target_name(const struct index_target *target, const char *table, struct buffer *name); // appends
+// Returns why the engine forbids the name of the table's index (owned), or NULL if it is valid.
+char *index_target_name_fault(const struct index_target *target, const char *table);
 
 // Appends the document as JSON: the columns of the row, rowbell_key, rowbell_scope, then more (such as `,"x":1`).
 void index_document_write(const struct index_document *document, const char *more, struct buffer *json);

@@ -7,6 +7,8 @@ enum {
     HEARTBEAT_MS = 1000,
     STALL_MS = 5000,   // without a heartbeat
     SILENCE_MS = 7000, // without an answer from the database, which ends idle sessions after 10 s
+    // An engine with versions remembers a deletion for 60 s (index.gc_deletes). A request can take INDEX_DEADLINE_MS.
+    READING_MS = 30000,
 };
 
 static void on_wait_timer(uv_timer_t *timer) {
@@ -45,15 +47,26 @@ void index_io_wait(struct index_io *io, struct index_wait *wait, uint64_t delay_
     }
 }
 
-bool index_io_epoch_holds(const struct index_io *io, int64_t ownership_epoch) {
+// True if, since the epoch was noted, this process has not stalled and the database has kept answering. Then no other
+// process can have taken over the subscription and written newer documents.
+static bool epoch_holds(const struct index_io *io, int64_t ownership_epoch) {
     uint64_t now = clock_ms();
     return ownership_epoch == io->ownership_epoch && now <= io->heartbeat_ms + STALL_MS &&
            now <= db_conn_answered_ms(io->conn) + SILENCE_MS;
 }
 
+struct index_reading index_io_begin_reading(const struct index_io *io) {
+    return (struct index_reading){.began_ms = clock_ms(), .ownership_epoch = io->ownership_epoch};
+}
+
+bool index_io_reading_holds(const struct index_io *io, const struct index_engine *engine,
+                            struct index_reading reading) {
+    return engine->serial ? epoch_holds(io, reading.ownership_epoch) : clock_ms() <= reading.began_ms + READING_MS;
+}
+
 static void on_heartbeat(uv_timer_t *timer) {
     struct index_io *io = timer->data;
-    if (!index_io_epoch_holds(io, io->ownership_epoch)) {
+    if (!epoch_holds(io, io->ownership_epoch)) {
         io->ownership_epoch++;
     }
     io->heartbeat_ms = clock_ms();
@@ -83,6 +96,7 @@ bool index_io_send(struct index_io *io, const struct index_target *target, struc
                                              .connect_ms = CONNECT_MS,
                                              .allow_http = target->allow_http,
                                              .get = request->get,
+                                             .put = request->put,
                                              .answer_max_bytes = INDEX_ANSWER_BYTES},
                          done, arg);
     }

@@ -16,6 +16,12 @@ struct index_wait {
     void *arg;
 };
 
+// When a statement that reads rows was sent.
+struct index_reading {
+    uint64_t began_ms;
+    int64_t ownership_epoch;
+};
+
 // sink_index.c opens and closes the clients and closes the timers.
 struct index_io {
     struct db_conn *conn;
@@ -34,9 +40,9 @@ void index_io_wait(struct index_io *io, struct index_wait *wait, uint64_t delay_
 // Fires the waits that are due. In INDEX_CLOSING all are due.
 void index_io_fire_waits(struct index_io *io);
 
-// True if, since the epoch was noted, this process has not stalled and the database has kept answering. Then no other
-// process can have taken over the subscription and written newer documents.
-bool index_io_epoch_holds(const struct index_io *io, int64_t ownership_epoch);
+struct index_reading index_io_begin_reading(const struct index_io *io);
+// False if rows that were read then could replace newer documents in this engine.
+bool index_io_reading_holds(const struct index_io *io, const struct index_engine *engine, struct index_reading reading);
 
 // Sends one request and frees its buffers. Returns false if the sink is closing; done is not called then.
 bool index_io_send(struct index_io *io, const struct index_target *target, struct index_request *request,

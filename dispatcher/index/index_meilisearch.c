@@ -86,6 +86,25 @@ static const char *text_of(struct json_object *object, const char *key) {
     return text ? text : "";
 }
 
+static bool blames_document(const char *answer) {
+    struct json_object *root = json_tokener_parse(answer);
+    bool blames = strcmp(text_of(root, "code"), "malformed_payload") == 0; // such as a number that is too large
+    json_object_put(root);
+    return blames;
+}
+
+// Codes of a refused task that every document of the index gets. Our ids are always present and valid.
+static bool is_fault_of_index(const char *code) {
+    static const char *const beginnings[] = {"index_", "missing_document_id", "invalid_document_id",
+                                             "vector_embedding_error"};
+    for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++) {
+        if (strncmp(code, beginnings[i], strlen(beginnings[i])) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static enum index_judgement judge_status(struct index_document *documents, size_t count, struct json_object *task,
                                          char **ret_problem) {
     const char *status = text_of(task, "status");
@@ -103,9 +122,19 @@ static enum index_judgement judge_status(struct index_document *documents, size_
         }
         return JUDGED_DONE;
     }
-    char problem[400];
-    snprintf(problem, sizeof problem, "the target's task is %.20s: %.60s: %.280s", status, text_of(error, "code"),
-             text_of(error, "message"));
+    const char *code = text_of(error, "code");
+    char problem[500];
+    snprintf(problem, sizeof problem, "the target's task is %.20s: %.60s: %.280s%s", status, code,
+             text_of(error, "message"),
+             strcmp(code, "index_primary_key_already_exists") == 0
+                 ? " Delete the index, or create it with the primary key rowbell_id."
+                 : "");
+    if (refused && is_fault_of_index(code)) { // other indexes of the target may be well
+        for (size_t i = 0; i < count; i++) {
+            index_document_judge(&documents[i], DOCUMENT_RETRY, problem);
+        }
+        return JUDGED_DONE;
+    }
     *ret_problem = memory_copy_text(problem);
     return refused ? JUDGED_SPLIT : JUDGED_FAILED;
 }
@@ -148,6 +177,7 @@ const struct index_engine index_meilisearch = {
     .name_fault = name_fault,
     .build = build,
     .judge = judge,
+    .blames_document = blames_document,
     .build_task = build_task,
     .judge_task = judge_task,
     .build_list = build_list,

@@ -1,6 +1,9 @@
 #include "dispatcher/index/index_outcome.h"
+#include "common/base/plain_text.h"
 #include "dispatcher/sink/outcome.h"
+#include <json-c/json.h>
 #include <stdio.h>
+#include <string.h>
 
 static struct attempt_outcome untimed(enum verdict verdict, enum attempt_class class, const char *error) {
     return (struct attempt_outcome){.verdict = verdict,
@@ -32,6 +35,22 @@ struct attempt_outcome index_outcome_of_error(const struct error *error) {
                                error->text);
 }
 
+// The explanation is error.reason in OpenSearch and Elasticsearch, and message in Meilisearch.
+static void describe(const struct http_outcome *http, struct index_answer_texts *texts) {
+    struct json_object *root = json_tokener_parse(http->answer ? http->answer : ""), *error = NULL, *reason = NULL;
+    json_object_object_get_ex(root, "error", &error);
+    if (!json_object_object_get_ex(error, "reason", &reason)) {
+        json_object_object_get_ex(root, "message", &reason);
+    }
+    // The answer to a wrong credential may quote it.
+    bool explained = http->status != 401 && json_object_is_type(reason, json_type_string);
+    snprintf(texts->error, sizeof texts->error, "the target answered %d%s%s%.300s", http->status,
+             http->status == 401 || http->status == 403 ? ": it refuses our authorization" : "", explained ? ": " : "",
+             explained ? json_object_get_string(reason) : "");
+    plain_text_make(texts->error, strlen(texts->error));
+    json_object_put(root);
+}
+
 struct attempt_outcome index_outcome_of_answer(const struct http_outcome *http, const struct database_clock *clock,
                                                struct index_answer_texts *texts) {
     struct attempt_outcome outcome = outcome_of_answer(http, database_clock_now_s(clock));
@@ -43,8 +62,7 @@ struct attempt_outcome index_outcome_of_answer(const struct http_outcome *http, 
         // The whole target has failed. The jobs wait until it is repaired.
         outcome.verdict = VERDICT_RETRY;
         outcome.response_head = http->response_head;
-        snprintf(texts->error, sizeof texts->error, "the target answered %d%s", http->status,
-                 http->status == 401 || http->status == 403 ? ": it refuses our authorization" : "");
+        describe(http, texts);
         outcome.error = http->failure == HTTP_OK ? texts->error : http->error;
     }
     return outcome;

@@ -6,7 +6,7 @@
 #include "dispatcher/lane/sink.h"
 
 struct index_answer_texts {
-    char peer[64], error[80];
+    char peer[64], error[400];
 };
 
 struct attempt_outcome index_outcome_delivered(void);

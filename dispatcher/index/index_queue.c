@@ -1,4 +1,5 @@
 #include "dispatcher/index/index_queue.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include <json-c/json.h>
@@ -73,7 +74,10 @@ struct index_item *index_queue_take_batch(struct index_queue *queue) {
             count++;
         }
     }
-    queue->write_locked |= batch && is_serial(batch);
+    if (batch && is_serial(batch)) {
+        queue->write_locked = true;
+        queue->walk_wrote_last = false;
+    }
     return batch;
 }
 
@@ -107,4 +111,8 @@ void index_queue_pace(struct index_queue *queue, struct attempt_outcome *outcome
         outcome->after_ms = pause_ms > outcome->after_ms ? pause_ms : outcome->after_ms;
         outcome->pause_endpoint = true;
     }
+}
+
+void index_queue_log_outrun(const struct index_queue *queue) {
+    log_warn("index_versions_foreign", LOG_INT("subscription_id", queue->subscription_id));
 }

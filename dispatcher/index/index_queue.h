@@ -22,6 +22,7 @@ struct index_queue {
     struct index_io *io;              // borrows; NULL after the sink has closed
     struct index_item *rows, *tables; // waiting for a batch and for a walk, in order of arrival
     bool write_locked;
+    bool walk_wrote_last; // the write lock goes to the walk and to batches in turns
     int64_t batch_number;
     struct index_subject *subjects; // of the running batches
     struct index_walk *walk;        // the running walk, or NULL
@@ -40,3 +41,5 @@ void index_queue_finish_all(struct index_queue *queue, struct index_item **items
                             const struct attempt_outcome *outcome);
 // Updates the backoff after a write. If the target failed, adds a pause of the whole subscription to the outcome.
 void index_queue_pace(struct index_queue *queue, struct attempt_outcome *outcome);
+// Logs that rowbell.index_outrun has queued a rebuild.
+void index_queue_log_outrun(const struct index_queue *queue);

@@ -1,9 +1,60 @@
 #include "dispatcher/index/index_target.h"
+#include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/http/http_client.h"
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
+#include <uthash.h>
+
+enum { CHECK_HOLDS_MS = 10000 }; // somebody may delete or replace the index at any time
+
+struct index_checked {
+    UT_hash_handle hh;
+    uint64_t until_ms;
+    char table[];
+};
+
+// ---- Which mappings were checked
+
+static struct index_checked *find(const struct index_target *target, const char *table) {
+    struct index_checked *checked;
+    HASH_FIND_STR(target->checked, table, checked);
+    return checked;
+}
+
+void index_target_note_mapping(struct index_target *target, const char *table) {
+    struct index_checked *checked = find(target, table);
+    if (!checked) {
+        checked = memory_alloc(sizeof *checked + strlen(table) + 1);
+        memcpy(checked->table, table, strlen(table) + 1);
+        HASH_ADD_STR(target->checked, table, checked);
+    }
+    checked->until_ms = clock_ms() + CHECK_HOLDS_MS;
+}
+
+bool index_target_mapping_is_due(const struct index_target *target, const char *table) {
+    const struct index_checked *checked = find(target, table);
+    return target->engine->has_mappings && (!checked || clock_ms() >= checked->until_ms);
+}
+
+void index_target_forget_mapping(struct index_target *target, const char *table) {
+    struct index_checked *checked = find(target, table);
+    if (checked) {
+        checked->until_ms = 0;
+    }
+}
+
+static void free_checked(struct index_target *target) {
+    struct index_checked *checked = target->checked;
+    HASH_CLEAR(hh, target->checked);
+    for (struct index_checked *next; checked; checked = next) {
+        next = checked->hh.next;
+        free(checked);
+    }
+}
+
+// ---- Settings
 
 static const struct index_engine index_postgres = {.in_database = true}; // rowbell.search
 
@@ -104,6 +155,7 @@ void index_target_unref(struct index_target *target) {
     if (target->authorization) {
         explicit_bzero(target->authorization, strlen(target->authorization));
     }
+    free_checked(target);
     free(target->authorization);
     free(target->url);
     free(target->index);

@@ -8,6 +8,7 @@
 #include "common/base/plain_text.h"
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
+#include "dispatcher/index/index_mapping.h"
 #include "dispatcher/index/index_outcome.h"
 #include "dispatcher/index/index_write.h"
 #include "dispatcher/sql.h"
@@ -30,17 +31,20 @@ struct index_walk {
     const char *table; // view into the item
     uint64_t started_ms;
     enum phase phase;
-    int64_t version;     // of its documents: index_walks.mark
-    int64_t list_offset; // of a sweep by list
-    int64_t refused;     // rows that got no document so far
+    int64_t version;       // of its documents: index_walks.mark
+    bool versions_unknown; // the engine may hold higher ones, from another history
+    // A sweep by list has seen the documents before list_offset. Up to list_shift unseen ones have moved there since.
+    int64_t list_offset, list_shift;
+    int64_t refused; // rows that got no document so far
     char first_refused[300];
     // The current step.
     struct index_wait wait;
     enum { WRITE_LOCK_NONE, WRITE_LOCK_WANTED, WRITE_LOCK_HELD } write_lock;
     void (*on_result)(struct index_walk *walk, const PGresult *result); // of the statement in flight
     void (*on_answer)(struct index_walk *walk, const char *answer);     // of the request in flight
-    int64_t ownership_epoch;                                            // of the last statement
-    bool more;                                                          // the phase needs another step
+    struct index_reading reading;                                       // of the last statement
+    int list_limit;
+    bool more; // the phase needs another step
     struct index_document *documents;
     size_t document_count;
     struct buffer refused_rows;
@@ -62,15 +66,24 @@ static void step_clear(struct index_walk *walk) {
     }
 }
 
-static void walk_end(struct index_walk *walk, struct attempt_outcome outcome) {
+static void walk_finish(struct index_walk *walk, struct attempt_outcome outcome) {
     outcome.total_ms = (double)(clock_ms() - walk->started_ms);
     walk->queue->walk = NULL;
-    index_queue_pace(walk->queue, &outcome);
     index_queue_finish(walk->queue, walk->item, &outcome);
     step_clear(walk);
     buffer_free(&walk->refused_rows);
     index_target_unref(walk->target);
     free(walk);
+}
+
+static void walk_end(struct index_walk *walk, struct attempt_outcome outcome) {
+    index_queue_pace(walk->queue, &outcome);
+    walk_finish(walk, outcome);
+}
+
+// For a fault of this index alone: the job is retried, and other tables are not paused.
+static void walk_wait(struct index_walk *walk, const char *fault) {
+    walk_finish(walk, index_outcome_retry(CLASS_HTTP_5XX, fault));
 }
 
 static void step_end(struct index_walk *walk) {
@@ -101,7 +114,7 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
 static void query(struct index_walk *walk, const struct db_statement *statement, int value_count,
                   const char *const *values, void (*on_result)(struct index_walk *walk, const PGresult *result)) {
     walk->on_result = on_result;
-    walk->ownership_epoch = walk->io->ownership_epoch;
+    walk->reading = index_io_begin_reading(walk->io);
     db_query(walk->io->conn, statement, value_count, values, INDEX_DEADLINE_MS, on_reply, walk);
 }
 
@@ -121,17 +134,23 @@ static void on_response(void *arg, const struct http_outcome *http) {
     struct index_walk *walk = arg;
     struct index_answer_texts texts;
     struct attempt_outcome outcome = index_outcome_of_answer(http, walk->io->clock, &texts);
-    if (http->failure == HTTP_OK && http->status == 404) { // no index, so nothing to sweep
+    int status = http->failure == HTTP_OK ? http->status : 0;
+    if (walk->versions_unknown && (status == 403 || status == 404)) { // the sweep will say what is forbidden
+        walk->versions_unknown = false;
+        step_end(walk);
+    } else if (status == 404) { // no index, so nothing to sweep
         save(walk, PHASE_DONE, NULL, 0);
     } else if (outcome.verdict == VERDICT_DELIVERED) {
         walk->on_answer(walk, http->answer);
+    } else if (status == 400 || status == 403) {
+        walk_finish(walk, outcome); // as in walk_wait
     } else {
         walk_end(walk, outcome);
     }
 }
 
-static void sweep_send(struct index_walk *walk, struct index_request *request,
-                       void (*on_answer)(struct index_walk *walk, const char *answer)) {
+static void request_send(struct index_walk *walk, struct index_request *request,
+                         void (*on_answer)(struct index_walk *walk, const char *answer)) {
     walk->on_answer = on_answer;
     if (!index_io_send(walk->io, walk->target, request, on_response, walk)) {
         walk_end(walk, index_outcome_retry(CLASS_LOST, "the process is closing"));
@@ -160,17 +179,20 @@ static void note_refused(struct index_walk *walk, const char *key, const char *p
 
 static void on_written(void *arg, struct attempt_outcome overall) {
     struct index_walk *walk = arg;
-    size_t count = walk->document_count;
-    for (size_t i = 0; i < count && overall.verdict == VERDICT_DELIVERED; i++) {
-        const struct index_document *document = &walk->documents[i];
-        if (document->state == DOCUMENT_RETRY) {
-            overall = index_outcome_retry(CLASS_HTTP_5XX, document->problem);
-        } else if (document->state == DOCUMENT_REJECTED) {
-            note_refused(walk, document->key, document->problem);
+    size_t count = 0; // of the first documents, which need no retry
+    for (; count < walk->document_count && walk->documents[count].state != DOCUMENT_RETRY; count++) {
+        const struct index_document *document = &walk->documents[count];
+        if (document->read_problem || document->state == DOCUMENT_REJECTED) {
+            note_refused(walk, document->key, document->read_problem ? document->read_problem : document->problem);
         }
     }
-    if (overall.verdict != VERDICT_DELIVERED) {
+    if (overall.class == CLASS_TIMEOUT && walk->phase == PHASE_ROWS && count > 0) {
+        // A slow target might never finish a whole step in time.
+        save(walk, PHASE_ROWS, walk->documents[count - 1].key, count);
+    } else if (overall.verdict != VERDICT_DELIVERED) {
         walk_end(walk, overall);
+    } else if (count < walk->document_count) {
+        walk_wait(walk, walk->documents[count].problem);
     } else if (walk->phase == PHASE_ROWS && walk->more && count > 0) {
         save(walk, PHASE_ROWS, walk->documents[count - 1].key, count);
     } else if (walk->phase == PHASE_ROWS) {
@@ -189,13 +211,11 @@ static void on_rows(struct index_walk *walk, const PGresult *rows) {
     walk->documents = memory_alloc(sizeof *walk->documents * ((size_t)count + 1));
     for (; row < count && !db_bool(rows, row, POSTPONED); row++) {
         add_document(walk, db_text(rows, row, KEY), db_text(rows, row, SCOPE), db_text(rows, row, BODY));
-        if (!PQgetisnull(rows, row, PROBLEM)) { // it has no body, so its old document is deleted
-            note_refused(walk, PQgetvalue(rows, row, KEY), PQgetvalue(rows, row, PROBLEM));
-        }
+        // A row with a problem has no body, so its old document is deleted.
+        walk->documents[row].read_problem = memory_copy_text(db_text(rows, row, PROBLEM));
     }
     walk->more = row < count || count >= STEP_ROWS;
-    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->ownership_epoch, on_written,
-                      walk);
+    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->reading, on_written, walk);
 }
 
 // ---- The sweep by query: the engine deletes documents with an older version
@@ -213,7 +233,7 @@ static void on_swept(struct index_walk *walk, const char *answer) {
 static void on_refreshed(struct index_walk *walk, const char *answer) {
     struct index_request request = {0};
     walk->target->engine->build_sweep(walk->target, walk->table, walk->version, &request);
-    sweep_send(walk, &request, on_swept);
+    request_send(walk, &request, on_swept);
 }
 
 // ---- The sweep by list: the engine lists its keys, and we delete those without a row
@@ -226,8 +246,7 @@ static void on_keys_read(struct index_walk *walk, const PGresult *rows) {
             add_document(walk, db_text(rows, row, KEY), NULL, NULL);
         }
     }
-    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->ownership_epoch, on_written,
-                      walk);
+    index_write_start(walk->io, walk->target, walk->documents, walk->document_count, walk->reading, on_written, walk);
 }
 
 static void on_listed(struct index_walk *walk, const char *answer) {
@@ -235,7 +254,7 @@ static void on_listed(struct index_walk *walk, const char *answer) {
     size_t count;
     db_array_begin(&keys);
     if (walk->target->engine->judge_list(answer, &keys, &count)) {
-        walk->more = count >= STEP_ROWS;
+        walk->more = count >= (size_t)walk->list_limit;
         walk->list_offset += (int64_t)count;
         query(walk, &sql_index_read_keys,
               DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, db_array_end(&keys)), on_keys_read);
@@ -243,6 +262,55 @@ static void on_listed(struct index_walk *walk, const char *answer) {
         walk_end(walk, index_outcome_retry(CLASS_HTTP_5XX, "the target's answer is not a list of documents"));
     }
     buffer_free(&keys);
+}
+
+// The page is longer by what it repeats, so that deletions cannot keep the sweep from its end.
+static void list_next(struct index_walk *walk) {
+    int64_t back = walk->list_shift < walk->list_offset ? walk->list_shift : walk->list_offset;
+    walk->list_offset -= back;
+    walk->list_shift = 0;
+    walk->list_limit = STEP_ROWS + (int)back;
+    struct index_request request = {0};
+    walk->target->engine->build_list(walk->target, walk->table, walk->list_offset, walk->list_limit, &request);
+    request_send(walk, &request, on_listed);
+}
+
+void index_walk_note_batch(struct index_queue *queue, const struct index_document *documents, size_t count) {
+    struct index_walk *walk = queue->walk;
+    for (size_t i = 0; walk && i < count; i++) {
+        if (documents[i].body || strcmp(documents[i].table, walk->table) != 0) {
+            continue;
+        }
+        if (documents[i].state == DOCUMENT_RETRY) { // the engine may still delete it, at any time
+            walk->list_offset = 0;
+        }
+        walk->list_shift++;
+    }
+}
+
+// ---- Before a rebuild takes its mark, the event sequence must be above every version in the index
+
+static void on_outrun(struct index_walk *walk, const PGresult *result) {
+    if (db_bool(result, 0, 0)) {
+        index_queue_log_outrun(walk->queue);
+    }
+    walk->versions_unknown = false;
+    step_begin(walk);
+}
+
+static void on_highest(struct index_walk *walk, const char *answer) {
+    int64_t version;
+    if (walk->target->engine->judge_highest(answer, &version)) {
+        query(walk, &sql_index_outrun, DB_VALUES(DB_INT(walk->queue->subscription_id), DB_INT(version)), on_outrun);
+    } else {
+        walk_end(walk, index_outcome_retry(CLASS_HTTP_5XX, "the target's answer is not the result of a search"));
+    }
+}
+
+static void find_highest(struct index_walk *walk, const char *answer) {
+    struct index_request request = {0};
+    walk->target->engine->build_highest(walk->target, walk->table, &request);
+    request_send(walk, &request, on_highest);
 }
 
 // ---- The beginning of a step
@@ -275,28 +343,49 @@ static void on_opened(struct index_walk *walk, const PGresult *result) {
               on_rows);
     } else if (engine->build_sweep) {
         engine->build_refresh(walk->target, walk->table, &request);
-        sweep_send(walk, &request, on_refreshed);
+        request_send(walk, &request, on_refreshed);
     } else {
-        engine->build_list(walk->target, walk->table, walk->list_offset, STEP_ROWS, &request);
-        sweep_send(walk, &request, on_listed);
+        list_next(walk);
+    }
+}
+
+static void on_mapping_checked(void *arg, struct attempt_outcome overall, const char *fault) {
+    struct index_walk *walk = arg;
+    if (overall.verdict != VERDICT_DELIVERED) {
+        walk_end(walk, overall);
+    } else if (fault) {
+        walk_wait(walk, fault);
+    } else {
+        step_begin(walk);
     }
 }
 
 static void step_begin(void *arg) {
     struct index_walk *walk = arg;
+    const struct index_engine *engine = walk->target->engine;
+    char *name_fault = engine->in_database ? NULL : index_target_name_fault(walk->target, walk->table);
     const char *id = DB_INT(walk->queue->subscription_id), *seq = DB_INT(walk->item->delivery->event_seq);
     if (walk->io->state != INDEX_RUNNING) {
         struct attempt_outcome outcome = index_outcome_retry(CLASS_LOST, "the process is stopping");
         outcome.unsent = walk->io->state == INDEX_DRAINING;
         walk_end(walk, outcome);
-    } else if (walk->target->engine->serial && walk->write_lock != WRITE_LOCK_HELD) {
+    } else if (name_fault) {
+        walk_wait(walk, name_fault);
+    } else if (index_target_mapping_is_due(walk->target, walk->table)) {
+        index_mapping_check(walk->io, walk->target, walk->table, on_mapping_checked, walk);
+    } else if (walk->versions_unknown) {
+        struct index_request request = {0};
+        engine->build_refresh(walk->target, walk->table, &request);
+        request_send(walk, &request, find_highest);
+    } else if (engine->serial && walk->write_lock != WRITE_LOCK_HELD) {
         walk->write_lock = WRITE_LOCK_WANTED;
         walk->io->queues_changed = true;
-    } else if (walk->target->engine->in_database) { // the whole step is one transaction
+    } else if (engine->in_database) { // the whole step is one transaction
         query(walk, &sql_index_walk_step, DB_VALUES(id, seq, walk->table, DB_INT(STEP_ROWS)), on_opened);
     } else {
         query(walk, &sql_index_walk_open, DB_VALUES(id, seq, walk->table), on_opened);
     }
+    free(name_fault);
 }
 
 void index_walk_advance(struct index_queue *queue) {
@@ -304,7 +393,7 @@ void index_walk_advance(struct index_queue *queue) {
     struct index_item *item = queue->tables;
     if (walk && walk->write_lock == WRITE_LOCK_WANTED && !queue->write_locked) {
         walk->write_lock = WRITE_LOCK_HELD;
-        queue->write_locked = true;
+        queue->write_locked = queue->walk_wrote_last = true;
         step_begin(walk);
     } else if (!walk && item) {
         DL_DELETE(queue->tables, item);
@@ -315,6 +404,10 @@ void index_walk_advance(struct index_queue *queue) {
                                     .item = item,
                                     .table = item->delivery->subject,
                                     .started_ms = clock_ms()};
+        if (strcmp(item->delivery->type, "rowbell.index.rebuild") == 0) { // the index may be new to us
+            walk->versions_unknown = walk->target->engine->build_highest != NULL;
+            index_target_forget_mapping(walk->target, walk->table);
+        }
         step_clear(walk);
         index_io_wait(walk->io, &walk->wait, 0, step_begin, walk);
     }

@@ -9,3 +9,5 @@
 // Starts a walk for the queue's next table, or continues the running walk if it waits for the write lock and that is
 // free. A walk finishes its item when it is done, has failed, or the sink stops.
 void index_walk_advance(struct index_queue *queue);
+// Tells the running walk, if there is one, what a batch has written.
+void index_walk_note_batch(struct index_queue *queue, const struct index_document *documents, size_t count);

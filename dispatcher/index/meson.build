@@ -2,7 +2,9 @@ sink_sources += files(
   'index_batch.c',
   'index_bulk.c',
   'index_engine.c',
+  'index_fields.c',
   'index_io.c',
+  'index_mapping.c',
   'index_meilisearch.c',
   'index_outcome.c',
   'index_queue.c',
@@ -12,6 +14,8 @@ sink_sources += files(
   'sink_index.c',
 )
 sink_statements += files(
+  'sql/index_mapping_save.sql',
+  'sql/index_outrun.sql',
   'sql/index_read.sql',
   'sql/index_read_keys.sql',
   'sql/index_walk_open.sql',

@@ -33,10 +33,13 @@ static void queue_advance(struct index_queue *queue) {
         index_queue_finish_all(queue, &queue->rows, &outcome);
         index_queue_finish_all(queue, &queue->tables, &outcome);
     }
-    index_walk_advance(queue); // first, so that batches cannot keep the write lock from it
+    if (!queue->walk_wrote_last) {
+        index_walk_advance(queue);
+    }
     for (struct index_item *items; (items = index_queue_take_batch(queue));) {
         index_batch_start(queue, items);
     }
+    index_walk_advance(queue);
 }
 
 static void on_flush(uv_prepare_t *prepare) {

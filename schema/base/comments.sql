@@ -208,6 +208,7 @@ begin
       ('index_walks', 'covered_to', 'The mark of the last finished walk. Events up to it need no new one.'),
       ('index_walks', 'refused', 'How many rows got no document.'),
       ('index_walks', 'refused_rows', 'Key and reason of the first 20 of them.'),
+      ('index_walks', 'warning', 'What is wrong with the mapping of the index in the search engine.'),
 
       ('truncating', null, 'A TRUNCATE of a table tree that is running now, so that it makes only one event. '
        'A setting would not do: a writer could change it.'),

@@ -42,6 +42,7 @@ begin atomic
     ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/conditions.md.'),
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
+    ('index mapping', 'warning', 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
     ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
     ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
     ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),

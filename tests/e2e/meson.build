@@ -54,7 +54,18 @@ test_programs += {'worker-e2e': {
 }}
 
 test_programs += {'index-e2e': {
-  'sources': files('dispatcher/index/test_index.c'),
+  'sources': files(
+    'dispatcher/index/main.c',
+    'dispatcher/index/world.c',
+    'dispatcher/index/test_engines.c',
+    'dispatcher/index/test_faults.c',
+    'dispatcher/index/test_mappings.c',
+    'dispatcher/index/test_postgres.c',
+    'dispatcher/index/test_random.c',
+    'dispatcher/index/test_targets.c',
+    'dispatcher/index/test_turns.c',
+    'dispatcher/index/test_versions.c',
+  ),
   'logins': 'long',
   'shares': 8,
 }}

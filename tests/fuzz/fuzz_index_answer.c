@@ -1,6 +1,7 @@
 // Any bytes as the answer of a search engine: what is not the answer to a request is no success for any document.
 #include "common/db/db_array.h"
 #include "dispatcher/index/index_engine.h"
+#include "dispatcher/index/index_fields.h"
 #include "tests/fuzz/fuzz.h"
 
 enum { DOCUMENTS = 2 };
@@ -33,6 +34,12 @@ FUZZ_TARGET(index_answer) {
     judge_as(&index_meilisearch, answer, false);
     judge_as(&index_meilisearch, answer, true);
     index_bulk.judge_sweep(answer, &more);
+    int64_t highest = 0;
+    require(index_bulk.judge_highest(answer, &highest) ? highest >= 0 : highest == 0);
+    struct index_fields fields = {0};
+    index_fields_judge(answer, &fields);
+    require((fields.missing & fields.wrong) == 0);
+    index_meilisearch.blames_document(answer);
     require(index_meilisearch.judge_list(answer, &keys, &count) || count == 0);
     buffer_free(&keys);
     free(answer);

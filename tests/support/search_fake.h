@@ -1,10 +1,9 @@
-// search_fake: a search engine that refuses whatever the real API documents as invalid, in a thread of its own. For
-// tests: they need no installation of OpenSearch, Elasticsearch or Meilisearch.
+// search_fake: a search engine on loopback, in a thread of its own, with faults that a test can switch on. A model
+// answers the requests (search_model.h). In dev/test --suite engines, a real engine answers instead (search_real.h).
 //
-// FAKE_BULK is the _bulk, _refresh and _delete_by_query APIs of Elasticsearch 8 and OpenSearch 2 with external versions
-// and tombstones. FAKE_MEILISEARCH is the documents and tasks APIs of Meilisearch 1: writes are tasks, run one after
-// the other some requests later. A request that breaks a rule of the protocol is answered as documented and noted as a
-// complaint; a document whose column `title` is 'unindexable' is refused by itself, without a complaint.
+// FAKE_BULK is OpenSearch or Elasticsearch, with mappings, external versions and tombstones. FAKE_MEILISEARCH has
+// tasks, which run one after the other some requests later. A request that breaks a rule of the protocol is noted as a
+// complaint. A document whose column `_geo` is a JSON string is refused by itself, without a complaint.
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -14,6 +13,8 @@ enum search_fake_kind { FAKE_BULK, FAKE_MEILISEARCH };
 struct search_fake;
 struct search_fake *search_fake_start(enum search_fake_kind kind, const char *authorization); // NULL: none is wanted
 const char *search_fake_url(const struct search_fake *fake);
+// A request of the test itself, without faults. It must succeed; a task is waited for. Returns the answer.
+const char *search_fake_call(struct search_fake *fake, const char *method, const char *path, const char *body);
 int search_fake_count(struct search_fake *fake, const char *index); // documents
 // A field of the document of a key, as text; NULL when there is no such document. Owned by the fixture.
 const char *search_fake_field(struct search_fake *fake, const char *index, const char *key, const char *field);
@@ -30,3 +31,8 @@ void search_fake_busy(struct search_fake *fake, int requests); // the next ones 
 // Each request is handled after a random delay up to this: requests on different connections overtake each other.
 void search_fake_jitter(struct search_fake *fake, unsigned max_ms, unsigned seed);
 void search_fake_limit(struct search_fake *fake, size_t max_bytes); // larger bodies are answered 413
+// Requests whose path has this text (kept; NULL: none) are answered with the status.
+void search_fake_refuse(struct search_fake *fake, const char *text, int status);
+// on_request is called in the fake's thread before each request is answered. It must not call the fake. NULL: stop.
+void search_fake_watch(struct search_fake *fake, void (*on_request)(void *arg, const char *path, const char *body),
+                       void *arg);

@@ -77,6 +77,8 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_stream_lock', 1, 0, '1'),
   ('dispatcher_stream_suspects', 500, 600, $$1, '{}', unit(2), unit(11)$$),
 
+  ('dispatcher_index_mapping_save', 1, 50, $$7, 'posts', 'warning'$$),
+  ('dispatcher_index_outrun', 1, 50, '7, 1'),
   ('dispatcher_index_read', 20, 300, '7, seqs(2)'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
   ('dispatcher_index_walk_open', 1, 50, $$7, 1, 'posts'$$),

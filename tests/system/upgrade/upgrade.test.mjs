@@ -107,6 +107,8 @@ async function assertIndexed(shop) {
   assert.deepEqual(await shop.values('app', `select key from rowbell.search_documents('größer or second') order by 1`), ['1/a%2Fb', '2/c%20d']);
 }
 
+const doubtfulMappings = shop => shop.values('postgres', `select subject from rowbell.doctor() where problem = 'index mapping'`);
+
 async function assertStreamResumes(shop, gateway) {
   const expected = eventsFor(write => write.event.startsWith('posts.'), shop.release);
   const changesOf = messages => messages.filter(({ event }) => event === 'change').map(({ data }) => JSON.parse(data));
@@ -178,7 +180,9 @@ test('each release upgrades with its data and its programs', async t => {
         await shop.rowbell('admin', migrateLine(shop));
         await step('no row is lost or changed', () => assertRowsKept(shop, before));
         await step('calls give their old results', () => assertCallsKept(shop));
+        await step('the old index is reported', async () => assert.deepEqual(await doubtfulMappings(shop), ['subscription engine']));
         await step('everything is delivered', () => assertAllDelivered(shop));
+        await step('the old index was checked', async () => assert.deepEqual(await doubtfulMappings(shop), []));
         await step('secrets move to a new key', () => assertRekeys(shop));
         if (mode.followsDdl) await step('new partitions are captured', () => assertFollowsDdl(shop));
       });

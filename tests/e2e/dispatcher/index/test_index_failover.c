@@ -114,6 +114,12 @@ static void check_index(PGconn *conn) {
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs_waiting where state = 'poisoned'"), 0);
 }
 
+// That of add_index and one, though there are two dispatchers. A write that meets a lost version first queues one more.
+static void check_rebuilds(PGconn *conn, int target) {
+    ck_assert_int_ge(sql_int(conn, REBUILDS), 2);
+    ck_assert_int_le(sql_int(conn, REBUILDS), targets[target].kind == FAKE_BULK ? 3 : 2);
+}
+
 // The second failover goes to a server that saw nothing of the first: it lost the raise of the sequence, too.
 START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
     PGconn *conn = world_start(_i);
@@ -131,7 +137,7 @@ START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
     ck_assert_int_lt(before, lost);
     check_index(conn);
     ck_assert_int_gt(sql_int(conn, LAST_SEQ), before + INT64_C(4294967296));
-    ck_assert_int_eq(sql_int(conn, REBUILDS), 2); // that of add_index and one, though there are two dispatchers
+    check_rebuilds(conn, _i);
 
     write_and_lose(conn, "lost too");
     lost = sql_int(conn, LAST_SEQ);
@@ -142,7 +148,7 @@ START_TEST(a_failover_that_loses_commits_rebuilds_the_index) {
     ck_assert_int_lt(before, lost - INT64_C(4294967296));
     start_dispatcher();
     check_index(conn);
-    ck_assert_int_eq(sql_int(conn, REBUILDS), 2);
+    check_rebuilds(conn, _i);
 }
 END_TEST
 
