@@ -28,17 +28,8 @@ skip() {
 
 # with_postgresql VERSION COMMAND...: with that server from conda-forge, which is installed once.
 with_postgresql() {
-    local link=$state/postgresql-$1 place=$state directory
-    if [ ! -x "$link/bin/initdb" ]; then
-        command -v micromamba >/dev/null || skip 'needs micromamba'
-        as_postgres test -x "$state" || place=/var/tmp
-        directory=$(mktemp -d "$place/rowbell-postgresql-$1.XXXXXX")
-        chmod 755 "$directory"
-        micromamba create --quiet --yes --prefix "$directory/prefix" --channel conda-forge "postgresql=$1" ||
-            { rm -rf "$directory" && die "micromamba could not install PostgreSQL $1"; }
-        ln -sfn "$directory/prefix" "$link"
-    fi
-    ROWBELL_PG_BIN=$(realpath "$link/bin") "${@:2}"
+    conda_need "postgresql-$1" "postgresql=$1" || skip 'needs micromamba'
+    ROWBELL_PG_BIN=$(realpath "$state/postgresql-$1/bin") "${@:2}"
 }
 
 # with_mounts COMMAND...: for what uses dev/on.

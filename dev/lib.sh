@@ -139,6 +139,21 @@ packages_switches_back() {
     [ -z "$cluster_made" ] || rmdir --ignore-fail-on-non-empty "$cluster"
 }
 
+# conda_need NAME PACKAGE: installs a server from conda-forge at .rowbell/NAME, once. Fails if micromamba is missing.
+conda_need() {
+    local link=$state/$1 place=$state directory
+    [ ! -d "$link/bin" ] || return 0
+    command -v micromamba >/dev/null || return 1
+    say "installing $2 from conda-forge"
+    mkdir -p "$state"
+    as_postgres test -x "$state" || place=/var/tmp
+    directory=$(mktemp -d "$place/rowbell-$1.XXXXXX")
+    chmod 755 "$directory"
+    micromamba create --quiet --yes --prefix "$directory/prefix" --channel conda-forge "$2" ||
+        { rm -rf "$directory" && die "micromamba could not install $2"; }
+    ln -sfn "$directory/prefix" "$link"
+}
+
 # ---- build ---------------------------------------------------------------------------------------------------------
 
 # build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time in each. MESON
