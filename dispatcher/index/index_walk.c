@@ -186,15 +186,14 @@ static void on_written(void *arg, struct attempt_outcome overall) {
             note_refused(walk, document->key, document->read_problem ? document->read_problem : document->problem);
         }
     }
-    if (overall.class == CLASS_TIMEOUT && walk->phase == PHASE_ROWS && count > 0) {
-        // A slow target might never finish a whole step in time.
+    bool whole = overall.verdict == VERDICT_DELIVERED && count == walk->document_count;
+    // After a timeout the written part is saved, because a slow target might never finish a whole step in time.
+    if (walk->phase == PHASE_ROWS && count > 0 && (overall.class == CLASS_TIMEOUT || (whole && walk->more))) {
         save(walk, PHASE_ROWS, walk->documents[count - 1].key, count);
     } else if (overall.verdict != VERDICT_DELIVERED) {
         walk_end(walk, overall);
     } else if (count < walk->document_count) {
         walk_wait(walk, walk->documents[count].problem);
-    } else if (walk->phase == PHASE_ROWS && walk->more && count > 0) {
-        save(walk, PHASE_ROWS, walk->documents[count - 1].key, count);
     } else if (walk->phase == PHASE_ROWS) {
         save(walk, PHASE_SWEEP, NULL, count);
     } else if (walk->more) {
