@@ -22,6 +22,7 @@ function_files = files(
   'capture/capture.sql',
   'capture/publish_triggers.sql',
   'capture/publish_options.sql',
+  'capture/catch_up.sql',
   'capture/republish.sql',
   'capture/publish.sql',
   'capture/unpublish.sql',

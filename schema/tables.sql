@@ -59,7 +59,12 @@ create table rowbell.published (
   capture         text not null default 'rows' check (capture in ('rows', 'collection')),
                                                         -- One event for each row, or events that name the whole table.
   lastval         boolean,                              -- Whether capture preserves lastval(). NULL: if a column uses a sequence.
-  subscope        name[]                                -- The columns of the scope after the first. A NULL element is a dropped column.
+  subscope        name[],                               -- The columns of the scope after the first. A NULL element is a dropped column.
+  shape           jsonb,                                -- The columns and storage of the table at the last look, to notice a rewrite.
+  former_names    text[] not null default '{}',         -- The names that the table has had since its owner last published it, to notice a
+                                                        -- swap.
+  scope_lost      boolean not null default false        -- Whether follow_ddl captures the table without its dropped scope column, for no
+                                                        -- tenant.
 );
 
 -- The outbox. Capture and rowbell.record insert into it in the application's transaction; relays mark the rows.

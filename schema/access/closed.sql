@@ -19,7 +19,8 @@ end $$;
 -- The triggers of follow_ddl run as the role that alters a table.
 grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, rowbell.publish_triggers, rowbell.publish_relations,
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
-  rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel to public;
+  rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel,
+  rowbell.is_following to public;
 -- It runs with the caller's rights, so it works only for those who may publish.
 grant execute on function rowbell.set_published to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.

@@ -48,6 +48,9 @@ begin
       ('published', 'parts', 'Number and name of the partitions and children that subscribers know; NULL if not noted yet.'),
       ('published', 'capture', 'One event for each row, or events that name the whole table.'),
       ('published', 'lastval', 'Whether capture preserves lastval(). NULL: if a column uses a sequence.'),
+      ('published', 'shape', 'The columns and storage of the table at the last look, to notice a rewrite.'),
+      ('published', 'former_names', 'The names that the table has had since its owner last published it, to notice a swap.'),
+      ('published', 'scope_lost', 'Whether follow_ddl captures the table without its dropped scope column, for no tenant.'),
       ('published', 'subscope', 'The columns of the scope after the first. A NULL element is a dropped column.'),
 
       ('events', null, 'The outbox. Capture and rowbell.record insert into it in the application''s transaction; relays mark the rows.'),

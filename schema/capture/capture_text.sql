@@ -42,11 +42,12 @@ return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regn
                  else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', coalesce(escape, ''), reference) end
           from pg_type t where t.oid = (a).atttypid);
 
+-- The SQL expression for a row's key. A missing column stays in it, so that the statement fails: a part of a key is another row's address.
 create or replace function rowbell.capture_key_sql(relation oid, key name[], alias text) returns text
 language sql stable
-return (select string_agg(rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname), 'rowbell.percent_encode'), ' || ''/'' || ' order by k.i)
-          from unnest(key) with ordinality as k(attname, i)
-          join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
+return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference), ' || ''/'' || ' order by k.i)
+          from unnest(key) with ordinality as k(attname, i) cross join format('%s.%I', alias, k.attname) as r(reference)
+          left join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
 
 -- The SQL expression for a row's scope. In a scope of several columns, a missing value is an empty part, which no grant can name. So a NULL
 -- or a dropped column never gives a row a wider scope.
@@ -54,7 +55,8 @@ create or replace function rowbell.capture_scope_sql(p rowbell.published, alias 
 language sql stable
 begin atomic
   with parts as (
-    select c.i, case when c.attname is null then 'null::text'
+    select c.i, case when (p).scope_lost and (p).subscope is null then 'chr(31)'   -- two empty parts; NULL would mean no scope
+                     when c.attname is null or c.i = 1 and (p).scope_lost then 'null::text'
                      when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
                      else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
       from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)

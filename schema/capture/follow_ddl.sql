@@ -1,7 +1,7 @@
 -- Publishes a table again when the application's DDL has changed it.
 
 -- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped columns, and `gone`
--- former partitions and children. Also records events for attached and detached partitions, for tables of any owner.
+-- former partitions and children. Also records events for rewritten tables and for attached and detached partitions, of any owner.
 create or replace function rowbell.published_now_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
@@ -18,6 +18,7 @@ begin
        where t.relation in (select a.relation from above a) or t.relation is not null and (t.parts ?| changed or t.function_oid is null) loop
     gone := array(select d.part from rowbell.published_parts_changed(p) d join pg_class c on c.oid = d.part where d.op = 'delete' and p.function_oid is not null);
     perform rowbell.published_parts_tell(p);
+    perform rowbell.published_catch_up(p);
     continue when not rowbell.owns(caller, p.relation);
     answer := answer || jsonb_build_array(rowbell.published_options(p) || jsonb_build_object('relation', p.relation::oid::bigint::text, 'gone', gone));
   end loop;
@@ -59,9 +60,10 @@ begin
       raise warning 'rowbell: changes of table % are not captured while its triggers are disabled', p.relation::regclass;
     end if;
     begin
-      perform rowbell.publish(p.relation, coalesce(p.scope, '*'), p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
+      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
       if p.lost is not null then
-        raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ');
+        raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ')
+          || case when p.scope is null then '. If that was its scope, no tenant gets its changes until you choose another' else '' end;
       end if;
     exception when others then
       raise warning 'rowbell: cannot follow the change of table %: %', p.relation::regclass, sqlerrm
@@ -99,7 +101,8 @@ create or replace function rowbell.on_drop() returns event_trigger
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   relations constant oid[] := array(select d.objid from pg_event_trigger_dropped_objects() d
-                                     where d.object_type in ('table', 'foreign table') and not d.is_temporary);
+                                     where not d.is_temporary   -- on_ddl follows ALTER TABLE, but a column also goes with its type
+                                       and (d.object_type in ('table', 'foreign table') or d.object_type = 'table column' and tg_tag <> 'ALTER TABLE'));
 begin
   if relations <> '{}' and has_schema_privilege('rowbell', 'usage') then
     perform rowbell.follow_tables(relations);

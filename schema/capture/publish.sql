@@ -26,7 +26,7 @@ begin
   else
     update rowbell.published o
        set name = p.name, key = p.key, scope = p.scope, soft_delete = p.soft_delete, watch = p.watch, webhook = p.webhook, attnums = p.attnums,
-           capture = p.capture, lastval = p.lastval, subscope = p.subscope
+           capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost
      where o.id = p.id;
   end if;
   insert into rowbell.event_types (type, published_id, description, webhook, owner)
@@ -41,13 +41,14 @@ end $$;
 -- The steps of publish that need the schema's owner (arguments.step). `look` checks privileges and options. `make` applies them. Both
 -- return {id, changed}; changed is true if the functions or options differ from the stored ones. `lend` and `return`: see publish_lend.
 create or replace function rowbell.publish_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   class pg_class;
   was   rowbell.published;
   p     rowbell.published;
   earlier     rowbell.published;
   subscribers int[];
+  missed      boolean;
 begin
   if arguments ->> 'step' in ('lend', 'return') then
     perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
@@ -69,10 +70,19 @@ begin
   perform rowbell.publish_check_options(p);
   perform rowbell.publish_check_columns(p);
   perform rowbell.publish_check_key(p);
+  -- follow_ddl must let writes go on without a dropped scope column, and must not widen access.
+  if p.scope is null and was.scope is not null and arguments ->> 'scope' is null then
+    p.scope := was.scope;
+    p.scope_lost := true;
+  end if;
 
+  p.shape := was.shape;
+  p.former_names := case when rowbell.is_following() then was.former_names else '{}' end;
   p.id := was.id;
   p.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', p.id));
-  if was = p and rowbell.capture_is_current(p) then
+  missed := rowbell.publish_missed(was, p);
+  if was = p and not missed and rowbell.capture_is_current(p) then
+    perform rowbell.published_catch_up(p);
     return jsonb_build_object('id', p.id, 'changed', false);
   elsif arguments ->> 'step' = 'look' then
     return jsonb_build_object('id', p.id, 'changed', true);
@@ -92,7 +102,11 @@ begin
     was.scope := p.scope;
     perform rowbell.published_parts_tell(was);
   end if;
+  perform rowbell.published_catch_up(p, missed);
   perform rowbell.published_note(p);
+  if not rowbell.is_following() then   -- the owner has said which table is meant
+    update rowbell.published o set former_names = '{}' where o.id = p.id and o.former_names <> '{}';
+  end if;
   return jsonb_build_object('id', p.id, 'changed', true);
 end $$;
 
@@ -166,6 +180,7 @@ begin atomic
          || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now) filter (where c.was = any ((p).watch) and c.now is not null))::text), '')
          || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null) filter (where c.was = any ((p).key))
               then array_agg(c.now::text order by array_position((p).key, c.was)) filter (where c.was = any ((p).key)) end)::text), '')
+         || case when (p).key = '{}' and exists (select from pg_index i where i.indrelid = (p).relation and i.indisprimary) then ', key => ''{}''' else '' end
          || format(', name => %L', (p).name) || case when (p).webhook and rowbell.webhook_default() then '' else ', webhook => ' || (p).webhook end
          || case when (p).capture = 'rows' then '' else format(', capture => %L', (p).capture) end || coalesce(', lastval => ' || (p).lastval, '') || ')'
     from rowbell.published_columns(p) c;

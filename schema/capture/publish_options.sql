@@ -11,6 +11,7 @@ begin
   if p.scope = '*' and not exists (select from pg_attribute a where a.attrelid = class.oid and a.attname = '*') then
     p.scope := null;   -- not the empty text, which an unset variable would give
   end if;
+  p.scope_lost := false;
   p.soft_delete := arguments ->> 'soft_delete';
   p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
   p.name := coalesce(arguments ->> 'name', class.relname);

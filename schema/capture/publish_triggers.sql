@@ -27,7 +27,7 @@ begin atomic
   select t.oid::regclass, w.name,
          exists (select from pg_trigger g
                   where g.tgrelid = t.oid and g.tgname = w.name
-                    and (g.tgenabled in ('O', 'A') or current_setting('rowbell.following', true) = 'on')
+                    and (g.tgenabled in ('O', 'A') or rowbell.is_following())
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
                     and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new),
          format('create or replace trigger %I %s on %s %s for each statement execute function rowbell.%I()',

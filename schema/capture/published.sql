@@ -36,7 +36,7 @@ language sql stable
 begin atomic
   select f.relation::regclass, t.name, t.key, t.scope, t.soft_delete, t.watch, case when f.known then t.attnums else '{}' end, t.webhook, t.id,
          t.relation_schema, t.relation_name, case when f.known then t.relation_oid end, case when f.known then t.function_oid end, t.parts, t.capture, t.lastval,
-         t.subscope
+         t.subscope, t.shape, t.former_names, t.scope_lost
     from rowbell.published t
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;
@@ -107,25 +107,45 @@ begin atomic
      and not exists (select from present n where case when (p).function_oid is null then t.value = n.value else t.key = n.key end);
 end;
 
--- Reports added and removed partitions like a TRUNCATE: one event for the whole collection, in every scope. Skips added partitions that
--- are empty. A removed one is always reported, since it may have been emptied later. Stores the new list. It depends only on the
--- catalog, so any role may trigger it.
-create or replace function rowbell.published_parts_tell(p rowbell.published) returns void
+-- Sends one event for the whole collection, in every scope, like a TRUNCATE.
+create or replace function rowbell.published_tell(p rowbell.published, event_op text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform pg_current_xact_id();   -- before the events take their seq: the low-water mark depends on this order
+  perform pg_current_xact_id();   -- before the event takes its seq: the low-water mark depends on this order
   insert into rowbell.events (type_id, scope, key, op, subject)
-    select t.id, case when p.scope is not null then '*' end, null, c.op, p.name
-      from (select distinct d.op from rowbell.published_parts_changed(p) d left join pg_class r on r.oid = d.part
-             where d.op = 'delete' or r.relkind = 'f' or pg_relation_size(r.oid) > 0) c
-      join rowbell.event_types t on t.type = p.name || '.' || c.op
-     order by c.op desc;
+    select t.id, case when p.scope is not null then '*' end, null, event_op, p.name from rowbell.event_types t where t.type = p.name || '.' || event_op;
   if found and rowbell.relays_sleep() then
     perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
   end if;
+end $$;
+
+-- False if no row was ever stored in a table. An empty one may have been truncated, or emptied and vacuumed.
+create or replace function rowbell.may_have_had_rows(relation oid) returns boolean
+language sql
+return (select c.relkind = 'f' or c.relkind = 'r' and (c.relfilenode <> c.oid or c.reltuples >= 0 or pg_relation_size(c.oid) > 0)
+          from pg_class c where c.oid = relation);
+
+-- Reports added and removed partitions with a collection event. Skips added partitions that never had rows. A removed one is always
+-- reported, since it may have been emptied later. Stores the new list. It depends only on the catalog, so any role may trigger it.
+create or replace function rowbell.published_parts_tell(p rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.published_tell(p, c.op)
+     from (select distinct d.op from rowbell.published_parts_changed(p) d
+            where d.op = 'delete' or rowbell.may_have_had_rows(d.part) order by d.op desc) c;
   update rowbell.published o set parts = rowbell.published_parts(p.relation)
    where o.id = p.id and o.parts is distinct from rowbell.published_parts(p.relation);
 end $$;
+
+-- A table's name with its schema, quoted whatever the session's settings. NULL if a part is NULL.
+create or replace function rowbell.qualified_name(schema_name name, table_name name) returns text
+language sql immutable
+return '"' || replace(schema_name, '"', '""') || '"."' || replace(table_name, '"', '""') || '"';
+
+-- True while follow_ddl publishes a table again, and not its owner.
+create or replace function rowbell.is_following() returns boolean
+language sql stable
+return current_setting('rowbell.following', true) is not distinct from 'on';
 
 -- Stores the current names and numbers. The capture functions must exist.
 create or replace function rowbell.published_note(p rowbell.published) returns void
@@ -134,17 +154,21 @@ begin atomic
   update rowbell.published o
      set relation_schema = n.nspname, relation_name = c.relname, relation_oid = c.oid,
          function_oid = to_regprocedure(format('rowbell.capture_%s_insert()', (p).id)),
+         former_names = array(select unnest(o.former_names || rowbell.qualified_name(o.relation_schema, o.relation_name))
+                              except values (rowbell.qualified_name(n.nspname, c.relname)), (null) order by 1),
          attnums = coalesce((select jsonb_object_agg(w.was, a.attnum) from rowbell.published_columns(p) w
                                join pg_attribute a on a.attrelid = c.oid and a.attname = w.now), '{}')
     from pg_class c join pg_namespace n on n.oid = c.relnamespace where o.id = (p).id and c.oid = (p).relation;
 end;
 
--- Regenerates the capture functions of tables that were restored or renamed. Does nothing while another session publishes.
+-- Reports tables that changed without a write. Regenerates the capture functions of tables that were restored or renamed, unless another
+-- session publishes.
 create or replace function rowbell.published_follow() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   p rowbell.published;
 begin
+  perform rowbell.published_catch_up(t) from rowbell.published_tables() t where t.relation is not null;
   for p in select t.* from rowbell.published_tables() t join pg_class c on c.oid = t.relation join pg_namespace n on n.oid = c.relnamespace
             where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
     exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);

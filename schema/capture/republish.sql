@@ -44,11 +44,11 @@ begin
   end if;
   options := rowbell.published_options(was);
   if arguments ->> 'scope' is null and was.scope is not null then
-    if options ->> 'scope' is null then
+    if options ->> 'scope' is null and not rowbell.is_following() then
       raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope) using errcode = 'undefined_column',
         hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
     end if;
-    kept := kept || jsonb_build_object('scope', options -> 'scope');
+    kept := jsonb_strip_nulls(jsonb_build_object('scope', options -> 'scope'));
   end if;
   if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '*' then
     kept := kept || jsonb_build_object('subscope', options -> 'subscope');
@@ -98,18 +98,17 @@ begin
   end if;
 end $$;
 
--- Walks a table for its indexes, if no event tells them of its rows: the table is new to them, or its rows have other addresses now.
+-- Walks a table for its indexes, if no event tells them of its rows: the table is new to them, its rows have other addresses now, or
+-- columns are watched whose updates were ignored.
 create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost}'::text[];
 begin
-  if cardinality(p.key) > 0 and (was.relation_oid is distinct from p.relation_oid
-                                 or rowbell.published_options(was) - unrelated <> rowbell.published_options(p) - unrelated
-                                 or rowbell.published_options(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]) then
-    perform rowbell.queue_walk(s, p.name) from rowbell.subscriptions s
-      where s.kind = 'index' and s.id in (select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                                           where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
+  if was.relation_oid is distinct from p.relation_oid or rowbell.published_options(was) - unrelated <> rowbell.published_options(p) - unrelated
+     or rowbell.published_options(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
+     or was.watch is not null and (p.watch is null or not (rowbell.published_options(was) -> 'watch') @> to_jsonb(p.watch)) then
+    perform rowbell.queue_walk(s, p.name) from rowbell.published_indexes(p) s;
   end if;
 end $$;
 

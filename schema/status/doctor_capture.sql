@@ -1,12 +1,14 @@
--- The checks of rowbell.doctor for published tables.
+-- The checks of rowbell.doctor for published tables. Planning them takes longer than running them, and PL/pgSQL keeps its plans.
 
 -- Publications that no longer match their tables, after DDL or a restore.
 create or replace function rowbell.doctor_publications() returns table (problem text, subject text, detail text, remedy text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  return query
   select 'table is gone', p.name, 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
     from rowbell.published_tables() p
    where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
+     and not exists (select from rowbell.published_heirs(p))
   union all
   select 'not captured', r.relation::regclass::text, format('it has the triggers of %s, whose table is not found: it may be that table, by another name', p.name),
          rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', r.relation::bigint)))
@@ -18,13 +20,24 @@ begin atomic
     from rowbell.published_tables() p cross join rowbell.published_candidates(p) c where p.relation is null
   union all
   -- An online migration copies a table and swaps the names. The triggers stay with the old table.
-  select 'table was replaced', c.oid::regclass::text, format('the triggers of %s are on %s, and this newer table has none', p.name, p.relation),
+  select 'table was replaced', h::text,
+         format('the triggers of %s %s, and this table has none', p.name, coalesce('are on ' || p.relation, 'were dropped with a table of this name')),
          -- One statement, so that a publish that fails undoes the unpublish. The old table's column numbers mean nothing in the new one.
-         format('select rowbell.unpublish(%L), %s', p.relation,
-                substr(rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.oid::bigint, 'attnums', '{}'::jsonb))), 8))
-    from rowbell.published_tables() p join pg_class o on o.oid = p.relation
-    join pg_class c on c.relnamespace = o.relnamespace and c.relname in (p.name::name, p.relation_name) and c.oid > o.oid and c.relkind in ('r', 'p')
-   where not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))
+         concat('select ', 'rowbell.unpublish(' || quote_literal(p.relation) || '), ',
+                substr(rowbell.publish_command(jsonb_populate_record(
+                  p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_options(p)) end
+                     || jsonb_build_object('relation', h::oid::bigint, 'attnums', '{}'::jsonb))), 8))
+    from rowbell.published_tables() p cross join rowbell.published_heirs(p) h
+   where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
+  union all
+  select 'rows changed without events', p.relation::text,
+         case when s.rewritten then 'the table was rewritten or made again, or a column has other values' else 'an index has its former columns' end,
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape) cross join rowbell.shape_rewritten(p, n.shape) as s (rewritten)
+   where p.relation is not null and (s.rewritten or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
+  union all
+  select 'not captured', p.relation::text, format('its scope column %I is back, but no tenant gets its changes', p.scope), rowbell.publish_command(p)
+    from rowbell.published_tables() p join pg_attribute a on a.attrelid = p.relation and a.attname = p.scope where p.scope_lost
   union all
   select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
          || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
@@ -69,15 +82,16 @@ begin atomic
    cross join lateral (
      select substring(f.proname, '^capture_([0-9]{1,9})_truncate$')::int as id, c.command, replace(substring(c.command, c.pattern), '''''', '''') as name,
             regexp_replace(c.command, c.pattern, '') as options
-       from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell\.publish\( ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
+       from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell[.]publish[(] ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
    cross join rowbell.published_carriers(n.id) r
    where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id);
-end;
+end $$;
 
 -- Triggers, keys and settings that make writes fail or go unnoticed.
 create or replace function rowbell.doctor_writes() returns table (problem text, subject text, detail text, remedy text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  return query
   select 'triggers of a table that is not published', g.tgrelid::regclass::text, g.tgname || ' captures nothing here',
          format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass)
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
@@ -87,7 +101,7 @@ begin atomic
                       where r = g.tgrelid)
   union all
   select 'key is not unique', p.relation::regclass::text, array_to_string(k.columns, ', '),
-         format('create unique index concurrently on %s (%s)', p.relation::regclass,
+         format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'), p.relation::regclass,
                 (select string_agg(quote_ident(c), ', ') from unnest(k.columns) c))
     from rowbell.published_tables() p
    cross join lateral (select array_agg(c.now order by c.now) as columns from rowbell.published_columns(p) c
@@ -126,4 +140,4 @@ begin atomic
   select 'sequence is behind', b.sequence::text, format('its next number is %s, and numbers up to %s are in use: inserts fail', b.next, b.highest),
          'select rowbell.raise_sequences()'
     from rowbell.sequences_behind() b;
-end;
+end $$;

@@ -408,7 +408,8 @@ START_TEST(a_drifted_table_is_named_with_the_command_that_mends_it) {
     sql_run(admin, sql_text(admin, remedy));
     ck_assert_str_eq(sql_text(admin, remedy), "none");
     sql_run(admin, "insert into posts values ('1', '/', 'acme')");
-    ck_assert_str_eq(sql_text(admin, "select subject || ' ' || scope from rowbell.events"), "articles/%2F/1 acme");
+    ck_assert_str_eq(sql_text(admin, "select subject || ' ' || scope from rowbell.events where key is not null"),
+                     "articles/%2F/1 acme");
 }
 END_TEST
 

@@ -128,6 +128,13 @@ test_programs += {'status-integration': {
   'links': [dispatcher_dependency],
 }}
 
+test_programs += {'catch_up-integration': {
+  'sql_only': true,
+  'sources': files('migrations/test_catch_up.c'),
+  'suites': ['capture'],
+  'logins': 'long',
+}}
+
 test_programs += {'schema_moves-integration': {
   'sql_only': true,
   'sources': files('migrations/test_schema_moves.c'),

@@ -55,6 +55,15 @@ START_TEST(doctor_finds_a_table_that_was_swapped_and_its_remedy_helps) {
 }
 END_TEST
 
+START_TEST(a_dispatcher_notices_a_rewrite_and_tells_pages_and_indexes) {
+    index_all("create table t (id int primary key); insert into t values (1), (2); select rowbell.publish('t')");
+    ck_assert_str_eq(documents(), "1 2");
+    sql_run(conn, "alter table t alter id type int using id * 10");
+    sql_wait(conn, HANG_MS, "select exists (select from rowbell.stream_log where name = 't' and key is null)");
+    ck_assert_str_eq(documents(), "10 20");
+}
+END_TEST
+
 START_TEST(a_key_that_is_equal_but_spelt_differently_leaves_no_document) {
     index_all("create table t (id numeric primary key); insert into t values (1.50); select rowbell.publish('t')");
     ck_assert_str_eq(documents(), "1.50");
@@ -73,6 +82,7 @@ void index_follows_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "index_follows", 60);
     tcase_add_test(tcase, a_table_that_is_published_later_or_made_again_is_walked);
     tcase_add_loop_test(tcase, doctor_finds_a_table_that_was_swapped_and_its_remedy_helps, 0, 2);
+    tcase_add_test(tcase, a_dispatcher_notices_a_rewrite_and_tells_pages_and_indexes);
     tcase_add_test(tcase, a_key_that_is_equal_but_spelt_differently_leaves_no_document);
     tcase_add_test(tcase, a_key_that_cannot_use_its_index_is_warned_of);
 }

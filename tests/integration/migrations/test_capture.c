@@ -457,7 +457,7 @@ START_TEST(publish_again_changes_options_and_unpublish_stops) {
          {"insert into p values (2, 'x')", "p.create x 2"}, {"select rowbell.publish('p', name => 'other')", ""},
          {"insert into p values (3, 'x')", "other.create x 3"}, {"select rowbell.unpublish('p')", ""},
          {"insert into p values (4, 'x'); update p set t = 'y'; delete from p; truncate p", ""},
-         {"select rowbell.publish('p')", ""}, {"insert into p values (5, 'x')", "p.create - 5"});
+         {"select rowbell.publish('p')", "p.update - -"}, {"insert into p values (5, 'x')", "p.create - 5"});
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('p')"), "t");
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('p')"), "f");
     ck_assert_int_eq(sql_int(conn, "select count(*) from pg_proc where proname like 'capture\\_%' and pronamespace = "
@@ -536,9 +536,9 @@ START_TEST(with_the_event_trigger_migrations_of_the_application_are_followed) {
          {"alter table p rename to renamed; update renamed set a = 2", "p.update x 1"},
          {"alter table renamed drop column b; alter table renamed drop column gone; update renamed set a = 3",
           "p.update x 1"},
-         {"alter table renamed drop column org; update renamed set a = 4", "p.update - 1"},
+         {"alter table renamed drop column org; update renamed set a = 4", "p.update \x1f 1"},
          {"alter table renamed add column extra int; update renamed set extra = 1", ""},
-         {"alter table renamed drop column number; update renamed set a = 5", "p.update - -"},
+         {"alter table renamed drop column number; update renamed set a = 5", "p.update \x1f -"},
          {"create table q1 partition of q for values in (1); insert into q1 values (1, 1)", "q.create - 1/1"},
          {"create table q2 (part int not null, id int not null); alter table q attach partition q2 for values in (2);"
           "insert into q2 values (2, 7)",

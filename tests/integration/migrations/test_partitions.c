@@ -171,7 +171,7 @@ START_TEST(what_was_detached_rings_no_more) {
     sql_run(owner, "alter table p attach partition p_2 for values from (10) to (20); select rowbell.publish('p', scope "
                    "=> 'tenant');"
                    "insert into p_2 values (13, 'a', 1)");
-    ck_assert_str_eq(told(owner), _i == 1 ? "create a 13" : "delete * -, create a 13");
+    ck_assert_str_eq(told(owner), _i == 1 ? "create * -, create a 13" : "delete * -, create a 13");
 }
 END_TEST
 

@@ -100,15 +100,15 @@ static const struct {
     {"alter table t drop gone", "update t set v = 5", "update acme 1", true,
      COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), NULL},
     // Another column of the same name is what the application means by it.
-    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", false, "none", ""},
-    {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", false, "none", NULL},
+    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", false, AS_BEFORE, ""},
+    {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", false, AS_BEFORE, NULL},
     {"alter table t drop tenant, add tenant text default 'b'", "update t set v = 5; update t set tenant = '*'",
-     "update b 1, delete b 1, create - 1", false, "none", NULL},
+     "update b 1, delete b 1, create - 1", false, AS_BEFORE, NULL},
     {"alter table t add org text; update t set org = 'b'; alter table t drop tenant; alter table t rename org to "
      "tenant",
-     "update t set v = 5", "update b 1", false, "none", "update - 1"},
+     "update t set v = 5", "update b 1", false, AS_BEFORE, NULL},
     {"alter table t alter gone type date using gone::date", "update t set gone = '2026-12-01'", "delete acme 1", false,
-     "none", NULL},
+     AS_BEFORE, NULL},
     {"alter table t alter gone type boolean using null", "update t set gone = false, v = 5; update t set gone = true",
      "update acme 1, delete acme 1", false, AS_BEFORE, NULL},
     {"alter table t alter tenant type varchar(20)", "update t set tenant = '*', v = 5", "delete acme 1, create - 1",
@@ -135,7 +135,7 @@ static const struct {
      "tenant type text collate ci",
      "update t set tenant = 'ACME'", "delete acme 1, create ACME 1", false, "none", NULL},
     {"alter table t drop tenant, add tenant text generated always as ('s' || v) stored", "update t set v = 5",
-     "delete s0 1, create s5 1", false, "none", NULL},
+     "delete s0 1, create s5 1", false, AS_BEFORE, NULL},
     {"alter table t rename to things", "update things set v = 5", "update acme 1", false,
      COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
     {"alter table t set schema app", "update app.t set v = 5", "update acme 1", false,
@@ -197,7 +197,9 @@ START_TEST(what_drifted_is_named_and_mended) {
         if (strncmp(moves[i].remedy, "select ", 7) == 0) {
             sql_run(conn, moves[i].remedy);
             expect(i, "doctor", remedies(conn), "none");
-            expect(i, "the remedy", told(conn), "");
+            // Rows may have other values if a column has another type, or is another column.
+            bool is_rewritten = strcmp(moves[i].remedy, AS_BEFORE) == 0;
+            expect(i, "the remedy", told(conn), is_rewritten ? "update * -" : "");
         }
     }
 }
@@ -211,6 +213,9 @@ START_TEST(what_drifted_is_followed) {
         }
         sql_run(conn, moves[i].write);
         expect(i, "events", told(conn), moves[i].followed ? moves[i].followed : moves[i].events);
+        if (strstr(moves[i].change, "rename value")) {
+            sql_run(conn, "select rowbell.published_follow()"); // no ALTER TABLE, so a dispatcher finds it
+        }
         if (strncmp(moves[i].remedy, "select ", 7) == 0) {
             expect(i, "doctor", remedies(conn), "none");
         }
@@ -219,7 +224,7 @@ START_TEST(what_drifted_is_followed) {
 END_TEST
 
 // A scope that is gone is not left out by doctor's command: addresses would go to others. With the event trigger, which
-// must let the application go on, events have no scope.
+// must let the application go on, events have a scope that no grant can name.
 START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -235,7 +240,12 @@ START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
     sql_run(conn, "select rowbell.publish('t', scope => 'org')");
     sql_run(fixture_admin(), "select rowbell.follow_ddl()");
     sql_run(conn, "alter table t drop org; insert into t values (1)");
-    ck_assert_str_eq(told(conn), "create - 1");
+    ck_assert_str_eq(told(conn), "create \x1f 1");
+    ck_assert_str_eq(remedies(conn), "select rowbell.publish('public.t', scope => 'org', key => '{id}', name => 't')");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.publish('t')"), "42703");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.set_published('t', '{}')"), "42703");
+    sql_run(conn, "select rowbell.set_published('t', '{\"scope\": null}'); insert into t values (2)");
+    ck_assert_str_eq(told(conn), "update - -, create - 2");
 }
 END_TEST
 

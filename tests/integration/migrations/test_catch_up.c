@@ -1,0 +1,275 @@
+// A table changes without a write. Subscribers get a collection event, and doctor names the table until then.
+#include "tests/support/fixture.h"
+
+#define COUNT(array) ((int)(sizeof(array) / sizeof *(array)))
+#define COPY "create table copy (like t including all);"
+
+// The events since the last call. A walk has no op.
+static const char *told(PGconn *conn) {
+    return sql_text(conn, "with e as (delete from rowbell.events returning *) select string_agg(coalesce(op || ' ' || "
+                          "coalesce(scope, '-') || ' ' || coalesce(key, '-'), 'walk'), ', ' order by seq) from e");
+}
+
+#define FINDINGS                                                                                                       \
+    "from rowbell.doctor() where problem not in ('no process', 'backlog', 'prepared transactions may fail')"
+
+static const char *problems(PGconn *conn) {
+    return sql_text(conn, "select string_agg(problem || ': ' || subject, '; ') " FINDINGS " and severity <> 'notice'");
+}
+
+static void mend(PGconn *conn) {
+    sql_run(conn, sql_text(conn, "select remedy " FINDINGS " limit 1"));
+    ck_assert_str_eq(problems(conn), "");
+}
+
+static PGconn *published(bool follow) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn,
+            "create type mood as enum ('calm'); create schema attic;"
+            "create table t (id int primary key, tenant text, v int, m mood); insert into t values (1, 'a', 1, 'calm');"
+            "select rowbell.publish('t', 'tenant', name => 'posts')");
+    if (follow) {
+        sql_run(fixture_admin(), "select rowbell.follow_ddl()");
+    }
+    return conn;
+}
+
+// What a dispatcher calls every few seconds.
+static void look(PGconn *conn) {
+    sql_run(conn, "select rowbell.published_follow()");
+}
+
+static const char *const rewrites[] = {
+    "alter table t alter v type int using v + 1",
+    "alter table t alter v type bigint",
+    "alter table t alter v type int using 5, alter v set not null; alter table t rename v to w; cluster t using t_pkey",
+    "alter table t drop v, add v int",
+};
+
+START_TEST(a_rewrite_is_named_until_subscribers_are_told) {
+    PGconn *conn = published(false);
+    sql_run(conn, rewrites[_i]);
+    ck_assert_str_eq(problems(conn), "rows changed without events: public.t");
+    mend(conn);
+    look(conn);
+    ck_assert_str_eq(told(conn), "update * -");
+}
+END_TEST
+
+START_TEST(a_scope_column_that_comes_back_after_a_look_changes_rows) {
+    PGconn *conn = published(false);
+    sql_run(conn, "alter table t drop tenant");
+    look(conn);
+    sql_run(conn, "alter table t add tenant text default 'b'");
+    mend(conn);
+    ck_assert_str_eq(told(conn), "update * -");
+}
+END_TEST
+
+START_TEST(follow_ddl_tells_of_a_rewrite_at_once) {
+    PGconn *conn = published(true);
+    sql_run(conn, rewrites[0]);
+    ck_assert_str_eq(told(conn), "update * -");
+    ck_assert_str_eq(problems(conn), "");
+}
+END_TEST
+
+START_TEST(a_rewrite_is_noticed_in_a_partition_and_in_the_transaction_that_publishes) {
+    PGconn *conn = published(false);
+    sql_run(
+        conn,
+        "create table p (id int primary key, v int) partition by range (id); create table p1 partition of p default;"
+        "select rowbell.publish('p'); alter table p alter v type int using 2");
+    look(conn);
+    ck_assert_str_eq(told(conn), "update - -");
+}
+END_TEST
+
+START_TEST(a_renamed_label_changes_rows_and_a_new_one_does_not) {
+    PGconn *conn = published(false);
+    sql_run(conn, "alter type mood add value 'wild' before 'calm'");
+    look(conn);
+    ck_assert_str_eq(told(conn), "");
+    sql_run(conn, "alter type mood rename value 'calm' to 'quiet'");
+    look(conn);
+    ck_assert_str_eq(told(conn), "update * -");
+}
+END_TEST
+
+START_TEST(maintenance_is_no_rewrite) {
+    PGconn *conn = published(_i == 1);
+    sql_run(conn, "create table plain (id int primary key); select rowbell.publish('plain')"); // it has no TOAST table
+    static const char *const commands[] = {"alter table t alter v set not null",
+                                           "vacuum full t",
+                                           "cluster t using t_pkey",
+                                           "vacuum full plain",
+                                           "cluster plain using plain_pkey",
+                                           "reindex table t",
+                                           "alter table t alter tenant type varchar"};
+    for (int i = 0; i < COUNT(commands); i++) {
+        sql_run(conn, commands[i]);
+        ck_assert_str_eq(problems(conn), "");
+    }
+    sql_run(fixture_admin(), "vacuum (full, freeze) pg_attribute");
+    look(conn);
+    ck_assert_str_eq(told(conn), "");
+}
+END_TEST
+
+START_TEST(other_columns_walk_only_the_indexes_that_have_them) {
+    PGconn *conn = published(false);
+    sql_run(conn, "select rowbell.add_index('all', '{posts.*}', 'a', '{\"target\": \"postgres\"}'),"
+                  "  rowbell.add_index('some', '{posts.*}', 'a', '{\"target\": \"postgres\", \"columns\": [\"v\"]}')");
+    told(conn);
+    sql_run(conn, "alter table t drop m");
+    ck_assert_str_eq(problems(conn), "rows changed without events: public.t");
+    mend(conn);
+    ck_assert_str_eq(told(conn), "walk");
+}
+END_TEST
+
+START_TEST(watching_more_columns_walks_the_indexes) {
+    PGconn *conn = published(false);
+    sql_run(conn, "select rowbell.add_index('i', '{posts.*}', 'a', '{\"target\": \"postgres\"}')");
+    told(conn);
+    sql_run(conn, "select rowbell.set_published('t', '{\"watch\": [\"v\"]}')");
+    ck_assert_str_eq(told(conn), "");
+    sql_run(
+        conn,
+        "select rowbell.set_published('t', '{\"watch\": [\"m\", \"v\"]}'), rowbell.set_published('t', '{\"watch\": null}')");
+    ck_assert_str_eq(told(conn), "walk, walk");
+}
+END_TEST
+
+START_TEST(the_remedy_for_a_key_that_is_not_unique_works_on_a_partitioned_table) {
+    PGconn *conn = published(false);
+    sql_run(
+        conn,
+        "create table p (id int primary key) partition by range (id); select rowbell.publish('p'); alter table p drop constraint p_pkey");
+    ck_assert_str_eq(problems(conn), "key is not unique: public.p");
+    mend(conn);
+}
+END_TEST
+
+START_TEST(a_table_without_columns_stops_no_look) {
+    PGconn *conn = published(false);
+    sql_run(conn, "create table bare (); select rowbell.publish('bare'); alter table bare add v int");
+    ck_assert_str_eq(problems(conn), "");
+    look(conn);
+}
+END_TEST
+
+START_TEST(a_renamed_column_never_shortens_a_key) {
+    PGconn *conn = published(false);
+    sql_run(
+        conn,
+        "create table pair (a int, b int, primary key (a, b)); insert into pair values (1, 2); select rowbell.publish('pair'),"
+        "  rowbell.add_index('i', '{pair.*}', null, '{\"target\": \"postgres\"}', true);"
+        "alter table pair rename b to c; alter table pair rename to renamed");
+    look(conn); // writes the capture functions again
+    ck_assert_str_eq(sql_error(conn, "insert into renamed values (1, 3)"), "42703");
+    ck_assert_str_eq(
+        sql_error(conn,
+                  "select rowbell.index_walk_rows(id, 'pair', null, 9) from rowbell.subscriptions where name = 'i'"),
+        "42703");
+}
+END_TEST
+
+// G8
+START_TEST(a_look_does_not_wait_for_a_migration) {
+    PGconn *conn = published(true), *dispatcher = fixture_connect();
+    sql_run(conn, "alter type mood rename value 'calm' to 'quiet'");
+    sql_run(conn, "begin; alter table t alter v type bigint");
+    sql_run(dispatcher, "set lock_timeout = '10ms'");
+    look(dispatcher);
+    sql_run(conn, "rollback");
+    look(dispatcher);
+    ck_assert_str_eq(told(conn), "update * -");
+}
+END_TEST
+
+static const struct {
+    const char *change, *then, *problem;
+} replacements[] = {
+    {COPY "alter table t rename to old; alter table copy rename to t", "select", "table was replaced: public.t"},
+    {COPY "alter table t rename to old; alter table copy rename to t", "drop table old",
+     "table was replaced: public.t"},
+    {COPY "alter table t set schema attic; alter table copy rename to t", "select", "table was replaced: public.t"},
+    {COPY "drop table t; alter table copy rename to t", "select", "not captured: public.t"},
+    {"alter table t disable trigger user", "select", "not captured: public.t"},
+};
+
+START_TEST(pages_catch_up_after_changes_were_missed) {
+    PGconn *conn = published(_i % 2 == 1);
+    sql_run(conn, replacements[_i / 2].change);
+    look(conn);
+    sql_run(conn, replacements[_i / 2].then);
+    ck_assert_str_eq(problems(conn), replacements[_i / 2].problem);
+    mend(conn);
+    sql_run(conn, "insert into t values (2, 'b')");
+    ck_assert_str_eq(told(conn), "update * -, create b 2");
+}
+END_TEST
+
+START_TEST(an_unrelated_table_has_replaced_nothing) {
+    PGconn *conn = published(true);
+    sql_run(conn, "create table posts (like t)"); // the name of the publication, which the table never had
+    sql_run(conn, "alter table t rename to articles; create table t (id int primary key, total numeric)");
+    ck_assert_str_eq(problems(conn), "");
+    sql_run(conn, "drop table t; create table t (like articles)");
+    ck_assert_str_eq(problems(conn), "table was replaced: public.t");
+    sql_run(conn, "select rowbell.set_published('articles', '{}')");
+    ck_assert_str_eq(problems(conn), "");
+    ck_assert_str_eq(told(conn), "");
+}
+END_TEST
+
+START_TEST(a_remedy_gives_no_key_to_a_table_that_was_published_without_one) {
+    PGconn *conn = published(false);
+    sql_run(conn, "select rowbell.set_published('t', '{\"key\": []}'); alter table t disable trigger user");
+    mend(conn);
+    sql_run(conn, "insert into t values (2, 'b')");
+    ck_assert_str_eq(told(conn), "update * -, create b -");
+}
+END_TEST
+
+START_TEST(a_scope_column_that_goes_with_its_type_is_followed) {
+    PGconn *conn = published(true);
+    sql_run(conn, "select rowbell.set_published('t', '{\"scope\": \"m\"}'); drop type mood cascade");
+    sql_run(conn, "insert into t values (2); truncate t");
+    ck_assert_str_eq(told(conn), "create \x1f 2, delete * -");
+    sql_run(fixture_admin(), "select rowbell.follow_ddl(false)");
+    sql_run(conn, "alter table t add m text");
+    look(conn);
+    ck_assert_str_eq(told(conn), "update * -");
+    ck_assert_str_eq(problems(conn), "not captured: public.t");
+    mend(conn);
+    sql_run(conn, "insert into t (id, m) values (3, 'a')");
+    ck_assert_str_eq(told(conn), "update * -, create a 3");
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "catch_up", 60);
+    tcase_add_loop_test(tcase, a_rewrite_is_named_until_subscribers_are_told, 0, COUNT(rewrites));
+    tcase_add_test(tcase, a_scope_column_that_comes_back_after_a_look_changes_rows);
+    tcase_add_test(tcase, follow_ddl_tells_of_a_rewrite_at_once);
+    tcase_add_test(tcase, a_rewrite_is_noticed_in_a_partition_and_in_the_transaction_that_publishes);
+    tcase_add_test(tcase, a_renamed_label_changes_rows_and_a_new_one_does_not);
+    tcase_add_loop_test(tcase, maintenance_is_no_rewrite, 0, 2);
+    tcase_add_test(tcase, other_columns_walk_only_the_indexes_that_have_them);
+    tcase_add_test(tcase, watching_more_columns_walks_the_indexes);
+    tcase_add_test(tcase, the_remedy_for_a_key_that_is_not_unique_works_on_a_partitioned_table);
+    tcase_add_test(tcase, a_table_without_columns_stops_no_look);
+    tcase_add_test(tcase, a_renamed_column_never_shortens_a_key);
+    tcase_add_test(tcase, a_look_does_not_wait_for_a_migration);
+    tcase_add_loop_test(tcase, pages_catch_up_after_changes_were_missed, 0, 2 * COUNT(replacements));
+    tcase_add_test(tcase, an_unrelated_table_has_replaced_nothing);
+    tcase_add_test(tcase, a_remedy_gives_no_key_to_a_table_that_was_published_without_one);
+    tcase_add_test(tcase, a_scope_column_that_goes_with_its_type_is_followed);
+}
+
+int main(void) {
+    return suite_main("catch_up", add_tests);
+}
