@@ -49,6 +49,7 @@ declare
   earlier     rowbell.published;
   subscribers int[];
   missed      boolean;
+  heir        regclass;
 begin
   if arguments ->> 'step' in ('lend', 'return') then
     perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
@@ -105,6 +106,9 @@ begin
   perform rowbell.published_catch_up(p, missed);
   perform rowbell.published_note(p);
   if not rowbell.is_following() then   -- the owner has said which table is meant
+    for heir in select h from rowbell.published_heirs(was) h loop
+      raise warning 'rowbell.publish: table % has a former name of table %, and stays unpublished', heir, p.relation;
+    end loop;
     update rowbell.published o set former_names = '{}' where o.id = p.id and o.former_names <> '{}';
   end if;
   return jsonb_build_object('id', p.id, 'changed', true);

@@ -5,6 +5,7 @@ create or replace function rowbell.doctor_publications() returns table (problem 
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
+  with findings (problem, subject, detail, remedy) as (
   select 'table is gone', p.name, 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
     from rowbell.published_tables() p
    where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
@@ -84,7 +85,11 @@ begin
             regexp_replace(c.command, c.pattern, '') as options
        from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell[.]publish[(] ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
    cross join rowbell.published_carriers(n.id) r
-   where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id);
+   where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id))
+  -- Publishing the old table of a swap would declare the new one unrelated.
+  select f.* from findings f
+   where f.remedy not in (select rowbell.publish_command(p) from rowbell.published_tables() p cross join rowbell.published_heirs(p)
+                           where p.relation is not null);
 end $$;
 
 -- Triggers, keys and settings that make writes fail or go unnoticed.

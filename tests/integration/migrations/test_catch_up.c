@@ -212,6 +212,13 @@ START_TEST(pages_catch_up_after_changes_were_missed) {
 }
 END_TEST
 
+START_TEST(no_remedy_for_the_old_table_hides_a_swap) {
+    PGconn *conn = published(false);
+    sql_run(conn, COPY "alter table t disable trigger user; alter table t rename to old; alter table copy rename to t");
+    ck_assert_str_eq(problems(conn), "table was replaced: public.t");
+}
+END_TEST
+
 START_TEST(an_unrelated_table_has_replaced_nothing) {
     PGconn *conn = published(true);
     sql_run(conn, "create table posts (like t)"); // the name of the publication, which the table never had
@@ -265,6 +272,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_renamed_column_never_shortens_a_key);
     tcase_add_test(tcase, a_look_does_not_wait_for_a_migration);
     tcase_add_loop_test(tcase, pages_catch_up_after_changes_were_missed, 0, 2 * COUNT(replacements));
+    tcase_add_test(tcase, no_remedy_for_the_old_table_hides_a_swap);
     tcase_add_test(tcase, an_unrelated_table_has_replaced_nothing);
     tcase_add_test(tcase, a_remedy_gives_no_key_to_a_table_that_was_published_without_one);
     tcase_add_test(tcase, a_scope_column_that_goes_with_its_type_is_followed);

@@ -180,7 +180,7 @@ export const CHANGES = {
   'rename the table'(story, dice, model) {
     const old = table(model);
     story.state.moved ||= !model.follow || story.state.restored;
-    story.state.broken = story.state.blind = story.state.restored; // a dump has no OIDs either
+    if (story.state.restored) Object.assign(story.state, { blind: true, broken: true }); // a dump has no OIDs either
     model.table = fresh(model, dice.pick(['t', 'Odd t']));
     return story.change(`alter table ${old} rename to ${pg.escapeIdentifier(model.table)}`);
   },
