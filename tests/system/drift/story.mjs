@@ -127,7 +127,7 @@ export class Story {
     }
     const { before, events } = await this.#observe();
     const expected = expectedEvents(this.model, ops, before, this.rows);
-    if (this.state.blind && events.length === 0) {
+    if (this.state.blind && events.length === 0 && expected.length > 0) {
       for (const name of staleColumns(before, this.rows)) this.#owed.set(name, sql);
     } else {
       // Without the trigger of the root, each partition reports a TRUNCATE.
