@@ -28,9 +28,11 @@ START_TEST(a_table_that_is_published_later_or_made_again_is_walked) {
     ck_assert_str_eq(documents(), "7 8");
     sql_run(conn, "select rowbell.set_published('t', '{\"soft_delete\": \"gone\"}')");
     ck_assert_str_eq(documents(), "7");
-    int64_t events = sql_int(conn, "select count(*) from rowbell.events");
+    int64_t events = sql_int(conn, "select count(op) from rowbell.events");
     sql_run(conn, "alter table t rename gone to removed; select rowbell.set_published('t', '{}')");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), events); // a rename changes no address
+    ck_assert_int_eq(sql_int(conn, "select count(op) from rowbell.events"), events); // a rename changes no address
+    ck_assert_str_eq(documents(), "7");
+    ck_assert_str_eq(sql_text(conn, "select document ->> 'removed' from rowbell.search"), "false");
     sql_run(conn, "alter table t drop removed; select rowbell.set_published('t', '{}')");
     ck_assert_str_eq(documents(), "7 8");
 }
