@@ -22,9 +22,8 @@ create or replace function rowbell.capture_type_id(p rowbell.published, event_op
 language sql stable
 return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
 
--- A key is unfit for a URL path if it exceeds 1,024 bytes, or if a part is . or .., which URLs resolve even when percent-encoded.
--- This condition is true if a row's key may be unfit. It estimates without escaping: a byte becomes one %XX, or up to three if the
--- encoding is not UTF-8. NULL if no key can be unfit.
+-- A condition that is true if a row's key may be unfit (rowbell.key_fits). It estimates without escaping: a byte becomes one %XX, or up
+-- to three if the encoding is not UTF-8. NULL if no key can be unfit.
 create or replace function rowbell.capture_unfit_sql(p rowbell.published, alias text) returns text
 language sql stable
 return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
@@ -51,32 +50,12 @@ begin
                 rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), side, alias);
 end $$;
 
--- The end of a statement, which turns the rows of changes(op, scope, key) into events. unfit_keys: an unfit key becomes
--- an event for the whole collection.
-create or replace function rowbell.capture_emit_sql(p rowbell.published, unfit_keys boolean) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  fits    constant text := $sql$octet_length(c.key) <= 1024 and c.key collate "C" !~ '(^|/)[.][.]?(/|$)'$sql$;
-  type_id constant text := format($sql$case c.op when 'create' then %s when 'update' then %s else %s end$sql$,
-    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'));
-begin
-  return format($sql$
-    insert into rowbell.events (type_id, scope, key, op, subject)
-    select %s, c.scope, c.key, c.op, %L || c.key
-      from changes c$sql$, type_id, p.name || '/')
-    || case when unfit_keys then format($sql$ where %s
-    union all
-    select distinct %s, c.scope, null, c.op, %L
-      from changes c where not (%1$s)$sql$, fits, type_id, p.name) else '' end;
-end $$;
-
--- The start of a statement that reads pairs: the old and new rows of an UPDATE (rowbell.capture_pairs).
-create or replace function rowbell.capture_pairs_sql(p rowbell.published) returns text
+-- Opens the cursors over the old and new rows of an UPDATE (rowbell.capture_pairs).
+create or replace function rowbell.capture_cursors_sql(p rowbell.published) returns text
 language sql stable
 return format($sql$
     open old_rows no scroll for %s;
-    open new_rows no scroll for %s;
-    with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p)$sql$,
+    open new_rows no scroll for %s;$sql$,
   rowbell.capture_side_sql(p, 'old'), rowbell.capture_side_sql(p, 'new'));
 
 -- An event for each row of one transition table. For an UPDATE, the caller has found that no key is unfit.
@@ -85,19 +64,22 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   side      constant text := case event_op when 'delete' then 'old' else 'new' end;
   unfit_sql constant text := rowbell.capture_unfit_sql(p, rowbell.capture_alias());
-  changes   constant text := format($sql$
-    with sides as (%s), changes as (select %L as op, s.scope, s.key from sides s where not s.gone)$sql$,
-    rowbell.capture_side_sql(p, side), event_op);
+  sides     constant text := format($sql$
+    with sides as (%s)
+    insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(p, side));
+  rows_sql  constant text := format($sql$
+    select %s, s.scope, s.key, %L, %L || s.key from sides s where not s.gone$sql$, rowbell.capture_type_id(p, event_op), event_op, p.name || '/');
 begin
   if unfit_sql is null or event_op = 'update' then
-    return changes || rowbell.capture_emit_sql(p, false) || ';';
+    return sides || rows_sql || ';';
   end if;
   return format($sql$
     select true into unfit from "rowbell$%s" as %s where %s limit 1;
-    if found then%s;
-    else%s;
-    end if;$sql$, side, rowbell.capture_alias(), unfit_sql,
-    changes || rowbell.capture_emit_sql(p, true), changes || rowbell.capture_emit_sql(p, false));
+    if found then%s and rowbell.key_fits(s.key)
+    union all
+    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone and not rowbell.key_fits(s.key);
+    else%4$s;
+    end if;$sql$, side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op, p.name);
 end $$;
 
 -- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not unfit.
@@ -113,9 +95,7 @@ return (select concat_ws(' and ',
 
 -- An event for each row that an UPDATE changed.
 --
--- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL. If the rows of a pair have
--- different keys, they are joined on the key instead. A row that exists before but not after (changed key or scope, soft delete) is a
--- delete. A row that exists only after is a create, and comes last.
+-- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL.
 create or replace function rowbell.capture_updated_rows_sql(p rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -126,32 +106,17 @@ begin
     select case when %s and not exists (select from "rowbell$old" offset 1) then %s *<> %s end into changed
       from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
     if changed then%s
-    elsif found and changed is null then%s,
-    leaves as (select p.* from pairs p where p.old_key <> p.new_key or p.new_key is null),
-    comes as (select p.* from pairs p where p.old_key <> p.new_key or p.old_key is null),
-    rows as (
-      select p.* from pairs p where p.old_key = p.new_key
-      union all
-      select o.old_key, o.old_scope, o.old_gone, n.new_key, n.new_scope, n.new_gone, true from leaves o left join comes n on n.new_key = o.old_key
-      union all
-      select null, null, null, n.new_key, n.new_scope, n.new_gone, true
-        from comes n where not exists (select from leaves o where o.old_key = n.new_key)),
-    changes as (
-      select v.op, case v.op when 'delete' then v.old_scope else v.new_scope end as scope,
-             case v.op when 'delete' then v.old_key else v.new_key end as key
-        from (select r.*, unnest(case when r.old_key is null or r.old_gone then case when not r.new_gone then '{create}'::text[] end
-                                      when r.new_key is null or r.new_gone then '{delete}'
-                                      when r.old_scope is distinct from r.new_scope then '{delete,create}'
-                                      when r.changed then '{update}' end) as op
-                from rows r) v)%s;
+    elsif found and changed is null then%s
+    perform where rowbell.capture_updates(old_rows, new_rows, %L, %s, %s, %s, %L);
     close old_rows;
     close new_rows;
     else
-      return null;
+      return old;
     end if;$sql$,
     rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
-    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_pairs_sql(p),
-    rowbell.capture_emit_sql(p, rowbell.capture_unfit_sql(p, new_row) is not null));
+    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), p.name,
+    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
+    rowbell.capture_unfit_sql(p, new_row) is not null);
 end $$;
 
 -- An event for each scope that a statement touched.
@@ -163,10 +128,10 @@ begin
     return format($sql$%s
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, v.scope, null, 'update', %L
-      from pairs p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
+      from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
      where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone;
     close old_rows;
-    close new_rows;$sql$, rowbell.capture_pairs_sql(p), rowbell.capture_type_id(p, 'update'), p.name);
+    close new_rows;$sql$, rowbell.capture_cursors_sql(p), rowbell.capture_type_id(p, 'update'), p.name);
   end if;
   return format($sql$
     with sides as (%s)
@@ -183,7 +148,7 @@ create or replace function rowbell.capture_truncate_sql(p rowbell.published) ret
 language sql stable
 return format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
-      return null;
+      return old;
     end if;
     insert into rowbell.events (type_id, scope, key, op, subject)
     select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
@@ -206,8 +171,8 @@ begin
   exception when others then
     kept := pg_catalog.set_config('rowbell.lastval', '', true);
   end;
-  return null;
-end $body$, (p).id) else ' begin return null; end ' end;
+  return old;
+end $body$, (p).id) else ' begin return old; end ' end;
 
 -- What follows a statement that made events: lastval() is restored, and a relay is woken.
 create or replace function rowbell.capture_end_sql(p rowbell.published) returns text
@@ -241,22 +206,21 @@ begin
   select c.relname, n.nspname into class from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
 
   -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
+  -- The OID also keeps functions from a dump without data from writing events, whose type ids would mean other types.
+  -- OLD is null here. Returning it needs no plan, unlike the constant.
   return format($body$
 declare
   kept bigint;%s
 begin
-  if tg_relid = rowbell.oid_if_named(%s, %L, %L)%s then%s
-  elsif rowbell.capture_covers(%s, tg_relid) then%s
+  if tg_relid = rowbell.oid_if_named(%s, %L, %L) or rowbell.capture_covers(%s, tg_relid) then%s
   end if;
   if found then%s
   end if;
-  return null;
+  return old;
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
          when rowbell.capture_unfit_sql(p, rowbell.capture_alias()) is not null then E'\n  unfit boolean;' end,
-    p.relation::oid, class.relname, class.nspname, case when rows_sql is not null then ' and ' || by_row end,
-    coalesce(rows_sql, whole_sql),
-    p.id,
+    p.relation::oid, class.relname, class.nspname, p.id,
     case when rows_sql is null then whole_sql else format($sql$
     if %s then%s
     else%s

@@ -57,6 +57,57 @@ begin
   end loop;
 end $$;
 
+-- True if a key can be appended to a URL path. A URL resolves a part . or .. even when it is percent-encoded.
+create or replace function rowbell.key_fits(key text) returns boolean
+language sql immutable
+return octet_length(key) <= 1024 and key collate "C" !~ '(^|/)[.][.]?(/|$)';
+
+-- What an UPDATE changed. If the rows of a pair have different keys, they are joined on the key instead. A row that exists before but
+-- not after (changed key or scope, soft delete) is a delete. A row that exists only after is a create, and comes last. It is declared
+-- stable so that it is inlined.
+create or replace function rowbell.capture_changes(old_rows refcursor, new_rows refcursor) returns table (op text, scope text, key text)
+language sql stable
+begin atomic
+  with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p),
+  leaves as (select p.* from pairs p where p.old_key <> p.new_key or p.new_key is null),
+  comes as (select p.* from pairs p where p.old_key <> p.new_key or p.old_key is null),
+  rows as (
+    select p.* from pairs p where p.old_key = p.new_key
+    union all
+    select o.old_key, o.old_scope, o.old_gone, n.new_key, n.new_scope, n.new_gone, true from leaves o left join comes n on n.new_key = o.old_key
+    union all
+    select null, null, null, n.new_key, n.new_scope, n.new_gone, true
+      from comes n where not exists (select from leaves o where o.old_key = n.new_key))
+  select v.op, case v.op when 'delete' then v.old_scope else v.new_scope end, case v.op when 'delete' then v.old_key else v.new_key end
+    from (select r.*, unnest(case when r.old_key is null or r.old_gone then case when not r.new_gone then '{create}'::text[] end
+                                  when r.new_key is null or r.new_gone then '{delete}'
+                                  when r.old_scope is distinct from r.new_scope then '{delete,create}'
+                                  when r.changed then '{update}' end) as op
+            from rows r) v;
+end;
+
+-- Writes the events of an UPDATE that needs pairing, and returns whether there were any. All tables share it, so a session keeps its
+-- large plans only once. The first statement need not store the changes.
+create or replace function rowbell.capture_updates(old_rows refcursor, new_rows refcursor, name text, create_id int, update_id int,
+                                                   delete_id int, unfit_keys boolean) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+begin
+  if not unfit_keys then
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select case c.op when 'create' then create_id when 'update' then update_id else delete_id end, c.scope, c.key, c.op, name || '/' || c.key
+      from rowbell.capture_changes(old_rows, new_rows) c;
+    return found;
+  end if;
+  with changes as (
+    select case c.op when 'create' then create_id when 'update' then update_id else delete_id end as type_id, c.*
+      from rowbell.capture_changes(old_rows, new_rows) c)
+  insert into rowbell.events (type_id, scope, key, op, subject)
+  select c.type_id, c.scope, c.key, c.op, name || '/' || c.key from changes c where rowbell.key_fits(c.key)
+  union all
+  select distinct c.type_id, c.scope, null, c.op, name from changes c where not rowbell.key_fits(c.key);
+  return found;
+end $$;
+
 -- A TRUNCATE of a table with partitions or children fires the trigger of each of them, the root's first. The BEFORE
 -- trigger counts those that will follow, and their AFTER triggers count down: one event for the whole statement. The count is
 -- in a table of ours, since a setting could be changed by the writer.
