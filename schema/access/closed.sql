@@ -21,6 +21,8 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
   rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel,
   rowbell.is_following to public;
+-- They only read the catalog. A dispatcher's login from before the upgrade reaches them, and may have no group role.
+grant execute on function rowbell.index_risks, rowbell.capture_gone_sql to public;
 -- It runs with the caller's rights, so it works only for those who may publish.
 grant execute on function rowbell.set_published to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.

@@ -104,7 +104,7 @@ grant execute on function rowbell.index_read(int, bigint[]), rowbell.index_read_
 -- Reading rows, for an index and for `index verify`. These functions run with the caller's rights.
 grant execute on function rowbell.index_read_rows(rowbell.subscriptions, rowbell.published, text[]),
   rowbell.index_next_keys(rowbell.subscriptions, rowbell.published, text, int),
-  rowbell.index_lock(rowbell.subscriptions, rowbell.published), rowbell.index_denied(name, rowbell.published, text[]), rowbell.index_risks(oid),
+  rowbell.index_lock(rowbell.subscriptions, rowbell.published), rowbell.index_denied(name, rowbell.published, text[]),
   rowbell.index_trusts(oid), rowbell.index_code(oid), rowbell.index_tree(oid), rowbell.index_base_type(oid), rowbell.index_own_type(oid),
   rowbell.index_element_type(oid), rowbell.index_column_sql(oid, text), rowbell.index_key_values_sql(rowbell.published, text),
   rowbell.index_key_columns_sql(rowbell.published), rowbell.index_alive_sql(rowbell.published), rowbell.index_scope_sql(rowbell.published),
@@ -112,7 +112,7 @@ grant execute on function rowbell.index_read_rows(rowbell.subscriptions, rowbell
   rowbell.index_next_keys_sql(rowbell.published, boolean, text), rowbell.index_columns(jsonb), rowbell.index_fault_of_system(text),
   rowbell.percent_decode(text), rowbell.percent_encode(text), rowbell.percent_encode_slow(text), rowbell.scope_of(text), rowbell.scope_digest(text),
   rowbell.capture_key_sql(oid, name[], text), rowbell.capture_plain_type(oid), rowbell.capture_text_sql(pg_attribute, text, text),
-  rowbell.capture_gone_sql(rowbell.published, text), rowbell.text_of(anyelement), rowbell.type_is(anyelement, oid)
+  rowbell.text_of(anyelement), rowbell.type_is(anyelement, oid)
   to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.verify_subscription, rowbell.verify_table, rowbell.verify_keys, rowbell.verify_digest, rowbell.verify_digests_of,
   rowbell.verify_rounded, rowbell.verify_pending, rowbell.verify_compare, rowbell.repair_index, rowbell.index_unusable,
