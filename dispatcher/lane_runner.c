@@ -73,6 +73,7 @@ void lane_runner_start(struct lane_runner *runner, uv_loop_t *loop, struct job_s
     store.on_down = on_down;
     store.on_jobs = on_jobs;
     store.on_answer = on_answer;
+    store.duty = (struct duty){.kind = DUTY_APPENDER, .on_change = runner->on_stream_duty, .arg = runner->arg};
     runner->store = job_store_pg_new(loop, &store);
     runner->sink = lane.sink;
     if (store.only_listens) {

@@ -9,8 +9,9 @@ struct lane_runner {
     void *arg;
     void (*on_up)(void *arg);
     void (*on_down)(void *arg, const struct error *error, bool first);
-    void (*on_stream_jobs)(void *arg, int64_t lowest); // NOTIFY named the sse lane. May be NULL
-    void (*on_drained)(void *arg);                     // may be called many times. May be NULL
+    void (*on_stream_jobs)(void *arg, int64_t lowest);  // NOTIFY named the sse lane. May be NULL
+    void (*on_stream_duty)(void *arg, bool in_reserve); // NULL: the session does not ask for the appender's duty
+    void (*on_drained)(void *arg);                      // may be called many times. May be NULL
 
     struct lane *lane; // NULL if the runner only listens, and after it is closed
     struct job_store_pg *store;

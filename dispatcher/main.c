@@ -162,6 +162,13 @@ static void on_stream_jobs(void *arg, int64_t lowest) {
     }
 }
 
+static void on_stream_duty(void *arg, bool in_reserve) {
+    const struct session *session = arg;
+    if (session->dispatcher->stream) {
+        stream_append_set_reserve(session->dispatcher->stream, in_reserve);
+    }
+}
+
 static void on_drained(void *arg) {
     struct session *session = arg;
     struct dispatcher *dispatcher = session->dispatcher;
@@ -217,6 +224,9 @@ static bool check_config(struct dispatcher *dispatcher, struct error *ret_error)
     }
     if (config->lease_ms > 600000) {
         return error_set(ret_error, ERROR_USAGE, "--lease: at most 10m");
+    }
+    if (config->pace_ms > 500) {
+        return error_set(ret_error, ERROR_USAGE, "--pace: must be 0s to 500ms");
     }
     if (!egress_policy_init(&dispatcher->egress, &config->allow_egress, ret_error)) {
         return error_wrap(ret_error, "--allow-egress");
@@ -274,10 +284,12 @@ static struct session *session_begin(struct dispatcher *dispatcher, enum lane_ki
 
 static void start_runner(struct dispatcher *dispatcher, enum lane_kind lane, bool listens_for_stream) {
     const struct dispatcher_config *config = &dispatcher->config;
+    bool appends = listens_for_stream && dispatcher->lanes.wanted[LANE_SSE] && !config->once;
     dispatcher->runners[lane] = (struct lane_runner){.arg = session_begin(dispatcher, lane),
                                                      .on_up = on_up,
                                                      .on_down = on_down,
                                                      .on_stream_jobs = listens_for_stream ? on_stream_jobs : NULL,
+                                                     .on_stream_duty = appends ? on_stream_duty : NULL,
                                                      .on_drained = config->once ? on_drained : NULL};
     struct job_store_pg_options store = {.url = config->common.database_url,
                                          .direct_url = config->common.direct_database_url,
@@ -288,6 +300,7 @@ static void start_runner(struct dispatcher *dispatcher, enum lane_kind lane, boo
     struct lane_options core = {.name = lane_name(lane),
                                 .sink = &dispatcher->sinks[lane],
                                 .concurrency = dispatcher->lanes.concurrency[lane] * kind_table[lane].jobs_each,
+                                .gather_ms = (unsigned)config->pace_ms / 5,
                                 .lease_ms = (unsigned)config->lease_ms,
                                 .throttle_grace_ms = (uint64_t)config->throttle_grace_ms};
     lane_runner_start(&dispatcher->runners[lane], &dispatcher->process.loop, store, core);

@@ -78,6 +78,9 @@ static bool check_config(const struct relay_config *config, struct error *ret_er
     if (config->poll_ms != 0 && (config->poll_ms < 10 || config->poll_ms > 60000)) {
         return error_set(ret_error, ERROR_USAGE, "--poll: must be 10ms to 1m, or 0s for none");
     }
+    if (config->pace_ms > 500) {
+        return error_set(ret_error, ERROR_USAGE, "--pace: must be 0s to 500ms");
+    }
     if (config->sweep_ms < 1000 || config->sweep_ms > 3600000) {
         return error_set(ret_error, ERROR_USAGE, "--sweep: must be 1s to 1h");
     }
@@ -112,6 +115,7 @@ int main(int argc, char **argv) {
     relay_init(&daemon.relay, relay_store_pg_port(daemon.store),
                &(struct relay_options){
                    .poll_ms = (uint32_t)daemon.config.poll_ms,
+                   .pace_ms = (uint32_t)daemon.config.pace_ms,
                    .sweep_ms = (uint32_t)daemon.config.sweep_ms,
                    .once = daemon.config.once,
                    .random = random_of_process(),

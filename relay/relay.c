@@ -1,6 +1,6 @@
 // The happy path: passes follow each other until one finds less than a batch. While events come close together, the
-// relay holds the awake lock, so writers need not NOTIFY, and passes every millisecond. When events stop, it releases
-// the lock, passes once more, and sleeps until a NOTIFY, the poll or the sweep.
+// relay holds the awake lock, so writers need not NOTIFY, and passes at its pace. When events stop, it releases
+// the lock, passes once more, and sleeps until a NOTIFY, the poll or the sweep. In reserve, it only polls.
 //
 // The failure modes:
 // - A pass fails because of its data. Its events are retried one by one, so a bad event does not hold back the others.
@@ -10,13 +10,14 @@
 #include "relay/relay.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
+#include "common/daemon/duty.h"
 #include "common/db/db_error.h"
 #include "relay/metrics.h"
 #include <assert.h>
 #include <string.h>
 #include <sys/param.h>
 
-enum { RETRIES_EVERY_MS = 1000, LINGER_STEP_MS = 1, LINGER_PASSES = 10, CLOSE_MS = 10, FIRST_POLL_MS = 5 };
+enum { RETRIES_EVERY_MS = 1000, CLOSE_LEAST_MS = 10, FIRST_POLL_MS = 5 };
 enum { HINT_EVERY_MS = 50, HINTS_BURST = 20 };
 
 static const char *const state_names[] = {
@@ -53,6 +54,15 @@ static void move(struct relay *relay, enum relay_state state) {
 
 static uint64_t now(const struct relay *relay) {
     return relay->store->now_ms(relay->store->arg);
+}
+
+static unsigned linger_ms(const struct relay *relay) {
+    return MAX(relay->options.pace_ms, 1);
+}
+
+// Events come close together if they are at most this far apart. The relay lingers as long after the last one.
+static unsigned close_ms(const struct relay *relay) {
+    return MAX(2 * relay->options.pace_ms, CLOSE_LEAST_MS);
 }
 
 // The conditions to skip: those that are aside, and those that were slow for the current suspect.
@@ -106,7 +116,7 @@ static void work(struct relay *relay) {
 }
 
 static void wake(struct relay *relay) {
-    if (!relay->awake) {
+    if (!relay->awake && !relay->in_reserve) {
         relay->awake = true;
         relay->store->set_awake(relay->store->arg, true);
     }
@@ -115,10 +125,13 @@ static void wake(struct relay *relay) {
 // A writer that saw the awake lock sends no NOTIFY, even if it commits after our last pass. With wake = poll, no writer
 // sends one. So the first sleep is short, and each next one is twice as long, up to the poll interval.
 static unsigned asleep_ms(struct relay *relay) {
+    if (relay->in_reserve) {
+        return DUTY_RESERVE_MS;
+    }
     if (relay->options.poll_ms == 0) {
         return relay->options.sweep_ms;
     }
-    unsigned wait_ms = relay->asleep_ms < relay->options.poll_ms ? relay->asleep_ms : relay->options.poll_ms;
+    unsigned wait_ms = MIN(MAX(relay->asleep_ms, relay->options.pace_ms), relay->options.poll_ms);
     relay->asleep_ms = 2 * wait_ms;
     return wait_ms;
 }
@@ -150,9 +163,9 @@ static void rest(struct relay *relay) {
         move(relay, RELAY_ASLEEP);
         uint64_t step_ms = sweep_due_ms(&relay->water.sweep), now_ms = now(relay), wait_ms = asleep_ms(relay);
         relay->store->wait(relay->store->arg, MIN(wait_ms, MAX(step_ms, now_ms) - now_ms));
-    } else if (relay->busy && relay->idle_passes < LINGER_PASSES) {
+    } else if (relay->busy && !relay->in_reserve && (unsigned)relay->idle_passes * linger_ms(relay) < close_ms(relay)) {
         move(relay, RELAY_LINGERING);
-        relay->store->wait(relay->store->arg, LINGER_STEP_MS);
+        relay->store->wait(relay->store->arg, linger_ms(relay));
     } else {
         move(relay, RELAY_FALLING_ASLEEP);
         relay->awake = false;
@@ -239,12 +252,22 @@ void relay_on_timer(struct relay *relay) {
     }
 }
 
+// An awake relay passes again in any case.
 void relay_on_wake(struct relay *relay) {
+    if (relay->in_reserve || (relay->awake && relay->options.pace_ms > 0)) {
+        return;
+    }
     relay->woken = true;
     if (relay->state == RELAY_ASLEEP || relay->state == RELAY_LINGERING) {
         relay->idle_passes = 0;
         follow_hint(relay); // new events do not wait for retries
     }
+}
+
+void relay_on_duty(struct relay *relay, bool in_reserve) {
+    relay->in_reserve = false;
+    relay_on_wake(relay); // a NOTIFY may have been ignored, and a sleep may be too long for the reserve
+    relay->in_reserve = in_reserve;
 }
 
 void relay_on_asleep(struct relay *relay) {
@@ -271,7 +294,7 @@ static void account(struct relay *relay, const struct relay_pass *done) {
 
 static void found(struct relay *relay, const struct relay_pass *done) {
     uint64_t now_ms = now(relay);
-    relay->busy = done->claim.full || now_ms - relay->found_ms <= CLOSE_MS;
+    relay->busy = done->claim.full || now_ms - relay->found_ms <= close_ms(relay);
     relay->found_ms = now_ms;
     relay->woken = relay->woken || done->deferred;
     relay->idle_passes = 0;

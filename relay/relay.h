@@ -9,7 +9,7 @@
 // Every path starts and ends in PASSING:
 //
 //   PASSING --+-- the batch was full ------------------------------------------------------------+--> PASSING
-//             +-- events come close together ----> LINGERING ------- 1 ms -----------------------+
+//             +-- events come close together ----> LINGERING ------- the pace -------------------+
 //             +-- they have stopped -------------> FALLING_ASLEEP -- the awake lock is released -+
 //             +-- nothing left, lock released ---> ASLEEP ---------- NOTIFY, poll or sweep ------+
 //             +-- bad data, or retries are due --> LISTING --> RETRYING <--> EXAMINING ----------+
@@ -29,6 +29,7 @@ enum relay_state {
 
 struct relay_options {
     uint32_t poll_ms;      // time between passes while asleep; 0: only NOTIFY and the sweep wake it
+    uint32_t pace_ms;      // time between passes while events come close together; 0: as short as possible
     uint32_t sweep_ms;     // longest time between passes that read the whole index
     bool once;             // call on_drained when no event is left
     struct random *random; // keeps
@@ -44,6 +45,7 @@ struct relay {
     struct low_water water;
 
     // When to pass.
+    bool in_reserve;        // another relay is on duty (common/daemon/duty.h)
     bool awake;             // what writers were told
     bool busy;              // events come close together
     bool woken;             // a NOTIFY came since the last pass began, or that pass deferred events
@@ -76,6 +78,7 @@ void relay_on_up(struct relay *relay);
 void relay_on_down(struct relay *relay);
 void relay_on_timer(struct relay *relay);
 void relay_on_wake(struct relay *relay); // a NOTIFY
+void relay_on_duty(struct relay *relay, bool in_reserve);
 void relay_on_asleep(struct relay *relay);
 // After an error, only pass->conditions is valid.
 void relay_on_pass(struct relay *relay, const struct relay_pass *pass, const struct error *error);

@@ -309,6 +309,11 @@ static void on_wake(void *arg) {
     relay_on_wake(store->options.relay);
 }
 
+static void on_duty(void *arg, bool in_reserve) {
+    struct relay_store_pg *store = arg;
+    relay_on_duty(store->options.relay, in_reserve);
+}
+
 static void on_asleep(void *arg) {
     struct relay_store_pg *store = arg;
     relay_on_asleep(store->options.relay);
@@ -356,6 +361,7 @@ struct relay_store_pg *relay_store_pg_new(uv_loop_t *loop, const struct relay_st
                                            .probe_every_ms = options->sweep_ms,
                                            .arg = store,
                                            .on_wake = on_wake,
+                                           .on_duty = options->once ? NULL : on_duty,
                                            .on_asleep = on_asleep,
                                            .on_refused = on_wake_refused,
                                        });

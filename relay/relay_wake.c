@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
 #include "common/base/random.h"
+#include "common/daemon/duty.h"
 #include "common/db/db_conn.h"
 #include "common/rules/channels.h"
 #include "relay/metrics.h"
@@ -20,6 +21,7 @@ struct relay_wake {
     struct relay_wake_options options;
     struct db_conn *conn;
     struct db_conn *sender;
+    struct duty duty;
     uv_timer_t probe_timer; // the next probe, or the deadline of this one
     char nonce[40];         // "probe ..."; empty while no probe is in flight
     bool working;
@@ -149,11 +151,16 @@ struct relay_wake *relay_wake_new(uv_loop_t *loop, const struct relay_wake_optio
                                        .on_down = on_down,
                                        .on_notify = on_notify,
                                    });
+    if (options->on_duty) {
+        wake->duty = (struct duty){.kind = DUTY_RELAY, .on_change = options->on_duty, .arg = options->arg};
+        duty_start(&wake->duty, loop, wake->conn);
+    }
     return wake;
 }
 
 void relay_wake_close(struct relay_wake *wake, void (*on_closed)(void *arg), void *arg) {
     struct closing *closing = closing_begin(free, wake, on_closed, arg);
     closing_handle(closing, &wake->probe_timer);
+    duty_close(&wake->duty, closing);
     db_conn_close(wake->conn, closing_done, closing);
 }

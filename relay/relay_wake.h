@@ -1,5 +1,5 @@
 // relay_wake: wakes a sleeping relay. A direct connection LISTENs on `rowbell_events` and holds the awake lock, which
-// tells writers that they need not NOTIFY.
+// tells writers that they need not NOTIFY. It also asks for the duty.
 //
 // Behind a transaction pooler there is no LISTEN and no lock, and the relay polls. A probe, sent on another connection,
 // checks that LISTEN delivers. The lock is taken only after a probe has arrived. The log and rowbell_listen_working
@@ -17,6 +17,7 @@ struct relay_wake_options {
     unsigned probe_every_ms;
     void *arg;
     void (*on_wake)(void *arg);                               // a writer's NOTIFY
+    void (*on_duty)(void *arg, bool in_reserve);              // NULL: always on duty
     void (*on_asleep)(void *arg);                             // answers relay_wake_set_awake(false), later
     void (*on_refused)(void *arg, const struct error *error); // direct_url does not give a session
 };

@@ -224,7 +224,8 @@ uint64_t lane_on_tick(struct lane *lane, uint64_t now_ms) {
     }
     uint64_t claim_ms =
         is_idle(lane, STORE_ROUND) ? queue_table_next_ms(&lane->queues, lane_claimable(lane), now_ms) : NEVER;
-    lane->tick_ms = MIN(lane->poll_ms, MIN(operation_ms, claim_ms));
+    uint64_t gather_ms = lane->round.gather_until_ms > now_ms ? lane->round.gather_until_ms : NEVER;
+    lane->tick_ms = MIN(MIN(lane->poll_ms, gather_ms), MIN(operation_ms, claim_ms));
     return lane->tick_ms;
 }
 

@@ -30,6 +30,7 @@ struct lane;
 struct lane_options {
     const char *name; // static; a label in logs and metrics
     int concurrency;
+    unsigned gather_ms;         // how long an end may wait for those of other attempts
     unsigned lease_ms;          // at least the sink's deadline + JOB_LEASE_MARGIN_MS
     uint64_t throttle_grace_ms; // for this long, a 429 with Retry-After uses no retry
     struct random *random;      // borrows

@@ -52,6 +52,7 @@ struct round {
         ROUND_ONE_END,   // the database refused the data of some end: find out which
     } mode;
     uint64_t began_ms;
+    uint64_t gather_until_ms; // the waiting ends are written then; 0: none waits
     int64_t serial, token;
     struct job_claim claims[MOST_CLAIMS];
     size_t claim_count;

@@ -83,6 +83,15 @@ static size_t choose_claims(struct lane *lane) {
                               MOST_CLAIMS);
 }
 
+// Attempts that began together end close together. If nothing else needs a commit, their ends wait for each other.
+static bool gathers(struct lane *lane, size_t others) {
+    uint64_t until_ms =
+        lane->round.gather_until_ms ? lane->round.gather_until_ms : lane->now_ms + lane->options.gather_ms;
+    bool waits = others == 0 && lane->jobs.first[JOB_ENDED] && lane_slots_used(lane) > 0 && lane->now_ms < until_ms;
+    lane->round.gather_until_ms = waits ? until_ms : 0;
+    return waits;
+}
+
 void round_start(struct lane *lane) {
     const struct job_end *ends[MOST_JOBS];
     struct job_ref returns[MOST_JOBS], renewals[MOST_JOBS];
@@ -92,11 +101,12 @@ void round_start(struct lane *lane) {
                               .claims = lane->round.claims,
                               .lease_ms = lane->options.lease_ms,
                               .throttle_grace_ms = lane->options.throttle_grace_ms};
-    round.end_count = take_ends(lane, ends);
     round.return_count = take_returns(lane, returns);
     round.renewal_count = take_renewals(lane, renewals);
     round.claim_count = lane->round.claim_count = choose_claims(lane);
-    if (round.end_count + round.return_count + round.renewal_count + round.claim_count == 0) {
+    size_t others = round.return_count + round.renewal_count + round.claim_count;
+    round.end_count = gathers(lane, others) ? 0 : take_ends(lane, ends);
+    if (round.end_count + others == 0) {
         return;
     }
     bool alone = lane->quarantine.state == QUARANTINE_CLAIMING;

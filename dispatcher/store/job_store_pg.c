@@ -291,6 +291,9 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
                                                               .on_up = on_up,
                                                               .on_down = on_down,
                                                               .on_notify = on_notify});
+    if (options->duty.on_change) {
+        duty_start(&store->options.duty, loop, store->conn);
+    }
     return store;
 }
 
@@ -308,5 +311,6 @@ static void store_free(void *arg) {
 void job_store_pg_close(struct job_store_pg *store, void (*on_closed)(void *arg), void *arg) {
     struct closing *closing = closing_begin(store_free, store, on_closed, arg);
     job_hints_close(&store->hints, closing);
+    duty_close(&store->options.duty, closing);
     db_conn_close(store->conn, closing_done, closing);
 }

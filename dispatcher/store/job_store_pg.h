@@ -1,6 +1,7 @@
 // job_store_pg: the job store on PostgreSQL. One direct session holds the shard locks and makes the claims, so a
 // process that has lost its shards cannot claim.
 #pragma once
+#include "common/daemon/duty.h"
 #include "dispatcher/lane/job_store.h"
 #include "dispatcher/store/clock_watch.h"
 #include "dispatcher/store/job_hints.h"
@@ -15,6 +16,7 @@ struct job_store_pg_options {
     const char *kind;             // of the subscriptions, and the name of the lane; static
     int lock_offset;              // added to the shard, to keep the locks of lanes apart
     struct clock_watch *clock;    // borrows; learns the database's time from the answers. May be NULL
+    struct duty duty;             // the session asks for it if on_change is set
     void *arg;
     void (*on_up)(void *arg); // the session counts as a dispatcher now; it owns no shard yet
     void (*on_down)(void *arg, const struct error *error, bool first);

@@ -1,5 +1,6 @@
 // The happy path: NOTIFY or the poll wakes the appender. One transaction takes the stream's lock and appends up to 500
-// entries, which are then published. After a large append (a burst), the next one follows at once.
+// entries, which are then published. After a large append (a burst), the next one follows at once. In reserve, only
+// the poll wakes it.
 //
 //   IDLE --woken--> APPENDING --burst--> APPENDING ... --few--> IDLE
 //                       |--system fault--> IDLE, again after a backoff
@@ -19,6 +20,7 @@
 #include "common/base/memory.h"
 #include "common/base/metrics.h"
 #include "common/base/random.h"
+#include "common/daemon/duty.h"
 #include "common/db/db_array.h"
 #include "common/db/db_conn.h"
 #include "common/db/db_error.h"
@@ -33,7 +35,9 @@
 #include <sys/param.h>
 
 enum {
-    POLL_MS = 200,
+    TICK_MS = 100,
+    POLL_MS = 200,   // after the latest append
+    IDLE_MS = 10000, // after this long without an entry, it polls like the reserve
     LIST_MS = 1000,
     MEASURE_MS = 1000,   // between two measured appends from the base
     STATEMENT_MS = 8000, // statement_timeout; the session survives it
@@ -57,8 +61,8 @@ struct stream_append {
     struct stream_append_options options;
     struct db_conn *conn;
     struct redis_conn *redis;
-    bool up, stopping, stopped, listing, listed_once;
-    uint64_t list_at_ms, progress_ms, stop_ms;
+    bool up, in_reserve, stopping, stopped, listing, listed_once;
+    uint64_t list_at_ms, progress_ms, entry_ms, stop_ms;
     struct buffer message;
     struct stream_keys keys; // the signing key, if there is one
     void (*on_stopped)(void *arg);
@@ -143,6 +147,7 @@ static void appended(struct stream_append *appender, const PGresult *result) {
     if (rows == 0) {
         return;
     }
+    appender->entry_ms = appender->progress_ms;
     metric_add(METRIC_ATTEMPTS, lane, "delivered", rows);
     metric_set(METRIC_STREAM_POSITION, NULL, NULL, db_double(result, rows - 1, 0));
     bool publishes = appender->redis && appender->keys.count > 0;
@@ -419,22 +424,30 @@ static void stream_listed(void *arg, const struct db_reply *reply, const struct 
 static void on_timer(uv_timer_t *timer) {
     struct stream_append *appender = timer->data;
     uint64_t now = clock_ms();
-    uv_timer_start(&appender->timer, on_timer, POLL_MS, 0);
+    uv_timer_start(&appender->timer, on_timer, TICK_MS, 0);
     if (appender->up && !appender->stopping) {
         if (!appender->listing && now >= appender->list_at_ms) {
             appender->list_at_ms = now + LIST_MS;
             appender->listing = true;
             db_query(appender->conn, &sql_stream_list, 0, NULL, DEADLINE_MS, stream_listed, appender);
         }
-        stream_append_wake(appender, INT64_MAX);
+        bool slowly = appender->in_reserve || now > appender->entry_ms + IDLE_MS;
+        bool polls = now + TICK_MS > appender->sent_ms + (slowly ? DUTY_RESERVE_MS : POLL_MS);
+        appender->woken = appender->woken || (polls && appender->listed);
+        stream_advance(appender);
     }
     stop_check(appender);
 }
 
 void stream_append_wake(struct stream_append *appender, int64_t lowest) {
-    appender->woken = appender->woken || appender->listed;
+    appender->woken = appender->woken || (appender->listed && !appender->in_reserve);
     appender->lowest = MIN(appender->lowest, lowest);
     stream_advance(appender);
+}
+
+void stream_append_set_reserve(struct stream_append *appender, bool in_reserve) {
+    appender->in_reserve = in_reserve;
+    stream_append_wake(appender, INT64_MAX);
 }
 
 const char *stream_append_unready(const struct stream_append *appender) {
@@ -481,7 +494,7 @@ struct stream_append *stream_append_new(uv_loop_t *loop, const struct stream_app
     appender->progress_ms = clock_ms();
     uv_timer_init(loop, &appender->timer);
     appender->timer.data = appender;
-    uv_timer_start(&appender->timer, on_timer, POLL_MS, 0);
+    uv_timer_start(&appender->timer, on_timer, TICK_MS, 0);
     if (options->redis_url) {
         appender->redis = redis_conn_new(loop, &(struct redis_conn_options){.url = options->redis_url,
                                                                             .ca_file = options->redis_ca,

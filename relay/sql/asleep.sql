@@ -1,3 +1,3 @@
--- Releases the lock of awake.sql, the only advisory lock of this session. The relay takes it again whenever its other connection
--- comes back, so the session may hold it several times. Rows: one.
-select pg_advisory_unlock_all()
+-- Releases the lock of awake.sql, if this session holds it. Rows: one.
+select case when current_setting('rowbell.awake', true) = 'true'
+            then set_config('rowbell.awake', (not pg_advisory_unlock_shared(:LOCK_RELAY_AWAKE, 0))::text, false) end

@@ -18,6 +18,8 @@ begin
                      (:LOCK_STREAM_APPEND, 0, 2147483647, 2, 'rowbell.stream_log', 'insert', 'the stream: nothing is appended'),
                      (:LOCK_PUBLICATION, 0, 0, 2, 'rowbell.subscriptions', 'insert', 'publish, and changes of subscriptions'),
                      (:LOCK_RELAY_AWAKE, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: sleeping relays only poll'),
+                     (:LOCK_DUTY, 0, 0, 2, 'rowbell.jobs', 'insert', 'NOTIFY: all relays are in reserve, and only poll'),
+                     (:LOCK_DUTY, 1, 1, 2, 'rowbell.stream_log', 'insert', 'NOTIFY: all appenders are in reserve, and only poll'),
                      (:LOCK_LEASE_OWNER, 0, 2147483647, 2, 'rowbell.jobs', 'delete', 'the early end of leases of a dispatcher that died'),
                      (:LOCK_HOUSEKEEPER, 0, 0, 2, 'rowbell.jobs', 'delete', 'housekeeping: nothing is pruned'),
                      (:LOCK_MIGRATION >> 32, :LOCK_MIGRATION & 4294967295, :LOCK_MIGRATION & 4294967295, 1, 'rowbell.migrations', 'insert', 'rowbell migrate'))

@@ -190,6 +190,11 @@ test_programs += {'logical_subscriber-e2e': {
   'suites': ['migrate', 'long'],
 }}
 
+test_programs += {'duty-e2e': {
+  'sources': files('test_duty.c'),
+  'suites': ['relay', 'dispatcher'],
+}}
+
 test_programs += {'relay-e2e': {
   'sources': files('relay/test_backlog.c', 'relay/test_relay.c', 'relay/world.c'),
   'logins': 'long',

@@ -245,6 +245,7 @@ void process_start(void *unused) {
         .deadline_ms = DEADLINE_MS, .arg = process, .prepare = prepare, .forget = forget, .send = fleet.send};
     struct lane_options options = {.name = "webhook",
                                    .concurrency = CONCURRENCY,
+                                   .gather_ms = sim_chance(0.5) ? 10 : 0,
                                    .lease_ms = DEADLINE_MS + JOB_LEASE_MARGIN_MS,
                                    .random = sim_random(),
                                    .store = {.owner = process->id, .arg = process, .request = send_request},

@@ -1,4 +1,5 @@
 #include "tests/sim/relay/node.h"
+#include "common/daemon/duty.h"
 #include "tests/sim/relay/outbox.h"
 #include "tests/sim/sim.h"
 #include <inttypes.h>
@@ -401,7 +402,9 @@ void node_check(const struct node *node) {
     sim_require(node->session.step || node->timer.step || node->unlock.step, "relay %d is stuck", node->id);
     if (node->relay.state == RELAY_ASLEEP) {
         sim_require(!node->holds_awake_lock, "relay %d sleeps with the awake lock", node->id);
-        sim_require(!node->owes_pass || node->timer.at_ms <= sim_now() + HINT_DELAY_MS,
+        bool in_reserve = node->relay.in_reserve;
+        sim_require((!node->owes_pass && !in_reserve) ||
+                        node->timer.at_ms <= sim_now() + (in_reserve ? DUTY_RESERVE_MS : HINT_DELAY_MS),
                     "relay %d sleeps through a wake-up", node->id);
     }
 }

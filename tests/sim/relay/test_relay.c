@@ -117,6 +117,11 @@ static void toggle_vacuum(uint32_t choice) {
     victim(choice)->sweeps_are_slow = !victim(choice)->sweeps_are_slow;
 }
 
+// Any number of relays may be in reserve, also all of them.
+static void toggle_duty(uint32_t choice) {
+    relay_on_duty(&victim(choice)->relay, !victim(choice)->relay.in_reserve);
+}
+
 static void open_writer(uint32_t choice) {
     writer_start(1 + (int)(choice % 3), 3000, EVENT_SPECIAL);
 }
@@ -169,6 +174,7 @@ static const struct sim_fault faults[] = {
     {"NOTIFYs are lost", lose_notifies},
     {"the disk is full", fill_disk},
     {"sweeps become cheap, or slow again", toggle_vacuum},
+    {"a relay goes into reserve, or on duty", toggle_duty},
     {"a writer stays open", open_writer},
     {"an import of several batches", import},
     {"events that fail or are slow", write_bad_events},
@@ -188,7 +194,10 @@ static void start(void) {
     metrics_init(metrics, METRIC_COUNT);
     outbox = (struct outbox){0};
     node_count = (int)sim_between(1, MOST_NODES);
-    struct relay_options options = {.poll_ms = sim_chance(0.7) ? 200 : 0, .sweep_ms = 4000, .random = sim_random()};
+    struct relay_options options = {.poll_ms = sim_chance(0.7) ? 200 : 0,
+                                    .pace_ms = sim_chance(0.5) ? 50 : 0,
+                                    .sweep_ms = 4000,
+                                    .random = sim_random()};
     for (int i = 0; i < node_count; i++) {
         node_start(&nodes[i], i, &options);
     }

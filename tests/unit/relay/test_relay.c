@@ -1,6 +1,7 @@
 // The relay's machine against a strict fake of its store: every operation is answered by the test, so each order of
 // events can be played without a clock or a database.
 #include "common/base/metrics.h"
+#include "common/daemon/duty.h"
 #include "relay/metrics.h"
 #include "relay/relay.h"
 #include "tests/support/fixture.h"
@@ -612,6 +613,72 @@ START_TEST(once_ends_when_drained) {
 }
 END_TEST
 
+// Plays a steady flow for a second: every pass finds events, and every writer notifies. Returns the passes.
+static int passes_in_a_second(void) {
+    int passes = 0;
+    for (uint64_t end_ms = fake.now_ms + 1000; fake.now_ms < end_ms;) {
+        if (fake.in_flight == PASS) {
+            passes++;
+            pass_ends(3, NULL);
+        } else if (fake.in_flight == LIST) {
+            list_ends(0);
+        } else if (fake.in_flight == FALL_ASLEEP) {
+            ends(FALL_ASLEEP);
+            relay_on_asleep(&relay);
+        } else {
+            relay_on_wake(&relay);
+            timer_fires();
+        }
+    }
+    return passes;
+}
+
+START_TEST(a_steady_flow_is_gathered_but_a_full_batch_is_not) {
+    start(false);
+    relay.options.pace_ms = 50;
+    passes_in_a_second();
+    int passes = passes_in_a_second();
+    ck_assert_msg(passes >= 19 && passes <= 22, "%d passes", passes);
+    ck_assert(fake.awake);
+    if (fake.in_flight == LIST) {
+        list_ends(0);
+    }
+    pass_ends(RELAY_BATCH_SIZE, NULL);
+    for (int empty = 0; empty < 2; empty++) {
+        pass_ends(0, NULL);
+        if (fake.in_flight == WAIT) {
+            timer_fires();
+        }
+    }
+    ends(FALL_ASLEEP);
+    relay_on_asleep(&relay);
+    pass_ends(0, NULL);
+    ends(WAIT);
+    relay_on_wake(&relay); // after a quiet time
+    ck_assert_int_eq(fake.in_flight, PASS);
+}
+END_TEST
+
+START_TEST(in_reserve_it_polls_also_without_a_poll_and_helps_with_full_batches) {
+    start(false);
+    relay.options.poll_ms = 0;
+    relay_on_duty(&relay, true);
+    passes_in_a_second();
+    ck_assert_int_le(passes_in_a_second(), 2);
+    ck_assert(!fake.awake);
+    if (fake.in_flight == LIST) {
+        list_ends(0);
+    }
+    pass_ends(RELAY_BATCH_SIZE, NULL);
+    pass_ends(1, NULL);
+    ends(WAIT);
+    ck_assert_uint_eq(fake.wait_ms, DUTY_RESERVE_MS);
+    ck_assert(!fake.awake);
+    relay_on_duty(&relay, false);
+    ck_assert_int_eq(fake.in_flight, PASS);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     const TTest *const tests[] = {
         passes_follow_each_other_while_batches_are_full,
@@ -625,6 +692,8 @@ static void add_tests(Suite *suite) {
         faults_of_the_system_never_count,
         backs_off_2_s_doubling_to_1_min_with_jitter,
         a_fresh_sleep_is_light,
+        a_steady_flow_is_gathered_but_a_full_batch_is_not,
+        in_reserve_it_polls_also_without_a_poll_and_helps_with_full_batches,
         due_retries_are_looked_for_once_a_second,
         a_busy_database_does_not_keep_retries_waiting,
         a_lost_connection_forgets_what_was_in_flight,

@@ -156,6 +156,8 @@ static void take_send(void *arg, const struct delivery *delivery, sink_done *don
     world->sent[world->sent_count++] = (struct sent){delivery->event_seq, done, done_arg};
 }
 
+static unsigned gather_ms; // of the next world
+
 static struct world *open_world_of(int concurrency) {
     static struct world world;
     static struct sink sink;
@@ -172,8 +174,10 @@ static struct world *open_world_of(int concurrency) {
                                                  .sink = &sink,
                                                  .on_outcome = on_outcome,
                                                  .concurrency = concurrency,
+                                                 .gather_ms = gather_ms,
                                                  .lease_ms = LEASE_MS},
                           now_ms);
+    gather_ms = 0;
     lane_on_up(world.lane);
     return &world;
 }
@@ -264,6 +268,28 @@ START_TEST(slots_are_never_exceeded) {
     ck_assert_uint_eq(world->end_count, 4); // what ended in one turn goes in one round
     answer(world, 0, 0, 0);
     ck_assert_int_eq(lane_in_flight(world->lane), 0);
+    close_world(world);
+}
+END_TEST
+
+START_TEST(ends_wait_briefly_for_each_other_but_the_last_does_not) {
+    gather_ms = 10;
+    struct world *world = open_world();
+    wait_round(world);
+    answer(world, 100, 3, 0);
+    uint64_t began_ms = now_ms;
+    deliver(world, 0, NULL);
+    ck_assert_uint_eq(settle(world), began_ms + 10);
+    now_ms += 4;
+    deliver(world, 1, NULL);
+    wait_round(world);
+    ck_assert_uint_eq(now_ms, began_ms + 10);
+    ck_assert_uint_eq(world->end_count, 2);
+    answer(world, 0, 0, 0);
+    deliver(world, 2, NULL);
+    wait_round(world);
+    ck_assert_uint_eq(now_ms, began_ms + 10);
+    answer(world, 0, 0, 0);
     close_world(world);
 }
 END_TEST
@@ -614,6 +640,7 @@ END_TEST
 void add_lane_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lane", 30);
     tcase_add_test(tcase, slots_are_never_exceeded);
+    tcase_add_test(tcase, ends_wait_briefly_for_each_other_but_the_last_does_not);
     tcase_add_test(tcase, a_round_claims_half_of_the_process);
     tcase_add_test(tcase, ends_are_kept_and_sent_alone_until_confirmed);
     tcase_add_test(tcase, a_lost_session_keeps_the_ends);
