@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Latency from COMMIT to an SSE client, through relay, dispatcher and gateway, compared with a plain LISTEN client.
+# Latency from COMMIT to an SSE client, through relay, dispatcher and gateway, with --pace 0s, compared with a plain LISTEN client.
 # [--rounds N] (5); [--count N] commits a round (300); [--pause MS] between them on average (20, and then 400: asleep).
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -19,7 +19,7 @@ at_end+=('redis_stop "$run"')
 read -ra flags <<<"$(pkg-config --cflags --libs libpq)"
 cc -O2 -std=gnu17 -D_GNU_SOURCE "$root/bench/sse/latency.c" "${flags[@]}" -o "$run/latency"
 sql "create table posts (id int primary key, title text); select rowbell.publish('posts')" >/dev/null
-"$build_directory/relay/rowbell-relay" --database-url "$database_url" >"$run/relay.log" 2>&1 &
+"$build_directory/relay/rowbell-relay" --database-url "$database_url" --pace 0s >"$run/relay.log" 2>&1 &
 background+=($!)
 "$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --redis-url "$redis_url" --lanes sse \
     >"$run/dispatcher.log" 2>&1 &

@@ -140,14 +140,15 @@ export class Installation {
             parts[program] = (parts[program] ?? 0) + seconds;
         }
         parts.Redis = processSeconds(pidIn('redis.pid'));
-        return { parts, harness: observer + processSeconds(process.pid) + processSeconds(this.#writers.pid) };
+        return { parts, harness: observer + processSeconds(process.pid) + processSeconds(this.#writers?.pid) };
     }
 
     // Throws if deliveries are missing or a process has failed, because the figures are then invalid.
     async stop() {
-        if (!this.#writers.kill('SIGKILL')) throw new Error('pgbench ended early');
+        if (this.#writers?.kill('SIGKILL') === false) throw new Error('pgbench ended early');
         await until('all events are delivered', 60_000, async () => {
             const [{ rows }] = await this.query('select count(*)::float8 as rows from posts');
+            if (this.#streams.length === 0) return true; // no process runs
             return this.webhooks.count >= rows * WEBHOOKS && this.frames.count * TENANTS >= rows * this.#streams.length;
         });
         for (const stream of this.#streams) stream.destroy();

@@ -43,12 +43,22 @@ const cpu = (output, ...steps) => steps.map((step) => `${round(after(output, `${
 /** @type {(output: string[], nth: number) => string} */
 const latency = (output, nth) => time(after(output, '20', nth) / 1000);
 
+/** @type {(output: string[], rate: string) => string} */
+const ordinary = (output, rate) => `${round(after(output, rate, 2))}×, ${round(after(output, rate, 1))} cores; `
+    + `to a webhook: median ${time(after(output, rate, 3))}, p99 ${time(after(output, rate, 4))}`;
+
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
+    ordinary: [
+        ['ordinary', 'no commits', (o) => `${round(after(o, '0', 1))} cores`],
+        ['ordinary', '20 commits/s', (o) => ordinary(o, '20')],
+        ['ordinary', '200 commits/s', (o) => ordinary(o, '200')],
+        ['ordinary', '1,000 commits/s', (o) => ordinary(o, '1,000')],
+    ],
     path: [
         ['path', 'one of each process', (o) => path(o, 1)],
         ['path', 'four of each, on the same cores', (o) => path(o, 4)],
-        ['sse_latency', 'commit to stream, one commit every 20 ms', (o) => `median ${latency(o, 2)}, p99 ${latency(o, 3)}`],
+        ['sse_latency', 'commit to stream, one commit every 20 ms, with `--pace 0s`', (o) => `median ${latency(o, 2)}, p99 ${latency(o, 3)}`],
         ['sse_latency', 'the same to a plain LISTEN client', (o) => `median ${latency(o, 0)}, p99 ${latency(o, 1)}`],
     ],
     costs: [
@@ -98,6 +108,6 @@ export const TABLES = {
 /** @type {Figure[]} */
 export const HEADLINE = [
     ['path', 'to three webhooks and ten streams each', (o) => `**${pathRate(o, 1)}** at a webhook p99 of ${time(after(o, '1', 5))},`],
-    ['sse_latency', 'from commit to stream at a low rate (median)', (o) => `**${latency(o, 2)}**`],
+    ['ordinary', 'from commit to webhook at 200 commits/s (median)', (o) => `**${time(after(o, '200', 3))}**`],
     ['write_path', 'of the commit rate remains with capture (four writers)', (o) => `**${shares(o, 'write_path_4')}**`],
 ];

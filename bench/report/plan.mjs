@@ -8,6 +8,7 @@ export const RUNS = {
     webhook: { command: 'webhook --only 0ms', smoke: '--rounds 1 --jobs 300' },
     https: { command: 'webhook --only https', smoke: '--rounds 1 --jobs 300' },
     sse_latency: { command: 'sse_latency --pause 20', smoke: '--rounds 1 --count 20' },
+    ordinary: { command: 'ordinary', smoke: '--seconds 1' },
     path: { command: 'path', smoke: '--seconds 3' },
     worker: { command: 'worker', smoke: '--rounds 1 --jobs 2000' },
     sse_fanout: { command: 'sse_fanout --only one,burst --rounds 3 --seconds 2', smoke: '--rounds 1 --seconds 1 --connections 100' },
