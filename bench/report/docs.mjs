@@ -39,7 +39,9 @@ function machines(results) {
         const names = runs.filter((run) => machineOf(results, run) === machine).map((run) => `\`${run}\``);
         return `- Only ${names.join(', ')}: ${machine}.`;
     });
-    return [`- Machine: ${main}.`, `- Software: ${results[runs[0]].versions}.`, ...exceptions].join('\n');
+    // Only a run that needs a peer installs it, so the longest list is the whole one.
+    const [software] = runs.map((run) => results[run].versions).sort((a, b) => b.length - a.length);
+    return [`- Machine: ${main}.`, `- Software: ${software}.`, ...exceptions].join('\n');
 }
 
 /**
