@@ -101,9 +101,9 @@ begin
          format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass)
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
-     and exists (select from rowbell.published p cross join rowbell.published_candidates(p) where f.proname ~ format('^capture_%s(_|$)', p.id))
-     and not exists (select from rowbell.published p cross join rowbell.published_candidates(p) c cross join rowbell.publish_relations(c.relation) r
-                      where r = g.tgrelid)
+     and split_part(f.proname, '_', 2) in (select p.id::text from rowbell.published p cross join rowbell.published_candidates(p))
+     and g.tgrelid not in (select r from rowbell.published p cross join rowbell.published_candidates(p) c
+                            cross join rowbell.publish_relations(c.relation) r)
   union all
   select 'key is not unique', p.relation::regclass::text, array_to_string(k.columns, ', '),
          format('create unique index %son %s (%s)', (select 'concurrently ' from pg_class c where c.oid = p.relation and c.relkind <> 'p'), p.relation::regclass,

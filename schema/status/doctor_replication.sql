@@ -31,6 +31,6 @@ begin atomic
   select 'applied without triggers', p.relation::text, 'logical replication fires no triggers: its changes are not captured',
          format('select rowbell.unpublish(%L)', p.relation)
     from rowbell.published_tables() p
-   where not rowbell.is_logical_copy()
+   where not rowbell.is_logical_copy() and exists (select from pg_subscription_rel)
      and exists (select from rowbell.publish_relations(p.relation) t join pg_subscription_rel r on r.srrelid = t);
 end;
