@@ -88,6 +88,7 @@ static const struct {
     {{"subscription", "enable", "w"}, 0},
     {{"index", "rebuild", "i", "--no-wait"}, 0},
     {{"index", "status", "i"}, 0},
+    {{"index", "verify", "i"}, 0},
     {{"event", "list"}, 0},
     {{"event", "show", "1"}, 0},
     {{"event", "cancel", "2"}, 0},

@@ -170,7 +170,12 @@ END_TEST
 START_TEST(a_document_whose_key_no_longer_fits_its_type_is_removed) {
     index_table(_i, "create table t (id text primary key); insert into t values ('x'); select rowbell.publish('t')",
                 NULL);
-    sql_run(conn, UNSEEN("delete from t; alter table t alter id type int using id::int"));
+    // The new shape is stored at once, or the dispatcher would catch up by itself.
+    sql_run(
+        conn,
+        UNSEEN(
+            "delete from t; alter table t alter id type int using id::int;"
+            "update rowbell.published set shape = (select rowbell.published_shape(p) from rowbell.published_tables() p)"));
     expect_status(VERIFY("--repair"), 5);
     expect_text(out, "extra    t/x  invalid input syntax for type integer");
     expect_text(out, "1 extra, 0 pending; repair queued: walk");
