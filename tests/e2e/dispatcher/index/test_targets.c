@@ -60,8 +60,10 @@ START_TEST(one_bad_document_does_not_fail_its_batch) {
     }
     sql_run(
         conn,
-        "alter table posts add _geo jsonb default '{\"lat\": 1, \"lng\": 2}'; insert into posts values ('r1', 'row')");
-    wait_documents(conn, _i, fake, 1); // the mapping of _geo is made
+        "alter table posts add _geo jsonb default '{\"lat\": 1, \"lng\": 2}'; insert into posts values ('r1', 'row');"
+        "select rowbell.set_published('posts', '{}')"); // the walk for the new column comes now
+    wait_documents(conn, _i, fake, 1);                  // the mapping of _geo is made
+    sql_wait(conn, WAIT_MS, QUIET);
     sql_run(
         conn,
         "insert into posts (id, title, _geo) select 'r' || i, 'row ' || i, "
