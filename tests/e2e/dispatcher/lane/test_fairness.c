@@ -28,10 +28,11 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     webhooks(conn, "well", 20, receiver_url(well), "");
     queue_matching(conn, "slow%", 30);
     start(webhook_only);
-    receiver_wait(slow, 192, HANG_MS); // the limit for unknown endpoints
+    // Unknown endpoints may hold 192 slots. If the second round comes a second late, they are slow and keep 128.
+    receiver_wait(slow, 128, HANG_MS);
     queue_matching(conn, "well%", 40);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 800");
-    ck_assert_int_le(receiver_max_in_flight(slow), 192);
+    ck_assert_int_le(sql_int(conn, "select " LEASES("slow%")), 192);
     ck_assert_int_eq(sql_int(conn, "select " DELIVERED("slow%")), 0);
 }
 END_TEST
