@@ -21,7 +21,7 @@ enum { MAX_CONNECTIONS = 1024, MAX_RECEIVERS = 8 };
 struct connection {
     int fd;
     char *bytes; // what was read of the present request
-    size_t length;
+    size_t length, capacity;
     char *answer; // NULL: no request waits for one
     uint64_t answer_at_ms;
     int hold; // the number of the hold that it waits in; 0: none
@@ -184,7 +184,10 @@ static bool connection_read(struct connection *connection) {
     if (got <= 0) {
         return got < 0 && (errno == EAGAIN || errno == EINTR);
     }
-    connection->bytes = must(realloc(connection->bytes, connection->length + (size_t)got + 1));
+    if (connection->length + (size_t)got >= connection->capacity) { // doubled, as the requests are
+        connection->capacity = 2 * (connection->length + (size_t)got);
+        connection->bytes = must(realloc(connection->bytes, connection->capacity));
+    }
     memcpy(connection->bytes + connection->length, chunk, (size_t)got);
     connection->length += (size_t)got;
     return true;

@@ -231,9 +231,9 @@ END_TEST
 void verify_cases_add(Suite *suite, const char *target, const char *url) {
     int i = target_count++;
     targets[i] = (struct target){target, url};
-    char name[60];
-    snprintf(name, sizeof name, "verify_%s", target);
-    TCase *tcase = suite_case(suite, strdup(name), 120);
+    static char names[sizeof targets / sizeof *targets][60]; // Check keeps the pointer
+    snprintf(names[i], sizeof names[i], "verify_%s", target);
+    TCase *tcase = suite_case(suite, names[i], 120);
     tcase_add_loop_test(tcase, differences_are_listed_and_repaired, i, i + 1);
     tcase_add_loop_test(tcase, pending_work_is_no_difference_but_poisoned_work_is, i, i + 1);
     tcase_add_loop_test(tcase, a_writer_causes_no_false_difference, i, i + 1);
