@@ -1,13 +1,12 @@
 #include "cli/line/connect.h"
 #include "cli/line/arguments.h"
-#include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/db/db_blocking.h"
 #include "common/db/db_error.h"
 #include "common/db/db_server.h"
+#include "common/db/db_session.h"
 #include "common/db/db_url.h"
 #include "common/db/schema_version.h"
-#include <poll.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,8 +15,6 @@ static const char expected_url[] = "expected postgres://user:password@host:5432/
 
 static const char refused[] = "check user, password and database name in --database-url or DATABASE_URL";
 static const char unreachable[] = "is PostgreSQL running, and is --database-url or DATABASE_URL right?";
-
-enum { DEFAULT_CONNECT_TIMEOUT_MS = 10000 };
 
 static const char *environment(const char *name) {
     const char *value = getenv(name);
@@ -62,7 +59,8 @@ static const char settings_sql[] =
     "pg_catalog.set_config('plan_cache_mode', 'auto', true), pg_catalog.set_config('datestyle', 'ISO', true), "
     "pg_catalog.set_config('client_min_messages', 'warning', true), pg_catalog.set_config('row_security', 'off', true), "
     "pg_catalog.set_config('statement_timeout', '30s', true), pg_catalog.set_config('lock_timeout', '10s', true), "
-    "pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true)";
+    "pg_catalog.set_config('idle_in_transaction_session_timeout', '30s', true), "
+    "pg_catalog.set_config('exit_on_error', 'off', true), " DB_NO_TRANSACTION_TIMEOUT("true");
 static const char name_sql[] = "select pg_catalog.set_config('application_name', 'rowbell', true)";
 
 static bool send_all(PGconn *conn, const char *const *before, const char *sql, int value_count,
@@ -186,41 +184,15 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
     return usable;
 }
 
-static long connect_timeout_ms(const PGconn *conn) {
-    long seconds = 0;
-    PQconninfoOption *options = PQconninfo((PGconn *)conn);
-    for (const PQconninfoOption *option = options; option && option->keyword; option++) {
-        if (strcmp(option->keyword, "connect_timeout") == 0 && option->val) {
-            seconds = atol(option->val);
-        }
-    }
-    PQconninfoFree(options);
-    return seconds > 0 ? seconds * 1000 : DEFAULT_CONNECT_TIMEOUT_MS;
-}
-
-// PQconnectdb cannot ask for verbose errors, and only those contain the SQLSTATE of a refused login. Returns false on
-// timeout.
-static bool connect_blocking(struct cli *cli, const char *url) {
-    const char *const keys[] = {"dbname", NULL};
-    const char *const values[] = {url, NULL};
-    cli->conn = PQconnectStartParams(keys, values, 1);
-    if (!cli->conn || PQstatus(cli->conn) == CONNECTION_BAD) {
-        return true;
-    }
-    PQsetErrorVerbosity(cli->conn, PQERRORS_VERBOSE);
-    uint64_t deadline = clock_ms() + (uint64_t)connect_timeout_ms(cli->conn);
-    PostgresPollingStatusType wanted = PGRES_POLLING_WRITING;
-    while (wanted != PGRES_POLLING_OK && wanted != PGRES_POLLING_FAILED) {
-        uint64_t now = clock_ms();
-        struct pollfd socket = {.fd = PQsocket(cli->conn),
-                                .events = wanted == PGRES_POLLING_READING ? POLLIN : POLLOUT};
-        if (now >= deadline || poll(&socket, 1, (int)(deadline - now)) == 0) {
-            return false;
-        }
-        wanted = PQconnectPoll(cli->conn);
-    }
-    PQsetErrorVerbosity(cli->conn, PQERRORS_DEFAULT);
-    return true;
+// A command may wait for an engine or a person between two statements. The setting is for the session, so it is made
+// only if no pooler is in between: a pooler announces an invented process ID.
+static bool allow_idling(struct cli *cli, struct error *ret_error) {
+    char sql[200];
+    snprintf(sql, sizeof sql,
+             "select pg_catalog.set_config('idle_session_timeout', '0', false) "
+             "where pg_catalog.pg_backend_pid() OPERATOR(pg_catalog.=) %d",
+             PQbackendPID(cli->conn));
+    return PQserverVersion(cli->conn) < 140000 || cli_script(cli, sql, ret_error); // migrate refuses older servers
 }
 
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
@@ -230,14 +202,12 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
         return error_set(ret_error, ERROR_USAGE, "no database given: set DATABASE_URL or give --database-url (%s)",
                          expected_url);
     }
-    if (!db_url_check(url, ret_error)) {
-        return false;
-    }
-    if (!connect_blocking(cli, url)) {
-        return error_set(ret_error, ERROR_CONNECT, "the database did not answer in time: %s", unreachable);
-    }
-    if (PQstatus(cli->conn) != CONNECTION_OK) {
-        db_error_from_conn(cli->conn, ret_error);
+    cli->conn = db_blocking_connect(url, ret_error);
+    if (!cli->conn) {
+        if (ret_error->code == ERROR_TIMEOUT) {
+            ret_error->code = ERROR_CONNECT;
+            error_wrap(ret_error, "the database did not answer in time");
+        }
         size_t length = strlen(ret_error->text);
         if (ret_error->code == ERROR_USAGE) {
             return false; // of the URL itself
@@ -248,7 +218,7 @@ bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_er
     }
     PQsetNoticeReceiver(cli->conn, print_notice, NULL);
     cli->transaction_sets = purpose == CONNECT_FOR_MIGRATE;
-    return read_search_path(cli, ret_error) &&
+    return allow_idling(cli, ret_error) && read_search_path(cli, ret_error) &&
            (purpose == CONNECT_FOR_MIGRATE || check_schema(cli, purpose, ret_error));
 }
 

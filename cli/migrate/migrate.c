@@ -45,6 +45,7 @@ static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
                                "set local datestyle = 'ISO';\n"
                                "set local client_min_messages = warning;\n"
                                "set local statement_timeout = 0;\n"
+                               "set local exit_on_error = off;\n"
                                "set local idle_in_transaction_session_timeout = 0;\n"
                                "do $$ begin\n" // it is of 17, and an error before
                                "  if current_setting('server_version_num')::int >= 170000 then\n"

@@ -1,7 +1,5 @@
-// The happy path is: db_target_connect resolves the name and starts libpq's handshake; PQconnectPoll is driven by
-// uv_poll until the session is open; db_setup checks the server and sets the session up; on_up. From then on a
-// batch is written when it is sent, and each readable event maps libpq's results to the batches in flight, in
-// order.
+// The happy path is: db_dial opens a session; db_setup checks the server and sets the session up; on_up. From then on a
+// batch is written when it is sent, and each readable event maps libpq's results to the batches in flight, in order.
 //
 // The failure modes are: the handshake fails or takes too long, the set-up is refused, the peer goes away, a batch's
 // deadline passes, the owner resets. All end in conn_drop, which closes the socket at once and runs no callback:
@@ -15,10 +13,10 @@
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/db/db_batch.h"
+#include "common/db/db_dial.h"
 #include "common/db/db_error.h"
 #include "common/db/db_setup.h"
-#include "common/db/db_target.h"
-#include "common/net/socket_watch.h"
+#include "common/db/db_socket.h"
 #include <assert.h>
 #include <stdint.h>
 #include <stdio.h>
@@ -26,7 +24,7 @@
 #include <string.h>
 
 enum {
-    CONNECT_TIMEOUT_MS = 10000, // name, handshake and set-up together
+    SETUP_TIMEOUT_MS = 10000,
     STATEMENT_TIMEOUT_MS = 30000,
     DEADLINE_MARGIN_MS = 5000, // added to the statement timeout for a batch without a deadline
     BACKOFF_FIRST_MS = 100,
@@ -35,22 +33,22 @@ enum {
 };
 #define NEVER UINT64_MAX
 
-//   waiting --timer--> starting --socket--> connecting --handshake--> setting up --> up
-//      ^                   |                     |                         |         |
-//      +-------------------+---------------------+--------conn_drop--------+---------+
+//   waiting --timer--> connecting <--handshake, silence--> setting up --> up
+//      ^                   |                                   |         |
+//      +-------------------+-------------conn_drop-------------+---------+
 //   any but closing --db_conn_close--> closing
-enum conn_state { STATE_WAITING, STATE_STARTING, STATE_CONNECTING, STATE_SETTING_UP, STATE_UP, STATE_CLOSING };
+enum conn_state { STATE_WAITING, STATE_CONNECTING, STATE_SETTING_UP, STATE_UP, STATE_CLOSING };
 
 struct db_conn {
     uv_loop_t *loop;
-    struct db_conn_options options; // url is owned and is the URL in use; direct_url is only tested for NULL
-    struct db_target *target;
+    struct db_conn_options options; // url is not kept; direct_url is only tested for NULL
+    struct db_dial *dial;
     struct db_setup setup;
     struct witness *witness; // only while the set-up needs one
     enum conn_state state;
     PGconn *pg;
-    struct watch *watch;
-    uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: the next deadline
+    struct db_socket socket;
+    uv_timer_t timer; // waiting: the backoff; setting up: its time limit; up: the next deadline
     uv_timer_t keepalive;
     uv_idle_t soon;        // runs deferred callbacks
     uint64_t timer_due_ms; // of the deadline that the timer is set for
@@ -75,19 +73,11 @@ struct db_conn {
 
 #define FROM(state) (1u << (state))
 static const unsigned allowed_from[] = {
-    [STATE_WAITING] = FROM(STATE_STARTING) | FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
-    [STATE_STARTING] = FROM(STATE_WAITING),
-    [STATE_CONNECTING] = FROM(STATE_STARTING),
+    [STATE_WAITING] = FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
+    [STATE_CONNECTING] = FROM(STATE_WAITING) | FROM(STATE_SETTING_UP),
     [STATE_SETTING_UP] = FROM(STATE_CONNECTING),
     [STATE_UP] = FROM(STATE_SETTING_UP),
-    [STATE_CLOSING] =
-        FROM(STATE_WAITING) | FROM(STATE_STARTING) | FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
-};
-
-// One for each socket that libpq opens; outlives its connection until libuv has let go of it.
-struct watch {
-    struct socket_watch socket;
-    struct db_conn *conn;
+    [STATE_CLOSING] = FROM(STATE_WAITING) | FROM(STATE_CONNECTING) | FROM(STATE_SETTING_UP) | FROM(STATE_UP),
 };
 
 // A second connection for the set-up. It lives until it is closed, so it may outlive the connection under test.
@@ -99,51 +89,13 @@ struct witness {
 
 static void conn_drop(struct db_conn *conn, const struct error *why); // goes to `waiting`; copies why first
 static void conn_start(struct db_conn *conn);
-static void conn_event(struct db_conn *conn);
+static void conn_disconnect(struct db_conn *conn, const struct error *error);
+static void session_event(void *arg);
 static void on_soon(uv_idle_t *soon);
 
 static void conn_move(struct db_conn *conn, enum conn_state state) {
     assert(allowed_from[state] & FROM(conn->state));
     conn->state = state;
-}
-
-// ---- watching the socket
-
-static void on_socket_ready(struct socket_watch *socket, int events, bool failed) {
-    conn_event(((struct watch *)socket)->conn);
-}
-
-// Call this before libpq closes the socket, or directly after. Otherwise libuv would poll a
-// descriptor that has been reused.
-static void watch_close(struct db_conn *conn) {
-    if (conn->watch) {
-        socket_watch_close(&conn->watch->socket, free);
-        conn->watch = NULL;
-    }
-}
-
-static void watch_set(struct db_conn *conn, int events) {
-    int fd = PQsocket(conn->pg);
-    if (conn->watch && conn->watch->socket.fd != fd) {
-        watch_close(conn);
-    }
-    if (fd < 0) {
-        return;
-    }
-    if (!conn->watch) {
-        struct watch *watch = memory_alloc(sizeof *watch);
-        int status = socket_watch_init(&watch->socket, conn->loop, fd, on_socket_ready);
-        if (status < 0) {
-            free(watch);
-            struct error error;
-            error_set(&error, ERROR_IO, "watch the database's socket: %s", uv_strerror(status));
-            conn_drop(conn, &error);
-            return;
-        }
-        watch->conn = conn;
-        conn->watch = watch;
-    }
-    socket_watch_want(&conn->watch->socket, events);
 }
 
 // ---- deadlines
@@ -157,14 +109,17 @@ static void on_timer(uv_timer_t *timer) {
         return;
     }
     struct error error;
-    if (conn->state != STATE_UP) {
-        error_set(&error, ERROR_TIMEOUT, "no answer within %d ms", CONNECT_TIMEOUT_MS);
-        conn_drop(conn, &error);
+    if (conn->state == STATE_SETTING_UP) {
+        // A pooler accepts logins although its server is gone. The URL's next host may do better.
+        error_set(&error, ERROR_TIMEOUT, "no answer within %d ms", SETUP_TIMEOUT_MS);
+        conn_move(conn, STATE_CONNECTING);
+        conn_disconnect(conn, &error);
+        db_dial_go_on(conn->dial, SETUP_TIMEOUT_MS);
         return;
     }
     // After the process was suspended, answers may be waiting although deadlines have passed. Read them first.
     conn->timer_due_ms = NEVER;
-    conn_event(conn);
+    session_event(conn);
     if (conn->state != STATE_UP) {
         return;
     }
@@ -215,7 +170,10 @@ static bool conn_flush(struct db_conn *conn) {
     if (left < 0 || PQstatus(conn->pg) == CONNECTION_BAD) {
         return false;
     }
-    watch_set(conn, left ? UV_READABLE | UV_WRITABLE : UV_READABLE);
+    struct error error;
+    if (!db_socket_want(&conn->socket, conn->pg, left ? UV_READABLE | UV_WRITABLE : UV_READABLE, &error)) {
+        conn_drop(conn, &error);
+    }
     return true;
 }
 
@@ -432,14 +390,15 @@ static void notifies_read(struct db_conn *conn) {
 }
 
 // Called when the socket is ready, and by the timer.
-static void session_event(struct db_conn *conn) {
+static void session_event(void *arg) {
+    struct db_conn *conn = arg;
     PGconn *pg = conn->pg;
     bool alive = PQconsumeInput(pg) && PQstatus(pg) != CONNECTION_BAD && conn_flush(conn);
     if (conn->pg != pg) {
         return;
     }
     if (!alive) {
-        watch_close(conn); // libpq may have closed it
+        db_socket_forget(&conn->socket); // libpq may have closed it
     }
     // Results that arrived before the loss are still valid.
     results_read(conn);
@@ -549,7 +508,7 @@ static void witness_open(struct db_conn *conn) {
     conn->witness = memory_alloc(sizeof *conn->witness);
     conn->witness->of = conn;
     conn->witness->conn = db_conn_new(conn->loop, &(struct db_conn_options){
-                                                      .url = conn->options.url,
+                                                      .url = db_dial_place(conn->dial),
                                                       .application_name = conn->options.application_name,
                                                       .pooled = true,
                                                       .skip_schema_check = true,
@@ -590,6 +549,7 @@ static void on_setup_answer(void *arg, const struct db_reply *reply, const struc
 
 static void session_set_up(struct db_conn *conn) {
     conn_move(conn, STATE_SETTING_UP);
+    uv_timer_start(&conn->timer, on_timer, SETUP_TIMEOUT_MS, 0);
     PQsetErrorVerbosity(conn->pg, PQERRORS_TERSE);
     conn->fatal_notice.code = ERROR_NONE;
     if (PQsetnonblocking(conn->pg, 1) != 0 || !PQenterPipelineMode(conn->pg)) {
@@ -600,65 +560,26 @@ static void session_set_up(struct db_conn *conn) {
     setup_ask(conn);
 }
 
-static void handshake_step(struct db_conn *conn, PostgresPollingStatusType polled) {
-    switch (polled) {
-    case PGRES_POLLING_READING:
-        watch_set(conn, UV_READABLE);
-        break;
-    case PGRES_POLLING_WRITING:
-        watch_set(conn, UV_WRITABLE);
-        break;
-    case PGRES_POLLING_OK:
-        session_set_up(conn);
-        break;
-    default: {
-        struct error error;
-        db_error_from_conn(conn->pg, &error);
-        conn_drop(conn, &error);
-    }
-    }
-}
-
-// PQconnectPoll may close the socket and open another that gets the same number, so libuv lets go of it first.
-static void handshake_event(struct db_conn *conn) {
-    socket_watch_want(&conn->watch->socket, 0);
-    handshake_step(conn, PQconnectPoll(conn->pg));
-}
-
-static void conn_event(struct db_conn *conn) {
-    if (conn->state == STATE_CONNECTING) {
-        handshake_event(conn);
-    } else {
-        session_event(conn);
-    }
-}
-
-static void on_target_started(void *arg, PGconn *pg, const struct error *error) {
+static void on_dialed(void *arg, PGconn *pg, const struct error *error) {
     struct db_conn *conn = arg;
     if (error) {
         conn_drop(conn, error);
         return;
     }
-    conn_move(conn, STATE_CONNECTING);
     conn->pg = pg;
-    PQsetNoticeReceiver(pg, on_notice, conn);
-    PQsetErrorVerbosity(pg, PQERRORS_VERBOSE); // for db_error_from_conn
-    handshake_step(conn, PQstatus(pg) == CONNECTION_BAD ? PGRES_POLLING_FAILED : PGRES_POLLING_WRITING);
+    session_set_up(conn);
 }
 
 static void conn_start(struct db_conn *conn) {
-    conn_move(conn, STATE_STARTING);
-    uv_timer_start(&conn->timer, on_timer, CONNECT_TIMEOUT_MS, 0);
-    db_target_connect(conn->target, on_target_started, conn);
+    conn_move(conn, STATE_CONNECTING);
+    db_dial_start(conn->dial);
 }
 
 // ---- losing and closing
 
 static void conn_free(void *arg) {
     struct db_conn *conn = arg;
-    db_target_free(conn->target);
     free((char *)conn->options.application_name);
-    free((char *)conn->options.url);
     free(conn->prepared.items);
     free(conn);
 }
@@ -688,6 +609,7 @@ static void on_soon(uv_idle_t *soon) {
         return;
     }
     struct closing *closing = closing_begin(conn_free, conn, conn->on_closed, conn->closed_arg);
+    db_dial_close(conn->dial, closing_done, closing_add(closing));
     closing_handle(closing, &conn->timer);
     closing_handle(closing, &conn->keepalive);
     closing_handle(closing, &conn->soon);
@@ -697,10 +619,10 @@ static void on_soon(uv_idle_t *soon) {
 // Closes the connection and schedules the callback of every batch in flight.
 static void conn_disconnect(struct db_conn *conn, const struct error *error) {
     uint64_t now = clock_ms();
-    db_target_cancel(conn->target);
+    db_dial_cancel(conn->dial);
     witness_close(conn);
     db_setup_close(&conn->setup);
-    watch_close(conn);
+    db_socket_forget(&conn->socket);
     PQfinish(conn->pg);
     conn->pg = NULL;
     conn->prepared.count = 0;
@@ -748,7 +670,6 @@ static void remedy_add(struct error *error) {
 
 static void conn_drop(struct db_conn *conn, const struct error *why) {
     static const char *const doing[] = {
-        [STATE_STARTING] = "connect to the database",
         [STATE_CONNECTING] = "connect to the database",
         [STATE_SETTING_UP] = "connect to the database",
         [STATE_UP] = "the connection to the database was lost",
@@ -814,12 +735,14 @@ struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *optio
     conn->options.pooled = options->pooled || (direct_url && !conn->options.session);
     assert(!(conn->options.pooled && conn->options.session)); // a transaction pooler swallows LISTEN
     const char *url = direct_url && conn->options.session ? direct_url : options->url;
-    conn->options.url = memory_copy_text(url);
+    conn->options.url = NULL;
     conn->options.application_name = memory_copy_text(name ? name : "rowbell");
     if (!options->statement_timeout_ms) {
         conn->options.statement_timeout_ms = STATEMENT_TIMEOUT_MS;
     }
-    conn->target = db_target_new(loop, url);
+    conn->dial = db_dial_new(
+        loop, &(struct db_dial_options){.url = url, .arg = conn, .on_notice = on_notice, .done = on_dialed});
+    conn->socket = (struct db_socket){.loop = loop, .on_ready = session_event, .arg = conn};
     conn->backoff = (struct backoff){.first_ms = BACKOFF_FIRST_MS, .most_ms = BACKOFF_MOST_MS};
     conn->timer_due_ms = NEVER;
     uv_timer_init(loop, &conn->timer);

@@ -1,11 +1,13 @@
 #include "common/db/db_server.h"
 #include "common/db/db_row.h"
+#include "common/db/db_session.h"
 #include <stdlib.h>
 #include <string.h>
 
 const char db_server_settings_sql[] =
     "select pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true), "
-    "pg_catalog.set_config('statement_timeout', '10s', true), pg_catalog.set_config('lock_timeout', '10s', true)";
+    "pg_catalog.set_config('statement_timeout', '10s', true), pg_catalog.set_config('lock_timeout', '10s', true), "
+    "pg_catalog.set_config('exit_on_error', 'off', true), " DB_NO_TRANSACTION_TIMEOUT("true");
 
 enum { PID, IN_RECOVERY, READ_ONLY, REMEDY, ISOLATION };
 

@@ -11,7 +11,7 @@ static const struct {
     const char *value;       // NULL: taken from the options, or unchanged if they do not set it
 } settings[] = {
     {"default_transaction_isolation", "transaction_isolation", "read committed"},
-    {"synchronous_commit", "synchronous_commit", "on"},
+    {"exit_on_error", "exit_on_error", "off"}, // else an error that a function catches would end the session
     {"statement_timeout", "statement_timeout", NULL},
     {"lock_timeout", "lock_timeout", "10s"},
     {"idle_in_transaction_session_timeout", "idle_in_transaction_session_timeout", "5s"},
@@ -64,11 +64,11 @@ char *db_session_settings_sql(const struct db_conn_options *options, bool pooled
                       settings[i].value ? settings[i].value : buffer_cstr(&value), pooled ? "true" : "false");
     }
     buffer_free(&value);
-    // This setting exists since PostgreSQL 17. Each of our transactions is bounded by the timeouts above.
-    buffer_format(
-        &sql,
-        ", case when pg_catalog.current_setting('server_version_num')::int OPERATOR(pg_catalog.>=) 170000 then "
-        "pg_catalog.set_config('transaction_timeout', '0', %s) end",
-        pooled ? "true" : "false");
+    // Only remote_apply is stricter than on.
+    buffer_format(&sql,
+                  ", case when pg_catalog.current_setting('synchronous_commit') OPERATOR(pg_catalog.<>) 'remote_apply' "
+                  "then pg_catalog.set_config('synchronous_commit', 'on', %s) end",
+                  pooled ? "true" : "false");
+    buffer_text(&sql, pooled ? ", " DB_NO_TRANSACTION_TIMEOUT("true") : ", " DB_NO_TRANSACTION_TIMEOUT("false"));
     return sql.bytes;
 }

@@ -1,41 +1,72 @@
 #include "common/db/db_target.h"
 #include "common/base/buffer.h"
+#include "common/base/config.h"
 #include "common/base/memory.h"
+#include "common/base/random.h"
 #include "common/db/db_url.h"
-#include "common/net/resolver.h"
 #include <arpa/inet.h>
-#include <assert.h>
+#include <errno.h>
+#include <limits.h>
 #include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { MAX_PARAMETERS = 96, MAX_ADDRESS_BYTES = 64 };
-
-struct db_target {
-    uv_loop_t *loop;
-    struct resolver *resolver;
-    PQconninfoOption *options; // NULL: the URL is invalid; see url_error
-    struct error url_error;
-    struct resolver_wait *wait;
-    db_target_started *started;
-    void *arg;
-    unsigned attempts;
-
-    // Used during host lookups: the URL's lists and the resolved lists.
-    char *host_list, *address_list, *port_list;
-    int index, places; // the current host; addresses found so far
-    struct buffer hosts, addresses, ports;
-    struct error error; // of the last host that has no address
+enum {
+    DEFAULT_TIMEOUT_MS = 10000,
+    MAX_ADDRESS_BYTES = 64,
+    REASONS_MOST_BYTES = 340, // leaves room in an error for its context and remedy
 };
 
-struct db_target *db_target_new(uv_loop_t *loop, const char *url) {
+// One item of the lists host, hostaddr and port. "": libpq's default.
+struct host {
+    char *name, *address, *port; // owned
+};
+
+struct db_target {
+    enum db_target_owner owner;
+    PQconninfoOption *options; // NULL: the URL is invalid, and error says why
+    struct error error;
+
+    // Of one round.
+    PQconninfoOption *defaults;
+    struct host *hosts;
+    size_t host_count, hosts_taken;
+    struct resolver_answer answer; // of the current host, if it has a name
+    size_t addresses_taken;
+    char address[MAX_ADDRESS_BYTES];
+    enum { PASS_ONLY, PASS_STANDBYS, PASS_ANY } pass; // prefer-standby goes through the hosts twice
+    bool shuffles, ended;
+    uint64_t timeout_ms;
+    struct buffer place;
+};
+
+struct db_target *db_target_new(const char *url, enum db_target_owner owner) {
     struct db_target *target = memory_alloc(sizeof *target);
-    target->loop = loop;
-    target->resolver = resolver_get(loop);
-    target->options = db_url_read(url, &target->url_error);
+    target->owner = owner;
+    target->options = db_url_read(url, &target->error);
     return target;
 }
+
+static void round_free(struct db_target *target) {
+    for (size_t i = 0; i < target->host_count; i++) {
+        free(target->hosts[i].name);
+        free(target->hosts[i].address);
+        free(target->hosts[i].port);
+    }
+    free(target->hosts);
+    PQconninfoFree(target->defaults);
+    buffer_free(&target->place);
+    *target = (struct db_target){.owner = target->owner, .options = target->options, .error = target->error};
+}
+
+void db_target_free(struct db_target *target) {
+    round_free(target);
+    PQconninfoFree(target->options);
+    free(target);
+}
+
+// ---- parameters
 
 // libpq's defaults for values missing from the URL: environment variables and the service file.
 static PQconninfoOption *defaults_read(const struct db_target *target) {
@@ -54,112 +85,125 @@ static PQconninfoOption *defaults_read(const struct db_target *target) {
     return defaults;
 }
 
-static char *list_copy(const struct db_target *target, const PQconninfoOption *defaults, const char *keyword) {
-    const char *given = db_url_value(target->options, keyword);
-    return memory_copy_text(given ? given : db_url_value(defaults, keyword));
+// The value that libpq would use, or "".
+static const char *parameter(const struct db_target *target, const char *keyword) {
+    const char *value = db_url_value(target->options, keyword);
+    value = value ? value : db_url_value(target->defaults, keyword);
+    return value ? value : "";
 }
 
-// Copies one item of a comma-separated list, or "" if it is missing.
-static void list_item(const char *list, int index, char *ret_item, size_t size) {
-    for (; list && index > 0; index--) {
-        list = strchr(list, ',');
-        list = list ? list + 1 : NULL;
+static bool timeout_read(struct db_target *target) {
+    const char *text = parameter(target, "connect_timeout");
+    char *end;
+    errno = 0;
+    long seconds = strtol(text, &end, 10), ms;
+    if (!*text) {
+        target->timeout_ms = DEFAULT_TIMEOUT_MS;
+    } else if (end != text && !end[strspn(end, " \t\r\n")] && errno == 0 && seconds <= INT_MAX) {
+        seconds += seconds == 1 && PQlibVersion() < 170000; // the least that these versions wait
+        target->timeout_ms = seconds > 0 ? (uint64_t)seconds * 1000 : 0;
+    } else if (config_parse_duration_ms(text, &ms, NULL)) {
+        target->timeout_ms = (uint64_t)ms;
+    } else {
+        return error_set(&target->error, ERROR_USAGE,
+                         "connect_timeout of the database URL, or PGCONNECT_TIMEOUT, is not a number of seconds: write "
+                         "connect_timeout=5");
     }
-    snprintf(ret_item, size, "%.*s", list ? (int)strcspn(list, ",") : 0, list ? list : "");
+    return true;
 }
 
-static void lists_free(struct db_target *target) {
-    free(target->host_list);
-    free(target->address_list);
-    free(target->port_list);
-    target->host_list = target->address_list = target->port_list = NULL;
-    buffer_free(&target->hosts);
-    buffer_free(&target->addresses);
-    buffer_free(&target->ports);
-}
-
-// The lists pair "192.0.2.1,192.0.2.2" with hosts "db,db" (libpq wants one host for each, to check certificates
-// against); if they are empty, the URL's values apply.
-static void handshake_start(struct db_target *target) {
-    const char *hosts = target->places > 0 ? buffer_cstr(&target->hosts) : NULL;
-    const char *addresses = hosts ? buffer_cstr(&target->addresses) : NULL;
-    const char *ports = hosts && target->port_list ? buffer_cstr(&target->ports) : NULL;
-    const char *keywords[MAX_PARAMETERS];
-    const char *values[MAX_PARAMETERS];
-    int count = 0;
-    for (const PQconninfoOption *option = target->options; option->keyword; option++) {
-        if (option->val) {
-            assert(count < MAX_PARAMETERS - 8);
-            keywords[count] = option->keyword;
-            values[count++] = option->val;
+static bool replication_is_off(struct db_target *target) {
+    static const char *const off[] = {"", "0", "off", "false", "no"};
+    for (size_t i = 0; i < sizeof off / sizeof *off; i++) {
+        if (strcasecmp(parameter(target, "replication"), off[i]) == 0) {
+            return true;
         }
     }
-    // The last of two equal keywords wins. No application_name: a transaction pooler would leave it behind.
-    const char *const ours[][2] = {
-        {"client_encoding", "UTF8"},
-        {"gssencmode", "disable"}, // its negotiation blocks
-        {"host", hosts},
-        {"hostaddr", addresses},
-        {"port", ports},
-    };
-    for (size_t i = 0; i < sizeof ours / sizeof *ours; i++) {
-        if (ours[i][1]) {
-            keywords[count] = ours[i][0];
-            values[count++] = ours[i][1];
-        }
-    }
-    keywords[count] = NULL;
-    values[count] = NULL;
-    PGconn *pg = PQconnectStartParams(keywords, values, 0);
-    lists_free(target);
-    if (pg) {
-        target->started(target->arg, pg, NULL);
-        return;
-    }
-    struct error error;
-    error_set(&error, ERROR_CONNECT, "libpq has no memory for a connection");
-    target->started(target->arg, NULL, &error);
+    return error_set(&target->error, ERROR_USAGE,
+                     "the database URL asks for a replication connection, which cannot run Rowbell's statements: "
+                     "remove the parameter replication");
 }
 
-static void place_add(struct db_target *target, const char *host, const char *address) {
-    const char *comma = target->places++ > 0 ? "," : "";
-    char port[16];
-    list_item(target->port_list, strchr(target->port_list ? target->port_list : "", ',') ? target->index : 0, port,
-              sizeof port);
-    buffer_format(&target->hosts, "%s%s", comma, host);
-    buffer_format(&target->addresses, "%s%s", comma, address);
-    buffer_format(&target->ports, "%s%s", comma, port);
-}
+// ---- the list of hosts
 
-static void hosts_look_up(struct db_target *target);
-
-static void on_looked_up(void *arg, const struct resolver_answer *answer, const struct error *error) {
-    struct db_target *target = arg;
-    char host[NI_MAXHOST];
-    target->wait = NULL;
-    list_item(target->host_list, target->index, host, sizeof host);
-    if (error) {
-        target->error = *error;
-    }
-    // Each attempt starts with a different address, so an unresponsive one cannot use up every timeout.
-    for (size_t i = 0; answer && i < answer->count; i++) {
-        const union resolver_address *address = &answer->addresses[(i + target->attempts) % answer->count];
-        char text[MAX_ADDRESS_BYTES];
-        socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
-        if (getnameinfo(&address->any, size, text, sizeof text, NULL, 0, NI_NUMERICHOST) == 0) {
-            place_add(target, host, text);
-        }
-    }
-    target->index++;
-    hosts_look_up(target);
-}
-
-static int list_count(const char *list) {
-    int count = 1;
+static size_t list_count(const char *list) {
+    size_t count = *list != '\0';
     for (; *list; list++) {
         count += *list == ',';
     }
     return count;
+}
+
+// Returns a copy of one item of a comma-separated list, or of "" if it is missing.
+static char *list_item(const char *list, size_t index) {
+    for (; index > 0; index--) {
+        list += strcspn(list, ",");
+        list += *list == ',';
+    }
+    char *item = memory_copy_text(list);
+    item[strcspn(item, ",")] = '\0';
+    return item;
+}
+
+static void shuffle(void *items, size_t count, size_t size) {
+    unsigned char *bytes = items;
+    for (size_t last = count; last-- > 1;) {
+        size_t other = (size_t)(random_unit() * (double)(last + 1));
+        for (size_t i = 0; i < size; i++) {
+            unsigned char byte = bytes[last * size + i];
+            bytes[last * size + i] = bytes[other * size + i];
+            bytes[other * size + i] = byte;
+        }
+    }
+}
+
+static bool hosts_read(struct db_target *target) {
+    const char *names = parameter(target, "host"), *addresses = parameter(target, "hostaddr");
+    const char *ports = parameter(target, "port");
+    size_t count = *addresses ? list_count(addresses) : *names ? list_count(names) : 1;
+    if (*names && list_count(names) != count) {
+        return error_set(&target->error, ERROR_USAGE,
+                         "the database URL has %zu in host and %zu in hostaddr: give one address for each host",
+                         list_count(names), count);
+    }
+    if (list_count(ports) > 1 && list_count(ports) != count) {
+        return error_set(&target->error, ERROR_USAGE,
+                         "the database URL has %zu in host and %zu in port: give one port, or one for each host", count,
+                         list_count(ports));
+    }
+    target->hosts = memory_alloc(count * sizeof *target->hosts);
+    target->host_count = count;
+    for (size_t i = 0; i < count; i++) {
+        target->hosts[i] = (struct host){.name = list_item(names, i),
+                                         .address = list_item(addresses, i),
+                                         .port = list_item(ports, list_count(ports) > 1 ? i : 0)};
+        const char *name = target->hosts[i].name;
+        if (*name && *name != '/' && strchr(name + 1, '@')) { // messages would show a part of the password as a host
+            return error_set(&target->error, ERROR_USAGE,
+                             "the database URL is malformed: write an @ in the user or the password as %%40");
+        }
+    }
+    if (target->shuffles) {
+        shuffle(target->hosts, count, sizeof *target->hosts);
+    }
+    return true;
+}
+
+void db_target_begin(struct db_target *target) {
+    round_free(target);
+    target->ended = true;
+    if (!target->options) {
+        return;
+    }
+    target->error = (struct error){0};
+    target->defaults = defaults_read(target);
+    target->shuffles = strcmp(parameter(target, "load_balance_hosts"), "random") == 0;
+    target->pass = strcmp(parameter(target, "target_session_attrs"), "prefer-standby") == 0 ? PASS_STANDBYS : PASS_ONLY;
+    target->ended = !timeout_read(target) || !replication_is_off(target) || !hosts_read(target);
+}
+
+static const struct host *host_now(const struct db_target *target) {
+    return &target->hosts[target->hosts_taken - 1];
 }
 
 // Neither a socket's directory nor an address.
@@ -168,73 +212,126 @@ static bool is_name(const char *host) {
     return *host && *host != '/' && *host != '@' && !strchr(host, ':') && inet_pton(AF_INET, host, address) != 1;
 }
 
-// Continues with the next host name in the list.
-static void hosts_look_up(struct db_target *target) {
-    for (int count = list_count(target->host_list); target->index < count; target->index++) {
-        char host[NI_MAXHOST], address[MAX_ADDRESS_BYTES];
-        list_item(target->host_list, target->index, host, sizeof host);
-        list_item(target->address_list, target->index, address, sizeof address);
-        if (!*address && is_name(host)) {
-            target->wait = resolver_lookup(target->resolver, host, true, on_looked_up, target);
-            return;
-        }
-        place_add(target, host, address);
+enum db_target_step db_target_next(struct db_target *target) {
+    if (target->ended) {
+        return DB_TARGET_END;
     }
-    target->attempts++;
-    if (target->places > 0) {
-        handshake_start(target);
-        return;
-    }
-    lists_free(target);
-    target->started(target->arg, NULL, &target->error);
-}
-
-static bool any_name(const struct db_target *target) {
-    int count = target->host_list ? list_count(target->host_list) : 0;
-    for (int i = 0; i < count; i++) {
-        char host[NI_MAXHOST], address[MAX_ADDRESS_BYTES];
-        list_item(target->host_list, i, host, sizeof host);
-        list_item(target->address_list, i, address, sizeof address);
-        if (!*address && is_name(host)) {
-            return true;
+    while (target->addresses_taken < target->answer.count) {
+        const union resolver_address *address = &target->answer.addresses[target->addresses_taken++];
+        socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
+        if (getnameinfo(&address->any, size, target->address, sizeof target->address, NULL, 0, NI_NUMERICHOST) == 0) {
+            return DB_TARGET_TRY;
         }
     }
-    return false;
+    if (target->hosts_taken == target->host_count && target->pass == PASS_STANDBYS) {
+        target->pass = PASS_ANY;
+        target->hosts_taken = 0;
+        target->error = (struct error){0};
+    }
+    if (target->hosts_taken == target->host_count) {
+        return DB_TARGET_END;
+    }
+    const struct host *host = &target->hosts[target->hosts_taken++];
+    snprintf(target->address, sizeof target->address, "%s", host->address);
+    return !*host->address && is_name(host->name) ? DB_TARGET_LOOK_UP : DB_TARGET_TRY;
 }
 
-void db_target_connect(struct db_target *target, db_target_started *started, void *arg) {
-    assert(!target->wait);
-    target->started = started;
-    target->arg = arg;
-    if (!target->options) {
-        started(arg, NULL, &target->url_error);
+const char *db_target_name(const struct db_target *target) {
+    return host_now(target)->name;
+}
+
+void db_target_found(struct db_target *target, const struct resolver_answer *answer) {
+    target->answer = *answer;
+    target->addresses_taken = 0;
+    if (target->shuffles) {
+        shuffle(target->answer.addresses, answer->count, sizeof *answer->addresses);
+    }
+}
+
+// ---- one place
+
+static void place_add(struct buffer *place, const char *keyword, const char *value) {
+    buffer_format(place, "%s='", keyword);
+    for (; *value; value++) {
+        buffer_format(place, "%s%c", *value == '\'' || *value == '\\' ? "\\" : "", *value);
+    }
+    buffer_text(place, "' ");
+}
+
+// Looking for Kerberos credentials can block, so a process does it only on request. In a service file, prefer cannot be
+// told from the default.
+static bool gss_is_wanted(const struct db_target *target) {
+    return db_url_value(target->options, "gssencmode") || getenv("PGGSSENCMODE") ||
+           strcmp(parameter(target, "gssencmode"), "prefer") != 0;
+}
+
+// The last of two equal keywords wins. Only in a string does an empty value keep libpq from using its variables, which
+// may hold whole lists. No application_name: a transaction pooler would leave it behind.
+PGconn *db_target_start(struct db_target *target) {
+    struct buffer *place = &target->place;
+    bool process = target->owner == DB_TARGET_PROCESS;
+    buffer_clear(place);
+    for (const PQconninfoOption *option = target->options; option->keyword; option++) {
+        if (option->val && *option->val) {
+            place_add(place, option->keyword, option->val);
+        }
+    }
+    place_add(place, "host", host_now(target)->name); // certificates and the password file go by the name
+    place_add(place, "hostaddr", target->address);
+    place_add(place, "port", host_now(target)->port);
+    if (target->pass != PASS_ONLY) {
+        place_add(place, "target_session_attrs", target->pass == PASS_STANDBYS ? "standby" : "any");
+    }
+    if (process || !*parameter(target, "client_encoding")) {
+        place_add(place, "client_encoding", "UTF8");
+    }
+    if (process && !gss_is_wanted(target)) {
+        place_add(place, "gssencmode", "disable");
+    }
+    PGconn *pg = PQconnectStart(buffer_cstr(place));
+    PQsetErrorVerbosity(pg, PQERRORS_VERBOSE); // for db_error_from_conn
+    return pg;
+}
+
+const char *db_target_place(const struct db_target *target) {
+    return target->place.bytes;
+}
+
+uint64_t db_target_timeout_ms(const struct db_target *target) {
+    return target->timeout_ms;
+}
+
+// ---- failures
+
+// The error lists the reasons of all places, as far as they fit. What a server itself said comes first.
+void db_target_failed(struct db_target *target, const struct error *error) {
+    target->ended = error->code == ERROR_AUTH || error->code == ERROR_USAGE;
+    if (target->ended || target->error.code == ERROR_NONE) {
+        target->error = *error;
         return;
     }
-    PQconninfoOption *defaults = defaults_read(target);
-    target->host_list = list_copy(target, defaults, "host");
-    target->address_list = list_copy(target, defaults, "hostaddr");
-    target->port_list = list_copy(target, defaults, "port");
-    PQconninfoFree(defaults);
-    target->index = target->places = 0;
-    if (any_name(target)) {
-        hosts_look_up(target);
-    } else {
-        handshake_start(target);
-    }
-}
-
-void db_target_cancel(struct db_target *target) {
-    resolver_cancel(target->wait);
-    target->wait = NULL;
-    lists_free(target);
-}
-
-void db_target_free(struct db_target *target) {
-    if (!target) {
+    struct error earlier = target->error;
+    bool leads = *error->sqlstate && !*earlier.sqlstate;
+    const struct error *first = leads ? error : &earlier, *second = leads ? &earlier : error;
+    if (strlen(first->text) + strlen(second->text) > REASONS_MOST_BYTES) {
+        target->error = *first;
         return;
     }
-    db_target_cancel(target);
-    resolver_release(target->resolver);
-    PQconninfoFree(target->options);
-    free(target);
+    error_set(&target->error, first->code, "%s; %s", first->text, second->text);
+    memcpy(target->error.sqlstate, first->sqlstate, sizeof first->sqlstate);
+}
+
+void db_target_silent(struct db_target *target, uint64_t waited_ms) {
+    const struct host *host = host_now(target);
+    bool both = *host->name && *target->address;
+    const char *name = *host->name ? host->name : *target->address ? target->address : "the local socket";
+    struct error error;
+    error_set(&error, ERROR_TIMEOUT, "no answer within %llu ms from %.100s%s%s%s, port %s",
+              (unsigned long long)waited_ms, name, both ? " (" : "", both ? target->address : "", both ? ")" : "",
+              *host->port ? host->port : "5432");
+    db_target_failed(target, &error);
+}
+
+const struct error *db_target_error(const struct db_target *target) {
+    return &target->error;
 }

@@ -1,19 +1,38 @@
-// db_target: where a connection goes. It reads the URL once, looks up its host names (resolver.h), and starts
-// libpq's non-blocking handshake with the addresses, so that nothing in this process ever waits for a name server.
+// db_target: where a connection goes. A URL can list several hosts, and a name can have several addresses. libpq limits
+// the time for each only in its blocking calls, so we give it one place at a time, in the order that it would choose.
+// This module does not wait: its owner looks up names and drives the handshakes.
 //
-// Left to libpq as they are: unix sockets, IP literals, hostaddr. A host of a list that has no address is left out.
+//   db_target_begin, then db_target_next until a handshake succeeds:
+//     DB_TARGET_LOOK_UP   look up db_target_name; call db_target_found or db_target_failed
+//     DB_TARGET_TRY       db_target_start; if that handshake fails, db_target_failed or db_target_silent
+//     DB_TARGET_END       db_target_error says why
 #pragma once
 #include "common/base/error.h"
+#include "common/net/name_cache.h"
 #include <libpq-fe.h>
-#include <uv.h>
+#include <stdint.h>
 
 struct db_target;
 
-// Exactly one of pg and error is set. pg (takes) is in libpq's connecting state. The error never holds the password.
-typedef void db_target_started(void *arg, PGconn *pg, const struct error *error);
+enum db_target_owner {
+    DB_TARGET_PROCESS, // must not block, and speaks UTF-8
+    DB_TARGET_COMMAND,
+};
+enum db_target_step { DB_TARGET_LOOK_UP, DB_TARGET_TRY, DB_TARGET_END };
 
-struct db_target *db_target_new(uv_loop_t *loop, const char *url); // copies
-// Calls started once: before returning if no lookup is needed, otherwise later. Only one call may be in progress.
-void db_target_connect(struct db_target *target, db_target_started *started, void *arg);
-void db_target_cancel(struct db_target *target); // started is not called any more
-void db_target_free(struct db_target *target);   // cancels; NULL is allowed
+struct db_target *db_target_new(const char *url, enum db_target_owner owner); // a bad URL shows at the end of a round
+void db_target_free(struct db_target *target);
+
+void db_target_begin(struct db_target *target); // starts a round, and reads libpq's variables and service file
+enum db_target_step db_target_next(struct db_target *target);
+const char *db_target_name(const struct db_target *target);
+void db_target_found(struct db_target *target, const struct resolver_answer *answer);
+// Returns an owned connection in libpq's connecting state, or with CONNECTION_BAD. Its errors are verbose.
+PGconn *db_target_start(struct db_target *target);
+uint64_t db_target_timeout_ms(const struct db_target *target); // for one handshake; 0: the user wants no limit
+// As in libpq, a refused login or a bad parameter ends the round.
+void db_target_failed(struct db_target *target, const struct error *error);
+void db_target_silent(struct db_target *target, uint64_t waited_ms);
+const struct error *db_target_error(const struct db_target *target); // never holds the password
+// A connection string for the place that was tried last; a view. It may hold the password.
+const char *db_target_place(const struct db_target *target);

@@ -5,6 +5,7 @@ test_programs += {'db_conn-integration': {
     'common/db/main.c',
     'common/db/world.c',
     'common/db/test_batches.c',
+    'common/db/test_hosts.c',
     'common/db/test_losses.c',
     'common/db/test_reentrant.c',
     'common/db/test_sessions.c',

@@ -146,8 +146,31 @@ START_TEST(test_dev_ends_with_any_of_its_children) {
 }
 END_TEST
 
+START_TEST(test_settings_of_the_database_do_not_end_a_command) {
+    set_up();
+    char sql[900];
+    snprintf(sql, sizeof sql,
+             "create function public.tell() returns trigger language plpgsql as $$ begin raise warning 'settings %%', "
+             "concat_ws('|', current_setting('exit_on_error'), current_setting('idle_session_timeout'), "
+             "coalesce(current_setting('transaction_timeout', true), '0'), current_setting('client_encoding')); "
+             "return null; end $$; "
+             "create trigger tell after insert on rowbell.subscriptions execute function public.tell(); "
+             "alter database %s set exit_on_error = on; alter database %s set idle_session_timeout = '1h'; "
+             "alter database %s set client_encoding = latin1",
+             PQdb(conn), PQdb(conn), PQdb(conn));
+    sql_run(fixture_admin(), sql);
+    if (PQserverVersion(conn) >= 170000) {
+        snprintf(sql, sizeof sql, "alter database %s set transaction_timeout = '1h'", PQdb(conn));
+        sql_run(conn, sql);
+    }
+    expect_status(RUN("subscription", "add", "webhook", "a", "https://a.example/", "--type", "*"), 0);
+    expect_text(err, "settings off|0|0|UTF8");
+}
+END_TEST
+
 void operating_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "operating", 60);
+    tcase_add_test(tcase, test_settings_of_the_database_do_not_end_a_command);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_watch);
     tcase_add_test(tcase, test_doctor);

@@ -6,6 +6,7 @@ static void add_tests(Suite *suite) {
     sessions_tests(suite);
     losses_tests(suite);
     starts_tests(suite);
+    hosts_tests(suite);
     reentrant_tests(suite);
 }
 

@@ -62,6 +62,29 @@ START_TEST(pooled_batches_bring_their_settings_and_leave_none) {
 }
 END_TEST
 
+// _i: behind a pooler.
+START_TEST(a_stricter_commit_is_kept_and_an_error_ends_no_session) {
+    static const struct db_statement commit = {"test_commit", "show synchronous_commit"};
+    PGconn *pg = open_database();
+    char sql[300];
+    snprintf(sql, sizeof sql,
+             "alter database %s set synchronous_commit = remote_apply; alter database %s set exit_on_error = on",
+             PQdb(pg), PQdb(pg));
+    sql_run(pg, sql);
+    struct probe probe = {0};
+    struct db_conn_options options = options_for(&probe, database_url);
+    options.pooled = _i;
+    probe.conn = db_conn_new(&loop, &options);
+    turn_until(&probe.ups, 1, HANG_MS, "on_up");
+    ask(&probe, &add_one, "x");
+    turn_until(&probe.answers, 1, HANG_MS, "the error");
+    ck_assert_int_eq(probe.last.error.code, ERROR_SQL);
+    ck_assert_str_eq(ask_text(&probe, &commit, NULL), "remote_apply");
+    ck_assert_int_eq(probe.downs, 0);
+    probe_close(&probe);
+}
+END_TEST
+
 START_TEST(notifications_arrive_also_after_a_reconnect) {
     static const char *const channels[] = {"rowbell_events", "Odd \"name\"", NULL};
     PGconn *pg = open_database();
@@ -116,6 +139,7 @@ void sessions_tests(Suite *suite) {
     TCase *sessions = loop_case(suite, "sessions", 20);
     tcase_add_test(sessions, session_does_not_depend_on_the_database);
     tcase_add_test(sessions, pooled_batches_bring_their_settings_and_leave_none);
+    tcase_add_loop_test(sessions, a_stricter_commit_is_kept_and_an_error_ends_no_session, 0, 2);
     tcase_add_test(sessions, notifications_arrive_also_after_a_reconnect);
     tcase_add_test(sessions, keepalive_holds_off_the_idle_session_timeout);
 }

@@ -54,4 +54,5 @@ void batches_tests(Suite *suite);
 void sessions_tests(Suite *suite);
 void losses_tests(Suite *suite);
 void starts_tests(Suite *suite);
+void hosts_tests(Suite *suite);
 void reentrant_tests(Suite *suite);
