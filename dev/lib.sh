@@ -19,7 +19,7 @@ packages_for() {
         llhttp_installed || if package_known libllhttp-dev; then echo libllhttp-dev; else echo node-llhttp; fi # after lists_need
         ;;
     run) printf '%s\n' postgresql redis-server curl util-linux ;;
-    test) printf '%s\n' pgbouncer faketime php-cli php-pgsql jq python3-psycopg ;;
+    test) printf '%s\n' pgbouncer tinyproxy-bin faketime php-cli php-pgsql jq python3-psycopg ;;
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
     screenshots) printf '%s\n' fonts-inter pngquant ;;
     node) printf '%s\n' nodejs npm ;;

@@ -60,6 +60,7 @@ struct dispatcher {
     struct dispatcher_config config;
     struct lanes lanes;
     struct egress_policy egress;
+    struct http_proxy proxy;
     struct clock_watch clock;
     struct session sessions[LANE_COUNT];
     struct sink sinks[LEASED_LANES];
@@ -231,6 +232,14 @@ static bool check_config(struct dispatcher *dispatcher, struct error *ret_error)
     if (!egress_policy_init(&dispatcher->egress, &config->allow_egress, ret_error)) {
         return error_wrap(ret_error, "--allow-egress");
     }
+    if (config->ca_only && !(config->ca_file && *config->ca_file)) {
+        return error_set(ret_error, ERROR_USAGE, "--ca-only needs --ca-file, the authorities to trust");
+    }
+    if (!http_proxy_init(&dispatcher->proxy, config->proxy_url, &config->proxy_bypass, config->proxy_resolves,
+                         ret_error)) {
+        return false;
+    }
+    http_proxy_log(&dispatcher->proxy);
     return true;
 }
 
@@ -246,6 +255,8 @@ static bool open_sink(struct dispatcher *dispatcher, enum lane_kind lane, struct
                                    .egress = &dispatcher->egress,
                                    .clock = &dispatcher->clock.clock,
                                    .ca_file = config->ca_file,
+                                   .ca_only = config->ca_only,
+                                   .proxy = &dispatcher->proxy,
                                    .secret_key = config->secret_key};
     return sink_inits[lane](ret_sink, &dispatcher->process.loop, &offered, ret_error);
 }

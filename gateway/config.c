@@ -128,6 +128,14 @@ static bool check_proxies(const struct gateway_config *config, struct error *ret
     return true;
 }
 
+static bool check_outbound(struct gateway_config *config, struct error *ret_error) {
+    if (config->auth_ca_only && !(config->auth_ca_file && *config->auth_ca_file)) {
+        return error_set(ret_error, ERROR_USAGE, "--auth-ca-only needs --auth-ca, the authorities to trust");
+    }
+    return http_proxy_init(&config->outbound_proxy, config->proxy_url, &config->proxy_bypass, config->proxy_resolves,
+                           ret_error);
+}
+
 // RFC 6454, 6.2: scheme, host, optional port; lower case, no path, not even "/".
 static bool is_origin(const char *text) {
     const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
@@ -177,7 +185,8 @@ bool gateway_config_check(struct gateway_config *config, struct error *ret_error
         !check_range("max-replay", config->max_replay, 0, REPLAY_MOST, ret_error) ||
         !check_range("buffer", config->buffer, 1, RING_MOST, ret_error) ||
         !check_range("max-connections", config->max_connections, 0, 10000000, ret_error) ||
-        !check_proxies(config, ret_error) || !gateway_config_check_origins(&config->cors_origins, ret_error)) {
+        !check_proxies(config, ret_error) || !check_outbound(config, ret_error) ||
+        !gateway_config_check_origins(&config->cors_origins, ret_error)) {
         return false;
     }
     if (config->heartbeat_ms < 100 || config->retry_ms < 100) {

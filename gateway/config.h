@@ -2,6 +2,7 @@
 #pragma once
 #include "common/base/config.h"
 #include "common/base/error.h"
+#include "common/http/http_proxy.h"
 #include <stdbool.h>
 
 struct gateway_config {
@@ -9,7 +10,8 @@ struct gateway_config {
 #define OPTION(kind, field, flag, fallback, argument, help) CONFIG_TYPE_##kind field;
 #include "gateway/config.def"
 #undef OPTION
-    bool max_per_address_given; // set by gateway_config_check
+    bool max_per_address_given; // set by gateway_config_check, like the next
+    struct http_proxy outbound_proxy;
 };
 
 extern const struct config_program gateway_program;

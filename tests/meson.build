@@ -74,6 +74,7 @@ support = declare_dependency(
     'support/sse_client.c',
     'support/suite.c',
     'support/tcp_proxy.c',
+    'support/tinyproxy.c',
     'support/tls_server.c',
     include_directories: root, dependencies: support_libraries,
     c_args: strict + ['-DSOURCE_ROOT="' + meson.project_source_root() + '"']),

@@ -123,7 +123,12 @@ static const struct command_option resume_options[] = {
 
 #define OUTBOUND_OPTIONS                                                                                               \
     FLAG("allow-egress", "CIDR", "private addresses that the dispatchers may reach, instead of ROWBELL_ALLOW_EGRESS"), \
-        FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)")
+        FLAG("ca-file", "FILE", "the certificate authorities that the dispatchers use (PEM)"),                         \
+        FLAG("ca-only", NULL, "trust only --ca-file, not the system's authorities"),                                   \
+        FLAG("proxy", "URL", "the HTTP proxy of the dispatchers, instead of ROWBELL_PROXY"),                           \
+        FLAG("proxy-bypass", "HOST", "what they reach without it, instead of ROWBELL_PROXY_BYPASS"),                   \
+        FLAG("proxy-resolves", NULL,                                                                                   \
+             "give the proxy names instead of checked addresses, as ROWBELL_PROXY_RESOLVES does")
 
 static const struct command_option test_options[] = {
     OUTBOUND_OPTIONS,

@@ -23,7 +23,7 @@ enum {
 struct engine_reader {
     struct engine_settings settings;
     bool meilisearch;
-    struct egress_policy egress;
+    struct outbound outbound;
     uv_loop_t loop;
     struct http_client *client;
 };
@@ -33,12 +33,12 @@ struct engine_reader *engine_reader_new(const struct cli *cli, const struct engi
     struct engine_reader *reader = memory_alloc(sizeof *reader);
     reader->settings = *settings;
     reader->meilisearch = strcmp(settings->target, "meilisearch") == 0;
-    if (!outbound_read(cli, &reader->egress, ret_error)) {
+    if (!outbound_read(cli, &reader->outbound, ret_error)) {
         engine_reader_free(reader);
         return NULL;
     }
     uv_loop_init(&reader->loop);
-    reader->client = outbound_client_new(cli, &reader->loop, &reader->egress);
+    reader->client = outbound_client_new(cli, &reader->loop, &reader->outbound);
     return reader;
 }
 
@@ -51,7 +51,7 @@ void engine_reader_free(struct engine_reader *reader) {
         uv_run(&reader->loop, UV_RUN_DEFAULT);
         uv_loop_close(&reader->loop);
     }
-    egress_policy_close(&reader->egress);
+    outbound_close(&reader->outbound);
     free(reader);
 }
 

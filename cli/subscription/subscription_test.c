@@ -28,7 +28,7 @@ struct test {
     struct cli *cli;
     json_object *steps; // NULL: for people
     uv_loop_t loop;
-    struct egress_policy egress;
+    struct outbound outbound;
     struct seal_keys keys;
     struct webhook_settings settings;
     struct http_target target;
@@ -105,20 +105,14 @@ static bool read_settings(struct test *test, const PGresult *row) {
 
 // ---- dns and egress
 
-static void address_text(const union resolver_address *address, char *ret_text, size_t size) {
-    bool v6 = address->any.sa_family == AF_INET6;
-    inet_ntop(address->any.sa_family, v6 ? (const void *)&address->v6.sin6_addr : &address->v4.sin_addr, ret_text,
-              (socklen_t)size);
-}
-
 static void list_addresses(struct test *test, const struct resolver_answer *answer) {
     struct buffer all = {0}, judged = {0};
     size_t allowed = 0;
     for (size_t i = 0; i < answer->count; i++) {
         char text[INET6_ADDRSTRLEN];
         const char *range = NULL;
-        address_text(&answer->addresses[i], text, sizeof text);
-        bool may = egress_allows(&test->egress, &answer->addresses[i].any, &range);
+        resolver_address_text(&answer->addresses[i], text);
+        bool may = egress_allows(&test->outbound.egress, &answer->addresses[i].any, &range);
         allowed += may;
         buffer_format(&all, "%s%s", i > 0 ? ", " : "", text);
         buffer_format(&judged, "%s%s %s%s", i > 0 ? "; " : "", text, may ? "allowed" : "denied: ", may ? "" : range);
@@ -141,6 +135,9 @@ static void on_resolved(void *arg, const struct resolver_answer *answer, const s
 }
 
 static bool resolve(struct test *test) {
+    if (http_proxy_takes_name(&test->outbound.proxy, &test->target)) {
+        return step(test, true, "dns", "%s is left to the proxy, which must check its address", test->target.host);
+    }
     struct resolver *resolver = resolver_get(&test->loop);
     test->done = false;
     test->began_ns = clock_ns();
@@ -195,6 +192,10 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         step(test, false, "egress", "%s", http->error);
         return;
     }
+    if (http->failure == HTTP_PROXY) {
+        step(test, false, "proxy", "%s", http->error);
+        return;
+    }
     if (http->connect_ms < 0) {
         step(test, false, "connect", "%s; is the receiver running and reachable from this machine?", http->error);
         return;
@@ -209,8 +210,10 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     }
     if (test->https) {
         step(test, true, "tls", "verified against %s in %.0f ms%s",
-             test->settings.values.ca ? "its own authorities" : "the system's authorities", http->tls_ms,
-             test->settings.values.client_certificate ? ", with a client certificate" : "");
+             test->settings.values.ca             ? "its own authorities"
+             : option_given(test->cli, "ca-only") ? "--ca-file"
+                                                  : "the system's authorities",
+             http->tls_ms, test->settings.values.client_certificate ? ", with a client certificate" : "");
     }
     if (http->status == 0) {
         step(test, false, "http", "%s", http->error);
@@ -220,7 +223,7 @@ static void on_answer(void *arg, const struct http_outcome *http) {
 }
 
 static void send_event(struct test *test, const PGresult *row) {
-    struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->egress);
+    struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->outbound);
     struct buffer body = {0}, headers = {0}, data = {0};
     buffer_text(&data, "{\"test\":true,\"subscription\":");
     buffer_json_string(&data, test->cli->arguments[0], strlen(test->cli->arguments[0]));
@@ -259,7 +262,7 @@ static bool verdict(struct test *test, struct error *ret_error) {
 bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     struct test test = {.cli = cli};
     PGresult *row = NULL;
-    bool ok = outbound_read(cli, &test.egress, ret_error) && secrets_keys(&test.keys, ret_error) &&
+    bool ok = outbound_read(cli, &test.outbound, ret_error) && secrets_keys(&test.keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
               cli_query(cli, &sql_subscription_test, 1, cli->arguments, &row, ret_error);
     if (ok && PQntuples(row) == 0) {
@@ -277,7 +280,7 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
         webhook_settings_close(&test.settings);
     }
     PQclear(row);
-    egress_policy_close(&test.egress);
+    outbound_close(&test.outbound);
     seal_keys_close(&test.keys);
     return ok;
 }

@@ -93,7 +93,7 @@ bool config_parse_integer(const char *text, long *ret_value, struct error *ret_e
     return true;
 }
 
-static bool parse_flag(const char *text, bool *ret_value, struct error *ret_error) {
+bool config_parse_boolean(const char *text, bool *ret_value, struct error *ret_error) {
     static const struct {
         const char *text;
         bool value;
@@ -230,7 +230,7 @@ static bool set_scalar(void *config, const struct config_option *option, const c
     case CONFIG_INT:
         return config_parse_integer(value, field, ret_error);
     case CONFIG_FLAG:
-        return parse_flag(value, field, ret_error);
+        return config_parse_boolean(value, field, ret_error);
     case CONFIG_DURATION:
         return config_parse_duration_ms(value, field, ret_error);
     case CONFIG_LIST:

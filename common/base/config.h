@@ -55,6 +55,7 @@ struct config_program {
 bool config_parse(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
                   struct error *ret_error);
 bool config_parse_integer(const char *text, long *ret_value, struct error *ret_error); // 0 to 2147483647
+bool config_parse_boolean(const char *text, bool *ret_value, struct error *ret_error);
 void config_write_duration(struct buffer *out, long ms); // in the largest unit that is exact
 bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_error);
 // "127.0.0.1:8080", "[::1]:0", "0.0.0.0:80"; host must be an IP address. *ret_host is at least 64 bytes.

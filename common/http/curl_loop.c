@@ -184,21 +184,25 @@ static int on_set_timer(CURLM *multi, long timeout_ms, void *arg) {
     return 0;
 }
 
-curl_socket_t curl_loop_open_socket(struct curl_loop *curl, CURL *easy, const struct curl_sockaddr *address,
-                                    void (*connected)(void *arg), void *arg) {
-    int fd = socket(address->family, address->socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, address->protocol);
-    if (fd < 0) {
-        return CURL_SOCKET_BAD;
-    }
+curl_socket_t curl_loop_adopt_socket(struct curl_loop *curl, CURL *easy, int fd) {
     struct curl_watch *watch = watch_new(curl, fd, true);
     if (!watch) {
         close(fd);
         return CURL_SOCKET_BAD;
     }
     watch->easy = easy;
-    watch->connected = connected;
-    watch->connected_arg = arg;
     curl->connections_opened++;
+    return fd;
+}
+
+curl_socket_t curl_loop_open_socket(struct curl_loop *curl, CURL *easy, const struct curl_sockaddr *address,
+                                    void (*connected)(void *arg), void *arg) {
+    int fd = socket(address->family, address->socktype | SOCK_CLOEXEC | SOCK_NONBLOCK, address->protocol);
+    if (fd < 0 || curl_loop_adopt_socket(curl, easy, fd) == CURL_SOCKET_BAD) {
+        return CURL_SOCKET_BAD;
+    }
+    curl->watches[fd]->connected = connected;
+    curl->watches[fd]->connected_arg = arg;
     return fd;
 }
 

@@ -22,6 +22,8 @@ void curl_loop_remove(struct curl_loop *curl, CURL *easy);
 // handle that opens sockets is not freed before curl_loop_close.
 curl_socket_t curl_loop_open_socket(struct curl_loop *curl, CURL *easy, const struct curl_sockaddr *address,
                                     void (*connected)(void *arg), void *arg);
+// The same for a socket that is connected already. Takes fd, also on failure.
+curl_socket_t curl_loop_adopt_socket(struct curl_loop *curl, CURL *easy, int fd);
 // A CURLOPT_CLOSESOCKETFUNCTION; its data is the curl_loop. It closes what was not taken.
 int curl_loop_close_socket(void *curl, curl_socket_t fd);
 uint64_t curl_loop_connections_opened(const struct curl_loop *curl); // since the start

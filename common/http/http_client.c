@@ -9,6 +9,7 @@
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/closing.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
 #include "common/http/http_answer.h"
@@ -22,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -29,6 +31,9 @@ enum {
     DEFAULT_MAX_CONNECTIONS = 1024,
     READ_BYTES = 65536,
     MAX_KNOWN_URLS = 2048,
+    PROXY_PAUSE_LEAST_MS = 1000,
+    PROXY_PAUSE_MOST_MS = 15000,
+    PROXY_WARNING_MS = 60000, // between two warnings
 };
 
 // URLs that were parsed before. The oldest go first, once no call uses them.
@@ -56,7 +61,8 @@ struct call {
     struct buffer request;
     size_t sent;
     struct http_connection *connection; // may be NULL
-    bool sending_failed;                // the peer may still send an answer
+    bool proxied;
+    bool sending_failed; // the peer may still send an answer
     struct http_answer answer;
     struct http_outcome outcome;
 };
@@ -67,6 +73,9 @@ struct http_client {
     struct known_url *known_urls;
     struct resolver *resolver;
     const struct egress_policy *egress;
+    const struct http_proxy *proxy;
+    uint64_t proxy_failing_ms; // since when; 0: it works
+    uint64_t proxy_warned_ms;
     char *user_agent;
     uv_timer_t deferred; // calls that failed inside http_client_send, and closing
     struct call *active; // until done was called
@@ -108,6 +117,27 @@ static void call_release(struct call *call) {
     client->free_calls = call;
 }
 
+// A fault of the proxy is recorded with no job, so it is logged here.
+static void watch_proxy(struct call *call) {
+    struct http_client *client = call->client;
+    struct http_outcome *outcome = &call->outcome;
+    uint64_t now = clock_ms();
+    if (outcome->failure == HTTP_PROXY) {
+        client->proxy_failing_ms = client->proxy_failing_ms ? client->proxy_failing_ms : now;
+        uint64_t pause_ms = (now - client->proxy_failing_ms) / 4;
+        outcome->proxy_pause_ms = (unsigned)MIN(MAX(pause_ms, PROXY_PAUSE_LEAST_MS), PROXY_PAUSE_MOST_MS);
+        if (!client->proxy_warned_ms || now >= client->proxy_warned_ms + PROXY_WARNING_MS) {
+            client->proxy_warned_ms = now;
+            log_warn("proxy_failing", LOG_TEXT("error", outcome->error));
+        }
+    } else if (outcome->connect_ms > 0 && client->proxy_failing_ms) { // a new tunnel was opened
+        if (client->proxy_warned_ms >= client->proxy_failing_ms) {
+            log_info("proxy_working", LOG_INT("failed_ms", now - client->proxy_failing_ms));
+        }
+        client->proxy_failing_ms = 0;
+    }
+}
+
 static void call_finish(struct call *call) {
     struct http_client *client = call->client;
     struct http_outcome *outcome = &call->outcome;
@@ -126,6 +156,9 @@ static void call_finish(struct call *call) {
     resolver_cancel(call->wait);
     call->wait = NULL;
     client->in_flight--;
+    if (call->proxied) {
+        watch_proxy(call);
+    }
     call->done(call->arg, outcome);
     call_release(call);
 }
@@ -266,6 +299,9 @@ static void on_deadline(uv_timer_t *timer) {
     if (!call->connection) {
         set_failure(call, HTTP_DNS, "dns timeout: %.100s: no address after %u ms", call->url->target.host,
                     call->deadline_ms);
+    } else if (http_connection_waits_for_proxy(call->connection)) {
+        set_failure(call, HTTP_PROXY, "the proxy at %.80s does not answer", call->client->proxy->at.authority);
+        release_connection(call, false);
     } else {
         const struct http_connection_facts *facts = http_connection_facts(call->connection);
         const char *phase = call->answer.header_bytes > 0 ? "while the answer was read"
@@ -300,6 +336,8 @@ static struct call *call_take(struct http_client *client) {
     client->in_flight++;
     call->outcome.failure = HTTP_OK;
     call->outcome.code = NULL;
+    call->outcome.proxy_pause_ms = 0;
+    call->proxied = false;
     call->outcome.dns_ms = call->outcome.connect_ms = call->outcome.tls_ms = call->outcome.first_byte_ms = -1;
     call->outcome.peer[0] = call->outcome.error[0] = '\0';
     return call;
@@ -389,7 +427,29 @@ static bool call_write(struct call *call, const struct http_call *spec, struct e
     return true;
 }
 
-// Drops the denied addresses, then takes or opens a connection.
+// Takes or opens a connection.
+static void call_connect(struct call *call, const struct resolver_answer *answer) {
+    struct http_client *client = call->client;
+    call->proxied = http_proxy_carries(client->proxy, &call->url->target, answer);
+    struct http_connect to = {
+        .target = &call->url->target,
+        .addresses = answer,
+        .proxy = call->proxied ? client->proxy : NULL,
+        .ca_pem = call->ca_pem,
+        .certificate_pem = call->certificate_pem,
+        .key_pem = call->key_pem,
+        // A tunnel divides its time, so it must know how much there is.
+        .connect_ms = call->proxied ? MIN(call->connect_ms, call->deadline_ms) : call->connect_ms,
+    };
+    call->connection = http_pool_take(client->pool, &to, call);
+    if (call->connection) {
+        exchange_begin(call);
+    } else {
+        call->connection = http_pool_connect(client->pool, &to, call);
+    }
+}
+
+// Drops the denied addresses, then connects.
 static void call_begin(struct call *call, struct resolver_answer *answer) {
     struct http_client *client = call->client;
     const char *rule = NULL;
@@ -406,20 +466,7 @@ static void call_begin(struct call *call, struct resolver_answer *answer) {
         finish_later(call);
         return;
     }
-    struct http_connect to = {
-        .target = &call->url->target,
-        .addresses = answer,
-        .ca_pem = call->ca_pem,
-        .certificate_pem = call->certificate_pem,
-        .key_pem = call->key_pem,
-        .connect_ms = call->connect_ms,
-    };
-    call->connection = http_pool_take(client->pool, &to, call);
-    if (call->connection) {
-        exchange_begin(call);
-    } else {
-        call->connection = http_pool_connect(client->pool, &to, call);
-    }
+    call_connect(call, answer);
 }
 
 static void on_resolved(void *arg, const struct resolver_answer *answer, const struct error *error) {
@@ -456,7 +503,10 @@ void http_client_send(struct http_client *client, const struct http_call *spec, 
     }
     uv_update_time(client->loop); // else the deadline would count from the start of this turn
     uv_timer_start(&call->deadline, on_deadline, call->deadline_ms, 0);
-    if (resolver_peek(client->resolver, call->url->target.host, &answer)) {
+    if (http_proxy_takes_name(client->proxy, &call->url->target)) {
+        call->outcome.dns_ms = 0;
+        call_connect(call, &(struct resolver_answer){0});
+    } else if (resolver_peek(client->resolver, call->url->target.host, &answer)) {
         call->outcome.dns_ms = 0;
         call_begin(call, &answer);
     } else {
@@ -471,7 +521,8 @@ unsigned http_client_wait_ms(struct http_client *client, const char *url) {
     if (!known && !http_target_parse(url, true, &target, NULL)) {
         return 0; // http_client_send reports the error
     }
-    return resolver_wait_ms(client->resolver, known ? known->target.host : target.host);
+    const struct http_target *to = known ? &known->target : &target;
+    return http_proxy_takes_name(client->proxy, to) ? 0 : resolver_wait_ms(client->resolver, to->host);
 }
 
 size_t http_client_in_flight(const struct http_client *client) {
@@ -536,15 +587,18 @@ static void on_deferred(uv_timer_t *timer) {
 }
 
 struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_options *options) {
+    static struct http_proxy no_proxy;
     static bool curl_ready;
     if (!curl_ready) {
         curl_ready = curl_global_init(CURL_GLOBAL_DEFAULT) == CURLE_OK;
     }
     assert(curl_ready);
+    assert(options->ca_file || !options->ca_only);
 
     struct http_client *client = memory_alloc(sizeof *client);
     client->loop = loop;
     client->egress = options->egress;
+    client->proxy = options->proxy ? options->proxy : &no_proxy;
     client->user_agent = memory_copy_text(options->user_agent);
     client->resolver = resolver_get(loop);
     client->pool =
@@ -553,6 +607,8 @@ struct http_client *http_client_new(uv_loop_t *loop, const struct http_client_op
                                 .max_connections = options->max_connections > 0 ? (size_t)options->max_connections
                                                                                 : DEFAULT_MAX_CONNECTIONS,
                                 .ca_file = options->ca_file,
+                                .ca_only = options->ca_only,
+                                .resolver = client->resolver,
                                 .opened = on_opened,
                                 .ready = on_ready,
                             });

@@ -1,10 +1,11 @@
 // http_client: HTTP/1.1 requests (POST, PUT or GET) on a libuv loop. A name is resolved once per call, and only
 // addresses that the egress policy allows are used, so DNS rebinding has no effect. TLS is always verified. Each call
-// sends at most one request. There are no redirects, proxies, compression or HTTP/2. It reads at most 16 KiB of headers
-// and, by default, 64 KiB of body.
+// sends at most one request. There are no redirects, compression or HTTP/2. It reads at most 16 KiB of headers
+// and, by default, 64 KiB of body. A proxy is asked to CONNECT to the checked address.
 #pragma once
 #include "common/base/error.h"
 #include "common/http/http_failure.h"
+#include "common/http/http_proxy.h"
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include <stdbool.h>
@@ -20,7 +21,9 @@ struct http_client_options {
     const char *user_agent;             // copied
     const struct egress_policy *egress; // keeps
     long max_connections;               // in use and idle; 0: 1,024. For reuse it must exceed the calls in flight
-    const char *ca_file;                // PEM; NULL: the system's. Copied
+    const char *ca_file;                // PEM, trusted besides the system's authorities; may be NULL. Copied
+    bool ca_only;                       // trusts only ca_file
+    const struct http_proxy *proxy;     // keeps; may be NULL
 };
 
 struct http_call {
@@ -55,8 +58,9 @@ struct http_outcome {
     // The body and a NUL, when answer_max_bytes was set (incomplete if it was longer); view.
     const char *answer;
     size_t answer_length;
-    char error[256];  // one line when failure is not HTTP_OK
-    const char *code; // the cause, if it is known: "certificate_expired"; else NULL. Static storage.
+    char error[256];         // one line when failure is not HTTP_OK
+    const char *code;        // the cause, if it is known: "certificate_expired"; else NULL. Static storage.
+    unsigned proxy_pause_ms; // with HTTP_PROXY: when to try again; it grows while the proxy fails
 };
 typedef void http_done(void *arg,
                        const struct http_outcome *outcome); // exactly once, never from inside http_client_send

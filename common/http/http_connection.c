@@ -11,6 +11,7 @@
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/http/curl_loop.h"
+#include "common/http/http_tunnel.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <curl/curl.h>
@@ -21,6 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 #include <uthash.h>
 #include <utlist.h>
 
@@ -51,6 +53,9 @@ struct http_connection {
     struct http_connection_facts facts;
     const char *egress_rule; // the rule that denied opening a socket
     bool secure;
+    unsigned connect_ms;
+    struct http_tunnel *tunnel; // while it is being opened
+    int tunnel_fd;              // from then until libcurl takes it; else -1
     struct buffer pin;
     struct curl_slist pins;
     char curl_error[CURL_ERROR_SIZE];
@@ -109,7 +114,7 @@ static CURL *easy_new(struct http_pool *pool) {
     char *ca_path = NULL;
     curl_easy_getinfo(easy, CURLINFO_CAINFO, &bundle);
     curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, (long)LIFETIME_MS / 1000);
-    if ((pool->ca_file || !bundle) && !pool->ca_path &&
+    if ((pool->ca_file || !bundle) && !pool->options.ca_only && !pool->ca_path &&
         curl_easy_getinfo(easy, CURLINFO_CAPATH, &ca_path) == CURLE_OK) {
         pool->ca_path = memory_copy_text(ca_path);
     }
@@ -140,7 +145,7 @@ static void easy_release(struct http_connection *connection) {
 
 // Calls with different client or CA certificates do not share connections.
 static void origin_key(const struct http_connect *to, char *ret_key, size_t size) {
-    int length = snprintf(ret_key, size, "%s", to->target->origin);
+    int length = snprintf(ret_key, size, "%s%s", to->target->origin, to->proxy ? " proxy" : "");
     if (!to->ca_pem && !to->certificate_pem && !to->key_pem) {
         return;
     }
@@ -183,6 +188,12 @@ static void connection_close(struct http_connection *connection) {
     struct http_pool *pool = connection->pool;
     struct origin *origin = connection->origin;
     easy_release(connection);
+    if (connection->tunnel) {
+        http_tunnel_cancel(connection->tunnel);
+    }
+    if (connection->tunnel_fd >= 0) {
+        close(connection->tunnel_fd);
+    }
     if (connection->watch) {
         curl_watch_close(connection->watch);
     }
@@ -382,7 +393,7 @@ static void read_peer(struct http_connection *connection) {
     long port = 0;
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_IP, &address);
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_PORT, &port);
-    if (address && *address) {
+    if (address && *address && !*connection->facts.peer) { // a tunnel has named its own
         snprintf(connection->facts.peer, sizeof connection->facts.peer, strchr(address, ':') ? "[%s]:%ld" : "%s:%ld",
                  address, port);
     }
@@ -435,7 +446,7 @@ static void on_connected(void *easy_private, CURLcode code) {
 // libcurl connects only to the checked addresses. It resolves no names.
 static void set_pins(struct http_connection *connection, const struct http_connect *to) {
     struct buffer *pin = &connection->pin;
-    if (to->target->literal) {
+    if (to->target->literal || to->proxy) {
         curl_easy_setopt(connection->easy, CURLOPT_RESOLVE, (struct curl_slist *)NULL);
         return;
     }
@@ -443,10 +454,8 @@ static void set_pins(struct http_connection *connection, const struct http_conne
     for (size_t i = 0; i < to->addresses->count; i++) {
         const union resolver_address *address = &to->addresses->addresses[i];
         char text[INET6_ADDRSTRLEN];
-        bool v6 = address->any.sa_family == AF_INET6;
-        inet_ntop(address->any.sa_family, v6 ? (const void *)&address->v6.sin6_addr : &address->v4.sin_addr, text,
-                  sizeof text);
-        buffer_format(pin, v6 ? "%s[%s]" : "%s%s", i == 0 ? "" : ",", text);
+        resolver_address_text(address, text);
+        buffer_format(pin, address->any.sa_family == AF_INET6 ? "%s[%s]" : "%s%s", i == 0 ? "" : ",", text);
     }
     connection->pins.data = pin->bytes;
     curl_easy_setopt(connection->easy, CURLOPT_RESOLVE, &connection->pins);
@@ -461,6 +470,54 @@ static void set_tls(CURL *easy, const struct http_pool *pool, const struct http_
     failed |= curl_easy_setopt(easy, CURLOPT_CAPATH, to->ca_pem ? NULL : pool->ca_path);
     assert(!failed); // else a setting would be left out silently
 }
+
+// ---- connecting through a proxy
+
+// libcurl gets the tunnel, once. It can open no socket of its own, so nothing falls back to a direct connection.
+static curl_socket_t on_open_tunnel(void *arg, curlsocktype purpose, struct curl_sockaddr *address) {
+    struct http_connection *connection = arg;
+    int fd = connection->tunnel_fd;
+    connection->tunnel_fd = -1;
+    return fd < 0 ? CURL_SOCKET_BAD : curl_loop_adopt_socket(connection->pool->curl, connection->easy, fd);
+}
+
+static int on_tunnel_socket(void *arg, curl_socket_t fd, curlsocktype purpose) {
+    return CURL_SOCKOPT_ALREADY_CONNECTED;
+}
+
+static void on_tunnel(void *arg, const struct http_tunnel_result *result) {
+    struct http_connection *connection = arg;
+    struct http_connection_facts *facts = &connection->facts;
+    connection->tunnel = NULL;
+    memcpy(facts->peer, result->peer, sizeof facts->peer);
+    if (result->fd < 0) {
+        facts->failure = result->failure;
+        facts->code = result->code;
+        memcpy(facts->error, result->error, sizeof facts->error);
+        connection->pool->options.opened(connection->user);
+        return;
+    }
+    on_tcp(connection);
+    connection->tunnel_fd = result->fd;
+    long left_ms = (long)connection->connect_ms - (long)facts->connect_ms;
+    curl_easy_setopt(connection->easy, CURLOPT_CONNECTTIMEOUT_MS, left_ms > 0 ? left_ms : 1L);
+    curl_loop_add(connection->pool->curl, connection->easy);
+}
+
+static void set_route(CURL *easy, bool tunnelled) {
+    // libcurl wants an address for the socket that it is given. This one saves a lookup and is never connected to.
+    static char unused[] = "::127.0.0.1:9";
+    static struct curl_slist unused_address = {.data = unused};
+    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, tunnelled ? &unused_address : NULL);
+    curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, tunnelled ? on_open_tunnel : on_open_socket);
+    curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, tunnelled ? on_tunnel_socket : NULL);
+}
+
+bool http_connection_waits_for_proxy(const struct http_connection *connection) {
+    return connection->tunnel && !http_tunnel_heard_proxy(connection->tunnel);
+}
+
+// ---- taking a connection
 
 struct http_connection *http_pool_connect(struct http_pool *pool, const struct http_connect *to, void *user) {
     if (pool->connections >= pool->options.max_connections && pool->idle) {
@@ -477,17 +534,30 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     connection->secure = to->target->secure;
     connection->facts.connect_ms = connection->facts.tls_ms = -1;
     connection->began_ns = clock_ns();
+    connection->connect_ms = to->connect_ms;
+    connection->tunnel_fd = -1;
 
     CURL *easy = connection->easy = easy_take(pool);
     curl_easy_setopt(easy, CURLOPT_URL, to->target->origin);
     curl_easy_setopt(easy, CURLOPT_PRIVATE, connection);
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, connection->curl_error);
-    curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, on_open_socket);
     curl_easy_setopt(easy, CURLOPT_OPENSOCKETDATA, connection);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)to->connect_ms);
     set_pins(connection, to);
     set_tls(easy, pool, to);
-    curl_loop_add(pool->curl, easy);
+    set_route(easy, to->proxy != NULL);
+    if (to->proxy) {
+        connection->tunnel =
+            http_tunnel_open(pool->idle_timer.loop, &(struct http_tunnel_options){.proxy = to->proxy,
+                                                                                  .resolver = pool->options.resolver,
+                                                                                  .target = to->target,
+                                                                                  .addresses = to->addresses,
+                                                                                  .timeout_ms = to->connect_ms,
+                                                                                  .done = on_tunnel,
+                                                                                  .arg = connection});
+    } else {
+        curl_loop_add(pool->curl, easy);
+    }
     return connection;
 }
 

@@ -1,7 +1,8 @@
 // http_connection: a pool of connections to HTTP servers. libcurl tries the given addresses, connects and does TLS. The
-// egress policy is checked before each socket is opened.
+// egress policy is checked before each socket is opened. Through a proxy, libcurl gets the socket of an http_tunnel.
 #pragma once
 #include "common/http/http_failure.h"
+#include "common/http/http_proxy.h"
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include "common/net/resolver.h"
@@ -13,7 +14,9 @@ struct http_connection;
 struct http_pool_options {
     const struct egress_policy *egress; // keeps
     size_t max_connections;             // including idle ones; only idle ones are closed to make room
-    const char *ca_file;                // PEM; NULL: the system's. Copied
+    const char *ca_file;                // as in struct http_client_options, like the next
+    bool ca_only;
+    struct resolver *resolver; // keeps; for the proxy's name
     // opened is never called inside http_pool_connect. ready reports libuv's events on an open connection.
     void (*opened)(void *user);
     void (*ready)(void *user, int events);
@@ -22,7 +25,8 @@ struct http_pool_options {
 // The destination. Calls with equal destinations share connections.
 struct http_connect {
     const struct http_target *target;
-    const struct resolver_answer *addresses;        // unused if the host is an IP address
+    const struct resolver_answer *addresses;        // checked by the egress policy; none if the proxy resolves the name
+    const struct http_proxy *proxy;                 // keeps; NULL: a direct connection
     const char *ca_pem, *certificate_pem, *key_pem; // http_call
     unsigned connect_ms;
 };
@@ -43,6 +47,7 @@ struct http_connection *http_pool_take(struct http_pool *pool, const struct http
 // Starts to connect. opened is called on success or failure; the facts say which.
 struct http_connection *http_pool_connect(struct http_pool *pool, const struct http_connect *to, void *user);
 const struct http_connection_facts *http_connection_facts(const struct http_connection *connection);
+bool http_connection_waits_for_proxy(const struct http_connection *connection); // which has shown no sign of life
 // Both return the number of bytes, 0 (try again after ready), or -1. Then *ret_error is "" if the peer only closed.
 ptrdiff_t http_connection_send(struct http_connection *connection, const void *bytes, size_t length,
                                const char **ret_error);

@@ -11,4 +11,5 @@ enum http_failure {
     HTTP_BAD_ANSWER,
     HTTP_CANCELLED,
     HTTP_REFUSED, // the URL or a header is invalid; nothing was sent
+    HTTP_PROXY,   // the outbound proxy itself failed; nothing was sent
 };

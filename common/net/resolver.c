@@ -640,3 +640,9 @@ void resolver_release(struct resolver *resolver) {
     closing_handle(closing, &resolver->ready_timer);
     closing_done(closing);
 }
+
+void resolver_address_text(const union resolver_address *address, char ret_text[INET6_ADDRSTRLEN]) {
+    bool v6 = address->any.sa_family == AF_INET6;
+    inet_ntop(address->any.sa_family, v6 ? (const void *)&address->v6.sin6_addr : &address->v4.sin_addr, ret_text,
+              INET6_ADDRSTRLEN);
+}

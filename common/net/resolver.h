@@ -32,3 +32,5 @@ bool resolver_peek(struct resolver *resolver, const char *host, struct resolver_
 // 0: resolver_lookup would answer at once, with addresses or a fault. Else the name is being looked up from now on, and
 // the result is the number of milliseconds to wait before asking again.
 unsigned resolver_wait_ms(struct resolver *resolver, const char *host);
+
+void resolver_address_text(const union resolver_address *address, char ret_text[INET6_ADDRSTRLEN]); // no brackets

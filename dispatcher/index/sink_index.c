@@ -159,7 +159,9 @@ bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_o
     sink->io.clock = options->clock;
     sink->io.http = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell/" ROWBELL_VERSION,
                                                                         .egress = options->egress,
-                                                                        .ca_file = options->ca_file});
+                                                                        .ca_file = options->ca_file,
+                                                                        .ca_only = options->ca_only,
+                                                                        .proxy = options->proxy});
     sink->io.conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,
                                                                 .direct_url = options->direct_url,
                                                                 .application_name = "rowbell-dispatcher index",

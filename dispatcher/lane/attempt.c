@@ -125,6 +125,7 @@ void attempt_begin(struct lane *lane, struct job *job) {
 // Returns the job's next stage.
 static enum job_stage judge(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     if (outcome->unsent) {
+        queue_pause(job->queue, lane->now_ms + outcome->after_ms);
         return JOB_UNSENT;
     }
     metric_add(METRIC_ATTEMPTS, lane->options.name, attempt_class_name(outcome->class), 1);

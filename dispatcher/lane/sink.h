@@ -43,7 +43,7 @@ struct attempt_outcome {
     enum verdict verdict;
     enum attempt_class class;
     uint64_t after_ms;         // with VERDICT_RETRY: what the receiver asked for (Retry-After), 0 if nothing
-    bool unsent;               // nothing happened: the claim is given back, and no attempt is recorded
+    bool unsent;               // no attempt is recorded: the claim is given back, and the queue waits after_ms
     bool disable_subscription; // the receiver said so (410, webhook-delivery: disable)
     bool pause_endpoint;       // 429 or 503 with Retry-After: after_ms holds for the whole endpoint
     int status;                // HTTP status, 0 when there was no answer

@@ -32,6 +32,7 @@ static const struct failure_rule {
     [HTTP_CONNECT] = {VERDICT_RETRY, CLASS_CONNECT}, [HTTP_TLS] = {VERDICT_RETRY, CLASS_TLS},
     [HTTP_TIMEOUT] = {VERDICT_RETRY, CLASS_TIMEOUT}, [HTTP_BAD_ANSWER] = {VERDICT_RETRY, CLASS_CONNECT},
     [HTTP_CANCELLED] = {VERDICT_RETRY, CLASS_LOST},  [HTTP_REFUSED] = {VERDICT_REJECTED, CLASS_REJECTED},
+    [HTTP_PROXY] = {VERDICT_RETRY, CLASS_LOST},
 };
 
 static bool parse_seconds(const char *text, uint64_t *ret_ms) {
@@ -163,6 +164,8 @@ struct attempt_outcome outcome_by_policy(const struct http_outcome *http, const 
         outcome.class = failure_rules[http->failure].class;
         outcome.error = http->error;
         outcome.code = http->failure == HTTP_BAD_ANSWER ? "invalid_answer" : http->code;
+        outcome.unsent = http->failure == HTTP_PROXY; // the endpoint is not at fault, so no attempt counts
+        outcome.after_ms = http->proxy_pause_ms;
         if (http->failure == HTTP_DNS) { // the log of attempts has its code
             outcome.response_head = http->error;
         }

@@ -2,6 +2,7 @@
 #pragma once
 #include "common/base/error.h"
 #include "common/db/database_clock.h"
+#include "common/http/http_proxy.h"
 #include "common/net/egress.h"
 #include "dispatcher/lane/sink.h"
 #include <uv.h>
@@ -12,7 +13,9 @@ struct sink_options {
     const char *direct_url;             // bypasses a transaction pooler; may be NULL
     const struct egress_policy *egress; // keeps
     const struct database_clock *clock; // keeps; the time for signatures, secret expiry and Retry-After
-    const char *ca_file;                // PEM; NULL: the system's
+    const char *ca_file;                // PEM, trusted besides the system's authorities; may be NULL
+    bool ca_only;                       // trusts only ca_file
+    const struct http_proxy *proxy;     // keeps; may be NULL
     const char *secret_key; // ROWBELL_SECRET_KEY (common/webhook/seal.h); NULL: sealed secrets cannot be opened
     bool allow_http;        // for all webhooks
     long max_connections;   // to webhooks, idle ones included; 0: the client's default

@@ -154,6 +154,8 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
                                                 .egress = options->egress,
                                                 .max_connections = options->max_connections,
                                                 .ca_file = options->ca_file,
+                                                .ca_only = options->ca_only,
+                                                .proxy = options->proxy,
                                             });
     *ret_sink = (struct sink){
         .deadline_ms = SETTINGS_DEADLINE_MS,

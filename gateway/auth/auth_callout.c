@@ -50,7 +50,10 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
     method->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                          .egress = &method->egress,
                                                                          .max_connections = IN_FLIGHT_MOST + 16,
-                                                                         .ca_file = config->auth_ca_file});
+                                                                         .ca_file = config->auth_ca_file,
+                                                                         .ca_only = config->auth_ca_only,
+                                                                         .proxy = &config->outbound_proxy});
+    http_proxy_log(&config->outbound_proxy);
     return method;
 }
 

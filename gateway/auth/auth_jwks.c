@@ -198,7 +198,10 @@ struct auth_jwks *auth_jwks_new(uv_loop_t *loop, const struct gateway_config *co
         jwks->client = http_client_new(loop, &(struct http_client_options){.user_agent = "rowbell-gateway",
                                                                            .egress = &jwks->egress,
                                                                            .max_connections = 2,
-                                                                           .ca_file = config->auth_ca_file});
+                                                                           .ca_file = config->auth_ca_file,
+                                                                           .ca_only = config->auth_ca_only,
+                                                                           .proxy = &config->outbound_proxy});
+        http_proxy_log(&config->outbound_proxy);
         if (strncmp(jwks->source, "http://", 7) == 0) {
             log_warn("jwks_without_tls", LOG_TEXT("why", "an attacker on the network can insert keys"));
         }

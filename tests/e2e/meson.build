@@ -107,6 +107,11 @@ test_programs += {'fairness-e2e': {
   'shares': 2,
 }}
 
+test_programs += {'outbound-e2e': {
+  'sources': files('test_outbound.c', 'dispatcher/world.c'),
+  'suites': ['webhook'],
+}}
+
 test_programs += {'webhook_secrets-e2e': {
   'sources': files(
     'dispatcher/webhook/test_webhook_secrets.c',

@@ -20,6 +20,7 @@ test_programs += {'http_client-integration': {
     'common/http/client/world.c',
     'common/http/client/test_answers.c',
     'common/http/client/test_connections.c',
+    'common/http/client/test_proxy.c',
     'common/http/client/test_requests.c',
     'common/http/client/test_tls.c',
   ),

@@ -27,6 +27,8 @@ static X509 *make_certificate(EVP_PKEY *key, const char *name, long valid_s) {
     X509_set_pubkey(certificate, key);
     X509_NAME *subject = X509_get_subject_name(certificate);
     X509_NAME_add_entry_by_txt(subject, "CN", MBSTRING_ASC, (const unsigned char *)"rowbell test", -1, -1, 0);
+    X509_NAME_add_entry_by_txt(subject, "O", MBSTRING_ASC, (const unsigned char *)name, -1, -1,
+                               0); // stores look up by subject
     X509_set_issuer_name(certificate, subject);
     X509V3_CTX context;
     X509V3_set_ctx_nodb(&context);

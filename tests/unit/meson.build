@@ -27,6 +27,7 @@ test_programs += {'common-unit': {
     'common/db/test_sweep.c',
     'common/net/test_egress.c',
     'common/base/test_error_log.c',
+    'common/http/test_http_proxy.c',
     'common/http/test_http_target.c',
     'common/base/test_metrics.c',
     'common/net/test_name_cache.c',

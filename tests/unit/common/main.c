@@ -15,6 +15,7 @@ static void add_tests(Suite *suite) {
     database_clock_tests(suite);
     sweep_tests(suite);
     seal_tests(suite);
+    http_proxy_tests(suite);
     http_target_tests(suite);
     name_cache_tests(suite);
 }

@@ -15,5 +15,6 @@ void db_url_tests(Suite *suite);
 void database_clock_tests(Suite *suite);
 void sweep_tests(Suite *suite);
 void seal_tests(Suite *suite);
+void http_proxy_tests(Suite *suite);
 void http_target_tests(Suite *suite);
 void name_cache_tests(Suite *suite);

@@ -7,13 +7,18 @@ struct script_server server;
 struct egress_policy egress;
 struct http_client *client;
 
-void start(const char *const *allowed, size_t count, const char *ca_file) {
+void start_with(const char *const *allowed, size_t count, struct http_client_options options) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
     ck_assert(egress_policy_init(&egress, &(struct config_list){(const char **)allowed, count}, NULL));
     script_server_start(&server, &loop);
     server.script.answer = OK_EMPTY;
-    client = http_client_new(
-        &loop, &(struct http_client_options){.user_agent = "rowbell/test", .egress = &egress, .ca_file = ca_file});
+    options.user_agent = "rowbell/test";
+    options.egress = &egress;
+    client = http_client_new(&loop, &options);
+}
+
+void start(const char *const *allowed, size_t count, const char *ca_file) {
+    start_with(allowed, count, (struct http_client_options){.ca_file = ca_file});
 }
 
 void start_allowing_loopback(void) {

@@ -29,6 +29,7 @@ extern const struct http_call usual; // a POST of BODY, without a URL
 
 // The world of one test: where it may go, and whom it trusts (NULL: the system's).
 void start(const char *const *allowed, size_t count, const char *ca_file);
+void start_with(const char *const *allowed, size_t count, struct http_client_options options);
 void start_allowing_loopback(void);
 // Nothing may be left in the loop: what is would hold up a process that ends.
 void stop(void);
@@ -46,6 +47,7 @@ const char *url_to(const char *host, const char *path); // of server; until the 
 void requests_tests(Suite *suite);
 void answers_tests(Suite *suite);
 void connections_tests(Suite *suite);
+void proxy_tests(Suite *suite);
 void tls_tests(Suite *suite);
 
 extern const int llhttp_major; // the version of the parser of answers
