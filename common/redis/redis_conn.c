@@ -411,8 +411,12 @@ static void on_auth(redisAsyncContext *context, void *reply, void *arg) {
     reply_owner(context, reply, "AUTH");
 }
 
-static void on_select(redisAsyncContext *context, void *reply, void *arg) {
-    reply_owner(context, reply, "SELECT");
+// A cluster has only database 0. Channels belong to no database, so the number of a shared URL does not matter there.
+static void on_select(redisAsyncContext *context, void *argument, void *arg) {
+    const redisReply *reply = argument;
+    if (!reply || reply->type != REDIS_REPLY_ERROR || !strstr(reply->str, "cluster mode")) {
+        reply_owner(context, reply, "SELECT");
+    }
 }
 
 static void on_pong(redisAsyncContext *context, void *reply, void *arg) {

@@ -12,13 +12,21 @@
 
 static const struct timeval deadline = {.tv_sec = HANG_MS / 1000};
 
+static const char *nodes_file(const struct redis *redis) {
+    static char path[64];
+    snprintf(path, sizeof path, "/tmp/rowbell-nodes-%d-%d.conf", (int)getpid(), redis->port);
+    return path;
+}
+
 void redis_start(struct redis *redis) {
-    char port[16];
+    char port[16], bus_port[16];
     if (redis->port == 0) {
         redis->port = support_port();
         snprintf(redis->url, sizeof redis->url, "redis://127.0.0.1:%d", redis->port);
     }
     snprintf(port, sizeof port, "%d", redis->port);
+    snprintf(bus_port, sizeof bus_port, "%d", redis->cluster ? support_port() : 0);
+    const char *nodes = nodes_file(redis);
     pid_t test = getpid();
     redis->pid = fork();
     ck_assert_int_ge(redis->pid, 0);
@@ -27,7 +35,9 @@ void redis_start(struct redis *redis) {
         dup2(open("/dev/null", O_RDWR), STDOUT_FILENO);
         if (getppid() == test) {
             execlp("redis-server", "redis-server", "--port", port, "--bind", "127.0.0.1", "--save", "", "--dir", "/tmp",
-                   "--requirepass", redis->password ? redis->password : "", (char *)NULL);
+                   "--requirepass", redis->password ? redis->password : "", "--cluster-enabled",
+                   redis->cluster ? "yes" : "no", "--cluster-port", bus_port, "--cluster-config-file", nodes,
+                   (char *)NULL);
         }
         _exit(127);
     }
@@ -64,6 +74,7 @@ void redis_stop(struct redis *redis) {
     if (redis->pid > 0) {
         redis_kill(redis);
     }
+    unlink(nodes_file(redis));
     redisFree(redis->context);
     *redis = (struct redis){0};
 }

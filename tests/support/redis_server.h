@@ -1,10 +1,12 @@
 // redis_server: a Redis of the test's own, which can be killed and started again. It dies with the test's process.
 #pragma once
 #include <hiredis/hiredis.h>
+#include <stdbool.h>
 #include <sys/types.h>
 
 struct redis {
     const char *password; // that it asks for, NULL: none
+    bool cluster;         // a cluster of this one node
     pid_t pid;
     int port;
     char url[64]; // without the password

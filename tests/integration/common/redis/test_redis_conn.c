@@ -283,6 +283,23 @@ START_TEST(connect_tells_why_it_failed) {
 }
 END_TEST
 
+START_TEST(a_cluster_takes_a_url_with_a_database) {
+    struct redis redis = {.cluster = true};
+    redis_start(&redis);
+    char url[100];
+    snprintf(url, sizeof url, "%s/1", redis.url);
+    struct probe subscriber = {0}, publisher = {0};
+    probe_up(&subscriber, url, "c");
+    probe_up(&publisher, url, NULL);
+    ck_assert(redis_conn_publish(publisher.conn, "c", "hello", 5));
+    turn_until(&subscriber.messages, 1, HANG_MS, "the message");
+    ck_assert_int_eq(subscriber.downs + publisher.downs, 0);
+    probe_close(&publisher);
+    probe_close(&subscriber);
+    redis_stop(&redis);
+}
+END_TEST
+
 START_TEST(password_opens) {
     struct redis redis = {.password = "hunter2"};
     redis_start(&redis);
@@ -576,6 +593,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(links, tls_verifies_who_it_talks_to);
     tcase_add_loop_test(links, a_hostile_redis_is_left, 0, (int)(sizeof wrong_answers / sizeof wrong_answers[0]));
     tcase_add_test(links, idle_links_stay_up);
+    tcase_add_test(links, a_cluster_takes_a_url_with_a_database);
     tcase_add_test(links, a_publisher_leaves_a_replica_until_it_is_the_primary_again);
     tcase_add_test(links, a_publisher_needs_no_right_to_info);
     tcase_add_test(links, server_away_for_a_while);
