@@ -33,7 +33,6 @@ struct gateway {
     uv_check_t after_poll;
     uv_timer_t timer;
     uint64_t armed_ms;
-    bool started; // gateway_started was logged
     bool stopping;
 };
 
@@ -83,33 +82,23 @@ static void on_after_poll(uv_check_t *check) {
 
 // ---- where entries come from ----
 
-static void update_readiness(struct gateway *gateway) {
-    if (gateway->stopping) {
-        return;
-    }
-    const char *reason = NULL;
-    if (!stream_is_ready(gateway->core.stream)) {
-        reason = "stream: the log is not loaded yet";
-    } else if (!gateway->core.source.is_up(gateway->core.source.feed)) {
-        reason = "stream: neither the database nor Redis is connected";
-    }
-    admin_endpoint_set_ready(gateway->process.admin, reason);
-    if (!reason && !gateway->started) {
-        gateway->started = true;
-        supervisor_notify("READY=1");
-        const struct gateway_config *config = &gateway->config;
-        log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
-                 LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
-                 LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != NULL),
-                 LOG_TEXT("auth", config->auth));
-    }
+// A gateway stays ready while the database is away. It still holds streams open and tells clients when to retry,
+// whereas the 503 of an ingress without ready gateways would end each EventSource for good.
+static void become_ready(struct gateway *gateway) {
+    const struct gateway_config *config = &gateway->config;
+    gateway->routes.open = true;
+    admin_endpoint_set_ready(gateway->process.admin, NULL);
+    supervisor_notify("READY=1");
+    log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
+             LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
+             LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != NULL),
+             LOG_TEXT("auth", config->auth));
 }
 
 static void on_source_up(void *arg) {
     struct gateway *gateway = arg;
     log_info("database_connected");
     stream_wake(gateway->core.stream);
-    update_readiness(gateway);
 }
 
 static void on_source_down(void *arg, const struct error *error, bool first) {
@@ -122,7 +111,6 @@ static void on_source_down(void *arg, const struct error *error, bool first) {
         return;
     }
     log_warn("database_lost", LOG_TEXT("error", error->text));
-    update_readiness(gateway);
 }
 
 // Entries that were published while the feed was down are read from the log.
@@ -132,7 +120,6 @@ static void on_source_change(void *arg) {
         stream_set_check_ms(gateway->core.stream, gateway->core.source.check_ms(gateway->core.source.feed));
     }
     stream_wake(gateway->core.stream);
-    update_readiness(gateway);
 }
 
 static void on_source_news(void *arg, int64_t newest) {
@@ -149,8 +136,9 @@ static void on_stream_ready(void *arg) {
     struct gateway *gateway = arg;
     log_info("stream_ready", LOG_INT("position", ring_head(gateway->core.ring)),
              LOG_INT("entries", ring_end(gateway->core.ring) - ring_begin(gateway->core.ring)));
-    gateway->routes.open = !gateway->stopping;
-    update_readiness(gateway);
+    if (!gateway->stopping && !gateway->routes.open) {
+        become_ready(gateway);
+    }
 }
 
 // ---- start and end ----
@@ -235,6 +223,7 @@ static bool start(struct gateway *gateway, struct error *ret_error) {
     routes->admission = admission_new(config);
     egress_policy_init(&routes->proxies, &config->trusted_proxies, NULL); // gateway_config_check has validated it
     routes->receipts = receipts_route_new(loop, config);
+    admin_endpoint_set_ready(gateway->process.admin, "stream: the log is not loaded yet");
     start_core(gateway);
     routes->sockets = (struct stream_sockets){gateway->core.subscribers, routes->admission, .stall_ms = STALL_MS};
     start_loop_handles(gateway);

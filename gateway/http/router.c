@@ -11,15 +11,34 @@ static const char demo_headers[] =
     FILE_HEADERS "Content-Security-Policy: default-src 'none'; script-src 'self'; style-src 'self'; img-src data:; "
                  "connect-src 'self'; base-uri 'none'; frame-ancestors 'none'\r\n";
 
+static void respond_text(const struct route_request *request, const char *line) {
+    route_respond(request, 200, "text/plain; charset=utf-8", "Cache-Control: no-store\r\n", line, strlen(line));
+}
+
+static void health_get(const struct route_request *request) {
+    respond_text(request, "ok\n");
+}
+
+static void ready_get(const struct route_request *request) {
+    if (request->routes->open) {
+        respond_text(request, "ready\n");
+    } else {
+        route_fail(request, 503, "the gateway is starting or stopping");
+    }
+}
+
 static const struct route {
     const char *path;
     void (*get)(const struct route_request *request); // NULL: it serves a compiled-in file
     const char *file, *content_type;
     bool demo; // only with --demo
     bool is_prefix;
+    bool any_host; // platforms probe with a Host of their own, and the answer has no data
 } table[] = {
     {"/events", .get = events_route_get},
     {RECEIPTS_PATH, .get = receipts_route_get, .is_prefix = true},
+    {"/healthz", .get = health_get, .any_host = true},
+    {"/readyz", .get = ready_get, .any_host = true},
     {"/openapi.json", NULL, "openapi.json", "application/json", .demo = false},
     {"/", NULL, "index.html", "text/html; charset=utf-8", .demo = true},
     {"/demo.js", NULL, "demo.js", "text/javascript; charset=utf-8", .demo = true},
@@ -51,7 +70,8 @@ void router_handle(void *arg, struct http_exchange *exchange, const struct http_
     struct routes *routes = arg;
     const struct route_request request = {.auth = {.exchange = exchange, .http = http}, .routes = routes};
     const struct route *route = find_route(http->path, routes->config->demo);
-    if (auth_is_open(routes->auth) && !allowed_host(&routes->config->allow_hosts, http_request_header(http, "host"))) {
+    bool checks_host = auth_is_open(routes->auth) && !(route && route->any_host);
+    if (checks_host && !allowed_host(&routes->config->allow_hosts, http_request_header(http, "host"))) {
         route_fail(&request, 403, "with --auth none, Host must be localhost, an IP address, or a name in --allow-host");
     } else if (!route) {
         route_fail(&request, 404, "nothing here; the stream is at /events");

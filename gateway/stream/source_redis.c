@@ -191,11 +191,6 @@ static void feed_start(void *arg, const struct stream_listener *listener) {
 
 // ---- the feed ----
 
-static bool feed_is_up(void *arg) {
-    const struct source_redis *source = arg;
-    return (source->conn && redis_conn_is_up(source->conn)) || source->log.is_up(source->log.feed);
-}
-
 static unsigned feed_check_ms(void *arg) {
     const struct source_redis *source = arg;
     bool delivers = source->conn && redis_conn_is_up(source->conn) && source->misses == 0;
@@ -227,7 +222,7 @@ struct stream_source source_redis_new(uv_loop_t *loop, const char *url, const ch
     port.feed = source;
     port.start = feed_start;
     port.overlooked = feed_overlooked;
-    port.is_up = feed_is_up;
+    port.is_up = NULL;
     port.check_ms = feed_check_ms;
     port.close = feed_close;
     return port;

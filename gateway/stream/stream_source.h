@@ -16,7 +16,7 @@ struct stream_listener {
     // The log can be read, for the first time or again.
     void (*on_up)(void *arg);
     void (*on_down)(void *arg, const struct error *error, bool first); // first: it was never up
-    void (*on_change)(void *arg);                                      // check_ms or is_up changed
+    void (*on_change)(void *arg);                                      // pushes began or ended
     void (*on_news)(void *arg, int64_t newest);                        // a hint that the log reaches this position
     void (*on_entry)(void *arg, const struct stream_entry *entry);
 };
@@ -65,7 +65,7 @@ struct stream_source {
     void *feed;
     void (*start)(void *feed, const struct stream_listener *listener); // once; copies the listener
     void (*overlooked)(void *feed, size_t count); // a read found entries that were not pushed; may be NULL
-    bool (*is_up)(void *feed);                    // entries can arrive, by push or by read
+    bool (*is_up)(void *feed);                    // the log can be read; only the log's own source has this
     unsigned (*check_ms)(void *feed);             // how often to compare with the log; NULL: STREAM_CHECK_MS
     void (*close)(void *feed);                    // frees both halves; reads in flight get ERROR_CANCELLED
 };

@@ -5,7 +5,9 @@
 #include "tests/e2e/gateway/world.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/stream_keys.h"
+#include "tests/support/support.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 static void sign(struct buffer *message, const char *channel) {
@@ -160,6 +162,46 @@ START_TEST(database_away_and_back_loses_nothing) { // G5
 }
 END_TEST
 
+static const char *probe(int port, const char *path) {
+    return request(port, "GET %s HTTP/1.1\r\nHost: healthcheck.example\r\nConnection: close\r\n\r\n", path);
+}
+
+START_TEST(a_gateway_is_ready_on_both_ports_while_the_database_is_away) {
+    fresh_database();
+    struct gateway gateway = gateway_start(NULL);
+    check_has(probe(gateway.port, "/healthz"), "HTTP/1.1 200");
+    check_has(probe(gateway.port, "/metrics"), "HTTP/1.1 403");
+    int64_t newest = log_newest();
+    char sql[200];
+    snprintf(sql, sizeof sql, "alter database %s allow_connections false", PQdb(db));
+    PGconn *other = PQconnectdb(getenv("ROWBELL_TEST_PG"));
+    sql_run(other, sql);
+    PQfinish(other);
+    sql_run(db, "select pg_terminate_backend(pid) from pg_stat_activity"
+                " where application_name = 'rowbell-gateway' and datname = current_database()");
+    daemon_wait_log(gateway.daemon, "=database_lost", SOON_MS);
+    check_has(probe(gateway.port, "/readyz"), "HTTP/1.1 200");
+    check_has(probe(gateway.admin_port, "/readyz"), "HTTP/1.1 200");
+    wait_position(sse_open(gateway.port, "/events", NULL), newest);
+}
+END_TEST
+
+START_TEST(a_gateway_is_not_ready_before_it_has_read_the_log) {
+    fresh_database();
+    sql_run(db, "begin; lock table rowbell.stream_log");
+    char listen[32];
+    int port = support_port();
+    snprintf(listen, sizeof listen, "127.0.0.1:%d", port);
+    struct daemon *gateway = daemon_start("rowbell-gateway", WITH("--auth", "none", "--listen", listen));
+    daemon_wait_log(gateway, "database_connected", SOON_MS);
+    check_has(probe(port, "/healthz"), "HTTP/1.1 200");
+    check_has(probe(port, "/readyz"), "HTTP/1.1 503");
+    sql_run(db, "rollback");
+    daemon_wait_log(gateway, "gateway_started", SOON_MS);
+    check_has(probe(port, "/readyz"), "HTTP/1.1 200");
+}
+END_TEST
+
 START_TEST(a_replay_waits_for_a_database_that_is_away_for_a_moment) {
     fresh_database();
     struct gateway gateway = gateway_start(WITH("--ring", "2"));
@@ -181,5 +223,7 @@ void source_tests(Suite *suite) {
     tcase_add_test(sources, garbage_on_the_channel_changes_nothing);
     tcase_add_test(sources, redis_that_is_not_there_only_slows);
     tcase_add_test(sources, a_replay_waits_for_a_database_that_is_away_for_a_moment);
+    tcase_add_test(sources, a_gateway_is_ready_on_both_ports_while_the_database_is_away);
+    tcase_add_test(sources, a_gateway_is_not_ready_before_it_has_read_the_log);
     tcase_add_test(sources, database_away_and_back_loses_nothing);
 }
