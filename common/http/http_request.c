@@ -21,6 +21,7 @@
 // cut.
 
 enum {
+    HEAD_FIRST_BYTES = 2048, // doubles up to HTTP_HEAD_MAX_BYTES
     METHOD_MAX_BYTES = 32,
     VERSION_BYTES = 8, // "HTTP/1.1"
     CHUNK_SIZE_MAX_DIGITS = 8,
@@ -72,7 +73,8 @@ struct http_parser {
     struct buffer body;
     struct http_request request;
     size_t head_length;
-    char head[HTTP_HEAD_MAX_BYTES];
+    char *head; // owned; grows, because thousands of connections may wait and few heads are large
+    size_t head_size;
 };
 
 // Other methods get 501 (RFC 9110, section 15.6.2). The handler answers 405 if a resource lacks one of these.
@@ -590,6 +592,7 @@ void http_parser_free(struct http_parser *parser) {
         return;
     }
     buffer_free(&parser->body);
+    free(parser->head);
     free(parser);
 }
 
@@ -600,13 +603,22 @@ static enum http_parse refuse(struct http_parser *parser, int status, int *ret_s
     return HTTP_PARSE_BAD;
 }
 
+// Returns 0 only at the limit.
+static size_t head_room(struct http_parser *parser) {
+    if (parser->head_length == parser->head_size && parser->head_size < HTTP_HEAD_MAX_BYTES) {
+        parser->head_size = parser->head_size > 0 ? 2 * parser->head_size : HEAD_FIRST_BYTES;
+        parser->head = memory_resize(parser->head, parser->head_size, 1);
+    }
+    return parser->head_size - parser->head_length;
+}
+
 enum http_parse http_parser_feed(struct http_parser *parser, const char *bytes, size_t length, size_t *ret_consumed,
                                  int *ret_status) {
     size_t at = 0;
     int status = parser->result == HTTP_PARSE_BAD ? parser->status : 0;
     assert(parser->result != HTTP_PARSE_DONE); // reset first
     while (at < length && !parser->head_done && parser->scan != SCAN_HEAD_WHOLE && status == 0) {
-        size_t room = HTTP_HEAD_MAX_BYTES - parser->head_length;
+        size_t room = head_room(parser);
         if (room == 0) {
             status = 431;
             break;

@@ -6,7 +6,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-enum { HTTP_HEAD_MAX_BYTES = 16384, HTTP_TARGET_MAX_BYTES = 4096, HTTP_BODY_MAX_BYTES = 65536, HTTP_HEADERS_MAX = 100 };
+// A target has room for a ticket of 8 KiB beside its filters, and a head for as much again in cookies.
+enum {
+    HTTP_HEAD_MAX_BYTES = 32768,
+    HTTP_TARGET_MAX_BYTES = 16384,
+    HTTP_BODY_MAX_BYTES = 65536,
+    HTTP_HEADERS_MAX = 100
+};
 
 struct http_header {
     const char *name;  // lower case
@@ -27,7 +33,7 @@ struct http_request {
 const char *http_request_header(const struct http_request *request, const char *lower_case_name); // NULL if absent
 
 // Feeding: bytes go in as they arrive. Owned memory is freed by http_parser_free; the request views it.
-struct http_parser; // heap, so that an idle stream can free it (about 20 KiB)
+struct http_parser; // heap, so that an idle stream can free it (4 to 35 KiB)
 enum http_parse { HTTP_PARSE_MORE, HTTP_PARSE_DONE, HTTP_PARSE_BAD };
 struct http_parser *http_parser_new(void);
 // *ret_consumed bytes were used (less than length when a pipelined request follows). On BAD, *ret_status is 400, 413,

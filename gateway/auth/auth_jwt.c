@@ -27,19 +27,45 @@ struct pending {
     struct auth_request *request;
 };
 
+static bool read_algorithms(const struct config_list *names, unsigned *ret_algorithms, struct error *ret_error) {
+    for (size_t i = 0; i < names->count; i++) {
+        const struct jwt_algorithm *algorithm = jwt_algorithm_find(names->items[i]);
+        if (!algorithm) {
+            return error_set(ret_error, ERROR_USAGE,
+                             "--jwt-algorithm takes " JWT_ALGORITHM_NAMES ", such as PS256, not %s", names->items[i]);
+        }
+        *ret_algorithms |= algorithm->bit;
+    }
+    return true;
+}
+
+static bool check_keys_fit(const struct jwt_method *method, struct error *ret_error) {
+    unsigned possible = 0;
+    for (size_t i = 0; i < method->keys.count; i++) {
+        possible |= method->keys.keys[i].possible;
+    }
+    return method->rules.algorithms == 0 || (possible & method->rules.algorithms) != 0 ||
+           error_set(ret_error, ERROR_USAGE, "--jwt-algorithm names no algorithm that %s",
+                     method->config->jwt_secret
+                         ? "this secret can check: HS256 needs 32 bytes, HS384 48 and HS512 64"
+                         : "a key of --jwt-key can check: RS and PS need RSA, and each ES its own curve");
+}
+
 static void *start(uv_loop_t *loop, const struct gateway_config *config, struct error *ret_error) {
     struct jwt_method *method = memory_alloc(sizeof *method);
     struct buffer pem = {0};
     bool started;
     method->config = config;
     method->rules = (struct jwt_rules){
-        .audience = config->jwt_audience,
-        .issuer = config->jwt_issuer,
+        .audiences = {(const char *const *)config->jwt_audiences.items, config->jwt_audiences.count},
+        .issuers = {(const char *const *)config->jwt_issuers.items, config->jwt_issuers.count},
         .claim = config->jwt_claim,
         .every_scope = config->allow_all_scopes,
         .leeway_ms = config->jwt_leeway_ms,
     };
-    if (config->jwt_secret) {
+    if (!read_algorithms(&config->jwt_algorithms, &method->rules.algorithms, ret_error)) {
+        started = false;
+    } else if (config->jwt_secret) {
         started =
             jwt_keys_from_secret(&method->keys, config->jwt_secret, ret_error) || error_wrap(ret_error, "--jwt-secret");
     } else if (config->jwt_key) {
@@ -51,7 +77,8 @@ static void *start(uv_loop_t *loop, const struct gateway_config *config, struct 
         started = method->jwks != NULL;
     }
     buffer_free(&pem);
-    if (!started) {
+    if (!started || (!method->jwks && !check_keys_fit(method, ret_error))) {
+        jwt_keys_free(&method->keys);
         free(method);
         return NULL;
     }

@@ -7,12 +7,12 @@
 #include <openssl/ecdsa.h>
 #include <openssl/err.h>
 #include <openssl/hmac.h>
+#include <openssl/rsa.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum {
     SIGNATURE_MAX_BYTES = JWT_RSA_MAX_BITS / 8,
-    ES256_HALF_BYTES = 32,
     // The most keys that are tried for one token.
     CANDIDATES_MAX = 8,
 };
@@ -50,7 +50,7 @@ static struct json_document *decode_object(const char *text, size_t length) {
 static const char *token_split(const char *text, struct token *token) {
     size_t length = strnlen(text, JWT_MAX_BYTES + 1);
     if (length > JWT_MAX_BYTES) {
-        return "the token is too long";
+        return "the token is longer than 8 KiB";
     }
     const char *payload = strchr(text, '.');
     const char *signature = payload ? strchr(payload + 1, '.') : NULL;
@@ -74,18 +74,27 @@ static const char *token_split(const char *text, struct token *token) {
 
 // ---- signatures ----
 
-static bool verify_hmac(const struct token *token, const struct jwt_key *key) {
+static bool verify_hmac(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
     unsigned char digest[EVP_MAX_MD_SIZE];
     unsigned digest_length = 0;
-    return HMAC(EVP_sha256(), key->secret, (int)key->secret_length, (const unsigned char *)token->signed_part,
+    return HMAC(algorithm->digest(), key->secret, (int)key->secret_length, (const unsigned char *)token->signed_part,
                 token->signed_length, digest, &digest_length) &&
            token->signature_length == digest_length && CRYPTO_memcmp(token->signature, digest, digest_length) == 0;
 }
 
-static bool verify_digest(const struct token *token, const struct jwt_key *key, const EVP_MD *digest,
+// RFC 7518, 3.5: the salt is as long as the hash.
+static bool choose_pss(EVP_PKEY_CTX *context) {
+    return EVP_PKEY_CTX_set_rsa_padding(context, RSA_PKCS1_PSS_PADDING) > 0 &&
+           EVP_PKEY_CTX_set_rsa_pss_saltlen(context, RSA_PSS_SALTLEN_DIGEST) > 0;
+}
+
+static bool verify_public(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm,
                           const unsigned char *signature, size_t length) {
     EVP_MD_CTX *context = EVP_MD_CTX_new();
-    bool valid = context && EVP_DigestVerifyInit(context, NULL, digest, NULL, key->public_key) == 1 &&
+    EVP_PKEY_CTX *key_context = NULL;
+    const EVP_MD *digest = algorithm->digest ? algorithm->digest() : NULL;
+    bool valid = context && EVP_DigestVerifyInit(context, &key_context, digest, NULL, key->public_key) == 1 &&
+                 (!(algorithm->bit & JWT_ALL_PS) || choose_pss(key_context)) &&
                  EVP_DigestVerify(context, signature, length, (const unsigned char *)token->signed_part,
                                   token->signed_length) == 1;
     EVP_MD_CTX_free(context);
@@ -93,62 +102,56 @@ static bool verify_digest(const struct token *token, const struct jwt_key *key, 
     return valid;
 }
 
-static bool verify_rsa(const struct token *token, const struct jwt_key *key) {
-    return verify_digest(token, key, EVP_sha256(), token->signature, token->signature_length);
-}
-
-static bool verify_ed25519(const struct token *token, const struct jwt_key *key) {
-    return verify_digest(token, key, NULL, token->signature, token->signature_length);
-}
-
-// RFC 7518, 3.4: r and s, 32 bytes each. OpenSSL wants them in DER.
-static bool verify_p256(const struct token *token, const struct jwt_key *key) {
-    if (token->signature_length != 2 * ES256_HALF_BYTES) {
+// RFC 7518, 3.4: r and s, each as long as the curve's order. OpenSSL wants them in DER.
+static bool verify_curve(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
+    int half = (EVP_PKEY_get_bits(key->public_key) + 7) / 8;
+    if (token->signature_length != 2 * (size_t)half) {
         return false;
     }
     ECDSA_SIG *pair = ECDSA_SIG_new();
-    ECDSA_SIG_set0(pair, BN_bin2bn(token->signature, ES256_HALF_BYTES, NULL),
-                   BN_bin2bn(token->signature + ES256_HALF_BYTES, ES256_HALF_BYTES, NULL));
+    ECDSA_SIG_set0(pair, BN_bin2bn(token->signature, half, NULL), BN_bin2bn(token->signature + half, half, NULL));
     unsigned char *der = NULL;
     int length = i2d_ECDSA_SIG(pair, &der);
-    bool valid = length > 0 && verify_digest(token, key, EVP_sha256(), der, (size_t)length);
+    bool valid = length > 0 && verify_public(token, key, algorithm, der, (size_t)length);
     OPENSSL_free(der);
     ECDSA_SIG_free(pair);
     return valid;
 }
 
-static const struct {
-    const char *name;
-    enum jwt_algorithm algorithm;
-} algorithm_names[] = {
-    {"HS256", JWT_HS256}, {"RS256", JWT_RS256},   {"ES256", JWT_ES256},
-    {"EdDSA", JWT_EDDSA}, {"Ed25519", JWT_EDDSA}, // RFC 9864
-};
-
-static bool (*const verify[])(const struct token *token, const struct jwt_key *key) = {
-    [JWT_HS256] = verify_hmac,
-    [JWT_RS256] = verify_rsa,
-    [JWT_ES256] = verify_p256,
-    [JWT_EDDSA] = verify_ed25519,
-};
-
-static bool find_algorithm(const char *name, enum jwt_algorithm *ret_algorithm) {
-    for (size_t i = 0; name && i < sizeof algorithm_names / sizeof algorithm_names[0]; i++) {
-        if (strcmp(algorithm_names[i].name, name) == 0) {
-            *ret_algorithm = algorithm_names[i].algorithm;
-            return true;
-        }
+static bool verify(const struct token *token, const struct jwt_key *key, const struct jwt_algorithm *algorithm) {
+    if (key->type == JWT_KEY_SECRET) {
+        return verify_hmac(token, key, algorithm);
     }
-    return false;
+    if (key->type == JWT_KEY_RSA || key->type == JWT_KEY_EDWARDS) {
+        return verify_public(token, key, algorithm, token->signature, token->signature_length);
+    }
+    return verify_curve(token, key, algorithm);
+}
+
+static size_t count_named(const struct jwt_keys *keys, const char *kid) {
+    size_t count = 0;
+    for (size_t i = 0; i < keys->count; i++) {
+        count += keys->keys[i].kid && strcmp(keys->keys[i].kid, kid) == 0;
+    }
+    return count;
+}
+
+// kid: NULL when it does not choose. If no key has it, the keys without a name are tried.
+static bool is_chosen(const struct jwt_key *key, const char *kid, bool known) {
+    return !kid || (key->kid ? strcmp(key->kid, kid) == 0 : !known);
 }
 
 static enum jwt_verdict check_signature(const struct token *token, const struct jwt_keys *keys,
-                                        const char **ret_problem) {
+                                        const struct jwt_rules *rules, const char **ret_problem) {
     const struct json_value *header = json_root(token->header);
     const struct json_value *kid = json_member(header, "kid");
-    enum jwt_algorithm algorithm;
-    *ret_problem = "the token's algorithm is not one of HS256, RS256, ES256 and EdDSA";
-    if (!find_algorithm(json_member_text(header, "alg"), &algorithm)) {
+    const struct jwt_algorithm *algorithm = jwt_algorithm_find(json_member_text(header, "alg"));
+    *ret_problem = "the token's algorithm is not " JWT_ALGORITHM_NAMES;
+    if (!algorithm) {
+        return JWT_REFUSED;
+    }
+    *ret_problem = "the token's algorithm is not in --jwt-algorithm";
+    if (rules->algorithms != 0 && !(rules->algorithms & algorithm->bit)) {
         return JWT_REFUSED;
     }
     // RFC 7515, 4.1.11: a token with unknown critical extensions must be refused.
@@ -156,27 +159,30 @@ static enum jwt_verdict check_signature(const struct token *token, const struct 
     if (json_member(header, "crit") || (kid && !json_is(kid, JSON_STRING))) {
         return JWT_REFUSED;
     }
-    size_t named = 0;
+    const char *name = keys->named && kid ? kid->text : NULL;
+    bool known = name && count_named(keys, name) > 0;
     size_t tried = 0;
+    *ret_problem = "the token's algorithm does not match the key";
     for (size_t i = 0; i < keys->count && tried < CANDIDATES_MAX; i++) {
         const struct jwt_key *key = &keys->keys[i];
-        if (keys->named && kid && !(key->kid && strcmp(key->kid, kid->text) == 0)) {
+        if (!is_chosen(key, name, known) || !(key->possible & algorithm->bit)) {
             continue;
         }
-        named++;
-        if (key->algorithm != algorithm) {
+        if (rules->algorithms == 0 && !(key->usual & algorithm->bit)) {
+            *ret_problem = "the token's algorithm is not the usual one of the key: name it in --jwt-algorithm";
             continue;
         }
         tried++;
-        if (verify[algorithm](token, key)) {
+        if (verify(token, key, algorithm)) {
+            *ret_problem = NULL;
             return JWT_VALID;
         }
+        *ret_problem = "the token's signature is wrong";
     }
-    if (keys->named && (named == 0 || !kid)) {
+    if (keys->named && !known) {
         *ret_problem = "the token's key is not known";
         return JWT_UNKNOWN_KEY;
     }
-    *ret_problem = tried == 0 ? "the token's algorithm does not match the key" : "the token's signature is wrong";
     return JWT_REFUSED;
 }
 
@@ -195,16 +201,22 @@ static bool read_date_ms(const struct json_value *value, int64_t *ret_ms) {
     return true;
 }
 
-static bool names_audience(const struct json_value *aud, const char *audience) {
-    if (json_is(aud, JSON_STRING)) {
-        return strcmp(aud->text, audience) == 0;
-    }
-    for (const struct json_value *item = json_is(aud, JSON_ARRAY) ? aud->first : NULL; item; item = item->next) {
-        if (json_is(item, JSON_STRING) && strcmp(item->text, audience) == 0) {
+static bool is_listed(const struct json_value *value, const struct jwt_names *names) {
+    for (size_t i = 0; json_is(value, JSON_STRING) && i < names->count; i++) {
+        if (strcmp(value->text, names->items[i]) == 0) {
             return true;
         }
     }
     return false;
+}
+
+static bool names_audience(const struct json_value *aud, const struct jwt_names *audiences) {
+    for (const struct json_value *item = json_is(aud, JSON_ARRAY) ? aud->first : NULL; item; item = item->next) {
+        if (is_listed(item, audiences)) {
+            return true;
+        }
+    }
+    return is_listed(aud, audiences);
 }
 
 static const char *check_dates(const struct json_value *claims, const struct jwt_rules *rules, int64_t now_ms,
@@ -227,14 +239,16 @@ static const char *check_dates(const struct json_value *claims, const struct jwt
 
 static const char *check_parties(const struct json_value *claims, const struct jwt_rules *rules) {
     const struct json_value *aud = json_member(claims, "aud");
-    const char *iss = json_member_text(claims, "iss");
-    if (!rules->audience && aud) {
+    if (rules->audiences.count == 0 && aud) {
         return "the token has an aud, but --jwt-audience is not set";
     }
-    if (rules->audience && !names_audience(aud, rules->audience)) {
+    if (rules->audiences.count > 0 && !names_audience(aud, &rules->audiences)) {
         return "the token is for another audience";
     }
-    return rules->issuer && !(iss && strcmp(iss, rules->issuer) == 0) ? "the token is from another issuer" : NULL;
+    if (rules->issuers.count > 0 && !is_listed(json_member(claims, "iss"), &rules->issuers)) {
+        return "the token is from another issuer";
+    }
+    return NULL;
 }
 
 // ---- scopes ----
@@ -260,6 +274,22 @@ static const char *next_reference(char **pointer) {
     return part;
 }
 
+// RFC 6901, 4: an index is decimal, and has no leading zero.
+static const struct json_value *find_child(const struct json_value *value, const char *reference) {
+    if (!json_is(value, JSON_ARRAY)) {
+        return json_member(value, reference);
+    }
+    size_t digits = strspn(reference, "0123456789");
+    if (digits == 0 || reference[digits] != '\0' || (reference[0] == '0' && digits > 1)) {
+        return NULL;
+    }
+    const struct json_value *item = value->first;
+    for (unsigned long index = strtoul(reference, NULL, 10); item && index > 0; index--) {
+        item = item->next;
+    }
+    return item;
+}
+
 static const struct json_value *find_claim(const struct json_value *claims, const char *name) {
     if (name[0] != '/') {
         return json_member(claims, name);
@@ -269,7 +299,7 @@ static const struct json_value *find_claim(const struct json_value *claims, cons
     const struct json_value *value = claims;
     while (at && value) {
         // next_reference puts a NUL where the next part's slash was.
-        value = json_member(value, next_reference(&at));
+        value = find_child(value, next_reference(&at));
     }
     free(copy);
     return value;
@@ -298,7 +328,7 @@ enum jwt_verdict jwt_check(const char *text, const struct jwt_keys *keys, const 
     enum jwt_verdict verdict = JWT_REFUSED;
     *ret_problem = token_split(text, &token);
     if (!*ret_problem) {
-        verdict = check_signature(&token, keys, ret_problem);
+        verdict = check_signature(&token, keys, rules, ret_problem);
     }
     if (verdict == JWT_VALID) {
         const struct json_value *claims = json_root(token.payload);

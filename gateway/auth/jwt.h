@@ -1,8 +1,8 @@
 // jwt: checks one JSON Web Token (RFC 7515, 7519, 8725) and reads what it grants. Pure: the keys, the rules and the
 // time come in.
 //
-// The key determines the algorithm. A token that names another one, including `none`, is refused. So is anything
-// ambiguous: duplicate members, non-canonical base64, more than three parts, `crit`.
+// The key and the rules determine the algorithms. A token that names another one, including `none`, is refused. So is
+// anything ambiguous: duplicate members, non-canonical base64, more than three parts, `crit`.
 #pragma once
 #include "gateway/auth/grant.h"
 #include "gateway/auth/jwt_keys.h"
@@ -11,12 +11,18 @@
 
 enum { JWT_MAX_BYTES = 8192 };
 
+struct jwt_names {
+    const char *const *items;
+    size_t count;
+};
+
 struct jwt_rules {
-    const char *audience; // NULL: tokens with `aud` are refused (RFC 7519, 4.1.3)
-    const char *issuer;   // NULL: any
-    const char *claim;    // its name; a JSON Pointer if it starts with / (RFC 6901) such as /app_metadata/tenant
-    bool every_scope;     // a scope `*` counts
-    int64_t leeway_ms;    // for clocks that differ: of exp and nbf
+    struct jwt_names audiences; // none: tokens with `aud` are refused (RFC 7519, 4.1.3)
+    struct jwt_names issuers;   // none: any
+    unsigned algorithms;        // the only ones that count; 0: each key's usual ones
+    const char *claim;          // its name; a JSON Pointer if it starts with / (RFC 6901) such as /app_metadata/tenant
+    bool every_scope;           // a scope `*` counts
+    int64_t leeway_ms;          // for clocks that differ: of exp and nbf
 };
 
 enum jwt_verdict {

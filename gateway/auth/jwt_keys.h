@@ -1,20 +1,23 @@
-// jwt_keys: the keys that tokens are checked with: of a secret, of PEM, or of a JWK Set (RFC 7517). Each key has one
-// algorithm, which follows from what the key is and never from what a token says (RFC 8725, 3.1).
+// jwt_keys: the keys that tokens are checked with: of a secret, of PEM, or of a JWK Set (RFC 7517). A key's algorithms
+// follow from what the key is and never from what a token says (RFC 8725, 3.1).
+//
+// Keys come from the operator or the provider, so their spelling is forgiven. That of tokens is not.
 #pragma once
 #include "common/base/error.h"
+#include "gateway/auth/jwt_algorithm.h"
 #include <openssl/evp.h>
 #include <stdbool.h>
 #include <stddef.h>
 
-enum jwt_algorithm { JWT_HS256, JWT_RS256, JWT_ES256, JWT_EDDSA };
-
 enum { JWT_SECRET_MIN_BYTES = 32, JWT_RSA_MIN_BITS = 2048, JWT_RSA_MAX_BITS = 8192, JWT_KEYS_MAX = 64 };
 
 struct jwt_key {
-    enum jwt_algorithm algorithm;
+    enum jwt_key_type type;
+    unsigned possible;     // the algorithms that it can check
+    unsigned usual;        // those of them that count when the operator names none
     char *kid;             // owned; NULL: it has none
-    EVP_PKEY *public_key;  // owned; NULL for HS256
-    unsigned char *secret; // owned; HS256
+    EVP_PKEY *public_key;  // owned; NULL for a secret
+    unsigned char *secret; // owned
     size_t secret_length;
 };
 
@@ -26,13 +29,24 @@ struct jwt_keys {
 };
 
 // Each fills empty keys. ERROR_USAGE says what is wrong and names no secret; nothing is left in keys then.
-bool jwt_keys_from_secret(struct jwt_keys *keys, const char *secret, struct error *ret_error); // its bytes; HS256
-// PUBLIC KEY, RSA PUBLIC KEY and CERTIFICATE blocks: RSA, P-256, Ed25519. A private key is refused.
+bool jwt_keys_from_secret(struct jwt_keys *keys, const char *secret, struct error *ret_error); // its bytes
+// PUBLIC KEY, RSA PUBLIC KEY and CERTIFICATE blocks, or the base64 of one without its frame. A private key is refused.
 bool jwt_keys_from_pem(struct jwt_keys *keys, const char *pem, size_t length, struct error *ret_error);
-// Keys that are not for checking signatures, not of our four algorithms, damaged or weak are left out; a set without
-// any usable key is an error. secrets: `oct` keys count (they do not belong into what is fetched from a URL).
+// A JWK Set, an array of JWKs, one JWK, or an object of PEM texts by their kid (jwt_key_set.c). Keys that are not for
+// checking signatures, unsupported, damaged or weak are left out; a set without any usable key is an error.
+// secrets: `oct` keys count (they do not belong into what is fetched from a URL).
 bool jwt_keys_from_jwks(struct jwt_keys *keys, const char *json, size_t length, bool secrets, struct error *ret_error);
 void jwt_keys_free(struct jwt_keys *keys); // wipes secrets; the keys are empty afterwards
 
+// Sets the type and the algorithms from the public key or the secret. False if it is unsupported or weak.
+bool jwt_key_classify(struct jwt_key *key, struct error *ret_error);
+void jwt_key_free(struct jwt_key *key);
+void jwt_keys_add(struct jwt_keys *keys, const struct jwt_key *key); // takes the key
+// The key in a certificate or a public key, given as base64. NULL if it is neither.
+EVP_PKEY *jwt_public_key_read(const char *base64, size_t length);
+
 // RFC 7515, 2: no padding, no other characters, unused bits zero. *ret_bytes holds at least length * 3 / 4 bytes.
 bool base64url_decode(const char *text, size_t length, unsigned char *ret_bytes, size_t *ret_length);
+// Also takes the standard alphabet, padding, white space, and line ends that are written as \n. The result is owned;
+// NULL if the text is empty or not base64.
+unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_length);

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
-// Limits on requests that wait for auth. Each holds its parser, 20 KiB.
+// Limits on requests that wait for auth. Each holds its parser, up to 35 KiB.
 enum { IN_AUTH_MOST = 2048, IN_AUTH_PER_ADDRESS_MOST = 256 };
 
 struct events_request {

@@ -58,7 +58,7 @@ static void read_set(const char *text, size_t length) {
     bool read = jwt_keys_from_jwks(&keys, text, length, true, &error);
     require(read == (keys.count > 0));
     for (size_t i = 0; i < keys.count; i++) {
-        require((keys.keys[i].public_key != NULL) == (keys.keys[i].algorithm != JWT_HS256));
+        require((keys.keys[i].public_key != NULL) == (keys.keys[i].type != JWT_KEY_SECRET));
         require(keys.keys[i].public_key || keys.keys[i].secret_length >= JWT_SECRET_MIN_BYTES);
     }
     jwt_keys_free(&keys);

@@ -15,7 +15,7 @@ FUZZ_TARGET(pem) {
         require(keys.count > 0 && keys.count <= JWT_KEYS_MAX && !keys.named);
         require(strncmp(text, "-----BEGIN PRIVATE KEY-----\n", 28) != 0);
         for (size_t i = 0; i < keys.count; i++) {
-            require(keys.keys[i].public_key && keys.keys[i].algorithm != JWT_HS256);
+            require(keys.keys[i].public_key && keys.keys[i].type != JWT_KEY_SECRET);
         }
     } else {
         require(keys.count == 0 && !keys.keys);

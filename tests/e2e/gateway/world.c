@@ -113,7 +113,7 @@ void check_reset(const struct gateway *gateway, const char *target, const char *
 
 const char *request(int port, const char *format, ...) {
     static char answer[65536];
-    char text[4000];
+    char text[32768];
     va_list arguments;
     va_start(arguments, format);
     int length = vsnprintf(text, sizeof text, format, arguments);

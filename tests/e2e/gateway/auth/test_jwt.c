@@ -13,8 +13,8 @@
 // ---- tokens ----
 
 static void append_base64url(struct buffer *buffer, const unsigned char *bytes, size_t length) {
-    unsigned char text[4096];
-    ck_assert_uint_lt(length, 3000);
+    unsigned char text[12000];
+    ck_assert_uint_lt(length, 8000);
     EVP_EncodeBlock(text, bytes, (int)length);
     for (unsigned char *c = text; *c != '\0' && *c != '='; c++) {
         buffer_char(buffer, *c == '+' ? '-' : *c == '/' ? '_' : (char)*c);
@@ -34,7 +34,7 @@ static const char *token_hs256(const char *scopes_json, int64_t lasts_s) {
     static struct buffer tokens[8];
     static unsigned turn;
     struct buffer *token = &tokens[turn++ % 8];
-    char claims[1000];
+    char claims[8000];
     unsigned char digest[32];
     unsigned length = 0;
     snprintf(claims, sizeof claims, "{\"scopes\":%s,\"exp\":%" PRId64 "}", scopes_json, now_s() + lasts_s);
@@ -334,11 +334,49 @@ START_TEST(a_token_grants_single_rows) {
 }
 END_TEST
 
+START_TEST(the_largest_token_is_a_ticket_beside_large_cookies) {
+    struct gateway gateway = jwt_gateway(NULL);
+    for (int extra = 0; extra < 2; extra++) {
+        struct buffer scopes = {0};
+        const char *token = "";
+        for (int width = 6000; strlen(token) < 8192u + (unsigned)extra; width++) {
+            buffer_clear(&scopes);
+            buffer_format(&scopes, "[\"acme\"],\"pad\":\"%0*d\"", width, 0);
+            token = token_hs256(scopes.bytes, 600);
+        }
+        buffer_free(&scopes);
+        const char *answer = request(
+            gateway.port,
+            "HEAD /events?ticket=%s HTTP/1.1\r\nHost: a\r\nConnection: close\r\nCookie: s=%013000d\r\n\r\n", token, 0);
+        check_has(answer, extra == 0 ? "HTTP/1.1 200" : "HTTP/1.1 401");
+    }
+}
+END_TEST
+
+START_TEST(each_of_several_audiences_and_issuers_is_accepted) {
+    static const struct {
+        const char *aud, *iss;
+        int status;
+    } rows[] = {{"web", "one", 200}, {"app", "CN=two, O=x", 200}, {"other", "one", 401}, {"web", "CN=two", 401}};
+    struct gateway gateway = jwt_gateway(
+        WITH("--jwt-audience", "web", "--jwt-audience", "app", "--jwt-issuer", "one", "--jwt-issuer", "CN=two, O=x"));
+    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
+        char claims[100];
+        snprintf(claims, sizeof claims, "[\"acme\"],\"aud\":\"%s\",\"iss\":\"%s\"", rows[i].aud, rows[i].iss);
+        const char *token = token_hs256(claims, 600);
+        ck_assert_int_eq(status_of(open_as(&gateway, "/events", "Authorization: Bearer %s\r\n", token)),
+                         rows[i].status);
+    }
+}
+END_TEST
+
 void jwt_tests(Suite *suite) {
     TCase *jwt = suite_case(suite, "jwt", 60);
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
     tcase_add_test(jwt, a_token_grants_single_rows);
     tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
+    tcase_add_test(jwt, the_largest_token_is_a_ticket_beside_large_cookies);
+    tcase_add_test(jwt, each_of_several_audiences_and_issuers_is_accepted);
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);
     tcase_add_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);

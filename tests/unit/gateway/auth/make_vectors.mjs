@@ -1,7 +1,9 @@
 // Writes tests/unit/gateway/auth/jwt_vectors.def: tokens and keys made by another implementation (npm jose) and, where jose
 // refuses to make what an attacker would, by node's crypto. Run in tests/ after `npm ci`: node unit/gateway/auth/make_vectors.mjs
+import { execFileSync } from 'node:child_process'
 import crypto from 'node:crypto'
 import fs from 'node:fs'
+import os from 'node:os'
 import * as jose from 'jose'
 
 const now = 1796000000
@@ -221,9 +223,104 @@ vector('scopes_with_a_list', 'HMAC', 'REFUSED', await hs({ exp: now + 300, scope
 vector('scopes_with_a_fraction', 'HMAC', 'REFUSED', signed(`{"exp":${now + 300},"scopes":[1.0]}`))
 vector('too_many_scopes', 'HMAC', 'REFUSED', await hs({ exp: now + 300, scopes: Array.from({ length: 1100 }, (_, i) => i) }))
 
+await scoped('scope_by_index', { orgs: [{ id: 'acme' }, { id: 'globex' }] }, 'globex', { rules: 'INDEXED' })
+await scoped('scope_by_a_member_named_like_an_index', { orgs: { 1: { id: 'globex' } } }, 'globex', { rules: 'INDEXED' })
+await scoped('scope_by_index_beyond_the_end', { orgs: [{ id: 'acme' }] }, '', { rules: 'INDEXED' })
+await scoped('scope_by_index_with_a_leading_zero', { orgs: [{ id: 'acme' }, { id: 'globex' }] }, '', { rules: 'PADDED_INDEX' })
+
+// ---- rules SEVERAL also take audience `api` and issuer `id.example` ----
+
+const several = { rules: 'SEVERAL' }
+vector('first_aud_and_second_iss', 'HMAC', 'VALID', await hs({ ...claims, aud: 'stream', iss: 'id.example' }), several)
+vector('second_aud_and_first_iss', 'HMAC', 'VALID', await hs({ ...claims, aud: ['other', 'api'], iss }), several)
+vector('none_of_several_audiences', 'HMAC', 'REFUSED', await hs({ ...claims, aud: ['other', 'stream,api'], iss }), several)
+vector('none_of_several_issuers', 'HMAC', 'REFUSED', await hs({ ...claims, aud: 'api', iss: 'other' }), several)
+
+// ---- more algorithms ----
+
+const rsaPrivate = await jose.exportPKCS8(rsa.privateKey)
+const byRsa = async (alg, kid) => sign(await jose.importPKCS8(rsaPrivate, alg), { alg, kid })
+const curves = { ES384: await pair('ES384'), ES512: await pair('ES512') }
+keys.push(['CURVES', 'PEM', (await jose.exportSPKI(curves.ES384.publicKey)) + '\n' + (await jose.exportSPKI(curves.ES512.publicKey))])
+keys.push(['MORE', 'JWKS', JSON.stringify({
+  keys: [
+    await jwk(rsa.publicKey, { kid: 'any' }),
+    await jwk(rsa.publicKey, { kid: 'pss', alg: 'PS256' }),
+    await jwk(curves.ES384.publicKey, { kid: 'ES384', alg: 'ES384' }),
+    await jwk(curves.ES512.publicKey, { kid: 'ES512' }),
+  ],
+})])
+for (const [alg, { privateKey }] of Object.entries(curves)) {
+  vector(`pem_${alg}`, 'CURVES', 'VALID', await sign(privateKey, { alg }))
+  vector(`set_${alg}`, 'MORE', 'VALID', await sign(privateKey, { alg, kid: alg }))
+}
+vector('es384_for_another_curve', 'MORE', 'REFUSED', await sign(curves.ES384.privateKey, { alg: 'ES384', kid: 'ES512' }))
+for (const alg of ['RS384', 'RS512', 'PS256', 'PS384', 'PS512']) vector(`set_${alg}`, 'MORE', 'VALID', await byRsa(alg, 'any'))
+vector('ps256_for_its_own_key', 'MORE', 'VALID', await byRsa('PS256', 'pss'))
+vector('rs256_for_a_ps256_key', 'MORE', 'REFUSED', await byRsa('RS256', 'pss'))
+vector('ps256_for_an_rs256_key', 'SET', 'REFUSED', await byRsa('PS256', 'rsa'))
+const onlyPs = { rules: 'ONLY_PS256' }
+vector('ps256_by_the_flag', 'RSA', 'VALID', await byRsa('PS256'), onlyPs)
+vector('rs256_against_the_flag', 'RSA', 'REFUSED', await byRsa('RS256'), onlyPs)
+vector('the_flag_does_not_override_alg', 'SET', 'REFUSED', await byRsa('PS256', 'rsa'), onlyPs)
+const longSecret = 'x'.repeat(64)
+keys.push(['LONG', 'SECRET', longSecret])
+vector('hs512_by_the_flag', 'LONG', 'VALID', await sign(Buffer.from(longSecret), { alg: 'HS512' }), { rules: 'ONLY_HS512' })
+vector('hs512_with_a_short_secret', 'HMAC', 'REFUSED', await sign(secret, { alg: 'HS512' }), { rules: 'ONLY_HS512' })
+
+// ---- keys as they are published ----
+
+const folder = fs.mkdtempSync(`${os.tmpdir()}/vectors`)
+fs.writeFileSync(`${folder}/key`, rsaPrivate)
+const certificate = execFileSync('openssl', ['req', '-x509', '-new', '-key', `${folder}/key`, '-subj', '/CN=id.example'], { encoding: 'utf8' })
+fs.rmSync(folder, { recursive: true })
+const unframed = (pem) => pem.replace(/-----[^-]+-----|\n/g, '')
+const bytes = (text) => Buffer.from(text, 'base64url')
+const withZero = (text) => b64(Buffer.concat([Buffer.alloc(1), bytes(text)]))
+const plain = await jwk(rsa.publicKey, { kid: 'k' })
+const setOf = (key) => JSON.stringify({ keys: [key] })
+const pkcs1 = crypto.createPublicKey(rsaPem).export({ type: 'pkcs1', format: 'pem' })
+const forms = {
+  standard_base64: ['JWKS', setOf({ ...plain, n: bytes(plain.n).toString('base64') })],
+  leading_zeros: ['JWKS', setOf({ ...plain, n: withZero(plain.n), e: withZero(plain.e) })],
+  empty_members: ['JWKS', setOf({ ...plain, alg: null, use: '', key_ops: [], x5c: [] })],
+  marked_for_signing: ['JWKS', setOf({ ...plain, key_ops: ['sign'] })],
+  only_a_certificate: ['JWKS', setOf({ kty: 'RSA', kid: 'k', x5c: [unframed(certificate)] })],
+  without_a_kid: ['JWKS', setOf({ ...plain, kid: undefined })],
+  a_single_jwk: ['JWKS', JSON.stringify(plain)],
+  an_array: ['JWKS', JSON.stringify([plain])],
+  certificates_by_name: ['JWKS', JSON.stringify({ other: await jose.exportSPKI(rsaOther.publicKey), k: certificate })],
+  json_from_windows: ['JWKS', `\ufeff${setOf(plain)}\r\n`],
+  pem_from_windows: ['PEM', `\ufeff${rsaPem.replaceAll('\n', '\r\n')}`],
+  pem_indented: ['PEM', rsaPem.replace(/^/gm, '    ')],
+  pem_on_one_line: ['PEM', rsaPem.replaceAll('\n', ' ')],
+  pem_with_escapes: ['PEM', rsaPem.replaceAll('\n', '\\n')],
+  pem_without_a_frame: ['PEM', `${unframed(rsaPem)}\n`],
+  pem_with_the_other_label: ['PEM', pkcs1.replaceAll('RSA PUBLIC', 'PUBLIC')],
+  pem_certificate: ['PEM', `subject=CN=id.example\n${certificate}`],
+}
+for (const [name, [kind, text]] of Object.entries(forms)) {
+  keys.push([name.toUpperCase(), kind, text])
+  vector(name, name.toUpperCase(), 'VALID', await byRsa('RS256', 'k'))
+}
+const byOther = await sign(rsaOther.privateKey, { alg: 'RS256', kid: 'k' })
+vector('a_nameless_key_may_have_been_rotated', 'WITHOUT_A_KID', 'UNKNOWN_KEY', byOther)
+vector('a_certificate_of_another_name', 'CERTIFICATES_BY_NAME', 'REFUSED', byOther)
+keys.push(['COMMENTED', 'PEM', `${(await jose.exportSPKI(rsaOther.publicKey)).replace(/^/gm, '# ')}\n${rsaPem}`])
+vector('a_key_that_is_commented_out', 'COMMENTED', 'REFUSED', byOther)
+
+// Every second P-521 coordinate starts with a zero byte, which some libraries drop.
+let short, point
+do {
+  short = await pair('ES512')
+  point = await jwk(short.publicKey)
+} while (bytes(point.x)[0] !== 0)
+keys.push(['UNEVEN', 'JWKS', setOf({ ...point, x: b64(bytes(point.x).subarray(1)), y: withZero(point.y) })])
+vector('coordinates_of_other_lengths', 'UNEVEN', 'VALID', await sign(short.privateKey, { alg: 'ES512' }))
+
 // ---- out ----
 
-const c = (text) => `"${text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n')}"`
+const c = (text) => `"${text.replaceAll('\\', '\\\\').replaceAll('"', '\\"').replaceAll('\n', '\\n').replaceAll('\r', '\\r').replaceAll('\ufeff', '\\357\\273\\277')}"`
 const lines = [
   '// Made by tests/unit/gateway/auth/make_vectors.mjs with npm jose. KEYS(name, kind, text) VECTOR(name, keys, rules, verdict, scopes, token)',
   '// clang-format off',

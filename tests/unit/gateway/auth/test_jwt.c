@@ -36,10 +36,17 @@ static const struct {
 #undef VECTOR
 #define NOW(s)
 
-enum rules_id { PLAIN, PARTIES, EVERY, POINTER };
+enum rules_id { PLAIN, PARTIES, EVERY, POINTER, SEVERAL, INDEXED, PADDED_INDEX, ONLY_PS256, ONLY_HS512 };
+static const char *const audiences[] = {"stream", "api"};
+static const char *const issuers[] = {"https://id.example", "id.example"};
 static const struct jwt_rules rules_of[] = {
     [PLAIN] = {.claim = "scopes", .leeway_ms = 5000},
-    [PARTIES] = {.claim = "scopes", .leeway_ms = 5000, .audience = "stream", .issuer = "https://id.example"},
+    [PARTIES] = {.claim = "scopes", .leeway_ms = 5000, .audiences = {audiences, 1}, .issuers = {issuers, 1}},
+    [SEVERAL] = {.claim = "scopes", .audiences = {audiences, 2}, .issuers = {issuers, 2}},
+    [INDEXED] = {.claim = "/orgs/1/id"},
+    [PADDED_INDEX] = {.claim = "/orgs/01/id"},
+    [ONLY_PS256] = {.claim = "scopes", .algorithms = JWT_PS256},
+    [ONLY_HS512] = {.claim = "scopes", .algorithms = JWT_HS512},
     [EVERY] = {.claim = "scopes", .leeway_ms = 5000, .every_scope = true},
     [POINTER] = {.claim = "/app/a~1b/tenant", .leeway_ms = 5000},
 };
@@ -104,7 +111,8 @@ END_TEST
 
 // Whatever is changed in a good token: nothing that differs in a byte is taken, for every way of signing.
 START_TEST(no_changed_byte_is_taken) {
-    static const char *const names[] = {"hs256", "rs256", "es256", "eddsa", "set_es256"};
+    static const char *const names[] = {"hs256",     "rs256",     "es256",     "eddsa",
+                                        "set_es256", "set_ES384", "set_ES512", "set_PS256"};
     for (size_t i = 0; i < VECTORS; i++) {
         bool wanted = false;
         for (size_t n = 0; n < sizeof names / sizeof names[0]; n++) {
@@ -147,6 +155,10 @@ START_TEST(a_set_leaves_out_what_it_cannot_use) {
 }
 END_TEST
 
+static bool read_set(struct jwt_keys *keys, const char *text, size_t length, struct error *ret_error) {
+    return jwt_keys_from_jwks(keys, text, length, true, ret_error);
+}
+
 START_TEST(keys_that_are_refused) {
     static const struct {
         const char *text;
@@ -154,6 +166,10 @@ START_TEST(keys_that_are_refused) {
         const char *part;
     } rows[] = {
         {"", jwt_keys_from_pem, "no PUBLIC KEY"},
+        {"{\"keys\":[]}", jwt_keys_from_pem, "--jwt-jwks"},
+        {"-----BEGIN PUBLIC KEY-----\nMAA=\n", jwt_keys_from_pem, "no END line"},
+        {"-----BEGIN PUBLIC KEY-----\nMAA=\n-----END PUBLIC KEY-----\n", read_set, "--jwt-key"},
+        {"{\"jwks_uri\":\"https://id.example/keys\"}", read_set, "its jwks_uri"},
         {"not PEM", jwt_keys_from_pem, "no PUBLIC KEY"},
         {"-----BEGIN PUBLIC KEY-----\nMAA=\n-----END PUBLIC KEY-----\n", jwt_keys_from_pem, "damaged"},
         {"-----BEGIN PRIVATE KEY-----\nMAA=\n-----END PRIVATE KEY-----\n", jwt_keys_from_pem, "give the public key"},
