@@ -2,6 +2,7 @@
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
+#include "cli/line/progress.h"
 #include "common/daemon/process.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,7 +14,11 @@ int main(int argc, char **argv) {
     bool exit_early = false;
     bool ok = arguments_parse(commands, argc, argv, &cli, &exit_early, &error);
     if (ok && !exit_early) {
+        if (!cli.json) {
+            progress_enable();
+        }
         ok = cli.command->run(&cli, &error);
+        progress_clear();
     }
     cli_disconnect(&cli);
     free(cli.given);

@@ -2,6 +2,7 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "common/base/memory.h"
 #include "common/db/db_row.h"
@@ -266,8 +267,10 @@ bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
     ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
          cli_query(cli, &sql_secrets_list, 0, NULL, &rows, ret_error);
     for (int row = 0; ok && row < PQntuples(rows); row++) {
+        progress_show("subscription %d of %d", row + 1, PQntuples(rows));
         ok = rekey_one(cli, &rekeying, rows, row, ret_error);
     }
+    progress_clear();
     PQclear(rows);
     if (ok && cli->json) {
         json_object *json = json_object_new_object();

@@ -13,6 +13,7 @@
 #include "gateway/metrics.h"
 #include "gateway/stream/source_log.h"
 #include "gateway/stream/source_redis.h"
+#include <stdio.h>
 #include <string.h>
 
 enum {
@@ -88,7 +89,9 @@ static void become_ready(struct gateway *gateway) {
     const struct gateway_config *config = &gateway->config;
     gateway->routes.open = true;
     admin_endpoint_set_ready(gateway->process.admin, NULL);
-    supervisor_notify("READY=1");
+    char state[128];
+    snprintf(state, sizeof state, "READY=1\n" SUPERVISOR_LISTENS "%s", http_server_address(gateway->server));
+    supervisor_notify(state);
     log_info("gateway_started", LOG_TEXT("listen", http_server_address(gateway->server)),
              LOG_TEXT("admin", admin_endpoint_address(gateway->process.admin)),
              LOG_INT("max_connections", config->max_connections), LOG_BOOL("redis", config->redis_url != NULL),

@@ -4,6 +4,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "common/base/config.h"
 #include "common/db/db_row.h"
@@ -11,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 static const struct pruned {
     const char *flag, *fallback, *what;
@@ -39,15 +39,11 @@ static bool prune_one(struct cli *cli, const struct pruned *pruned, const char *
             if (pruned->cursor && more) {
                 snprintf(after, sizeof after, "%s", PQgetvalue(result, 0, 1));
             }
-            if (!cli->json && isatty(STDERR_FILENO)) {
-                fprintf(stderr, "\r%" PRId64 " %s\x1b[K", *ret_count, pruned->what);
-            }
+            progress_show("%" PRId64 " %s", *ret_count, pruned->what);
         }
         PQclear(result);
     }
-    if (!cli->json && isatty(STDERR_FILENO)) {
-        fputs("\r\x1b[K", stderr);
-    }
+    progress_clear();
     return ok;
 }
 

@@ -4,6 +4,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/parameters.h"
+#include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "cli/subscription/setting_flags.h"
 #include "common/db/db_row.h"
@@ -31,7 +32,7 @@ static bool replay(struct cli *cli, const char *since, const char *until, const 
             queued += db_int64(result, 0, QUEUED);
             after = db_text(result, 0, LAST_SEQ);
             began_at = db_text(result, 0, BEGAN_AT);
-            scan_progress(cli, &scan, queued);
+            progress_show("%lld %s", (long long)queued, scan.noun);
         }
     }
     PQclear(last);

@@ -2,13 +2,13 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/progress.h"
 #include "common/base/clock.h"
 #include "common/db/db_row.h"
 #include <assert.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 enum { CHANGE_ROWS = 1000, PAGE_SEARCH_MS = 3000, COLUMNS_MAX = 20 };
 
@@ -119,7 +119,11 @@ bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error
         }
         PQclear(found);
         more = cursor.length > 0 && PQntuples(page) < limit && clock_ms() < deadline_ms;
+        if (more) {
+            progress_show("searching: %d found, at %s", PQntuples(page), buffer_cstr(&cursor));
+        }
     }
+    progress_clear();
     if (ok) {
         page_print(cli, page, buffer_cstr(&cursor), as_page);
     }
@@ -131,21 +135,9 @@ bool scan_list(struct cli *cli, const struct scan *scan, struct error *ret_error
 
 // ---- changes
 
-static bool shows_progress(const struct cli *cli) {
-    return !cli->json && isatty(STDERR_FILENO);
-}
-
-void scan_progress(const struct cli *cli, const struct scan *scan, int64_t count) {
-    if (shows_progress(cli)) {
-        fprintf(stderr, "\r%lld %s\x1b[K", (long long)count, scan->noun);
-    }
-}
-
 bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, bool ok, struct error *error) {
     bool dry_run = option_given(cli, "dry-run");
-    if (shows_progress(cli)) {
-        fputs("\r\x1b[K", stderr);
-    }
+    progress_clear();
     if (ok && cli->json) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, scan->verb, json_object_new_int64(count));
@@ -178,7 +170,7 @@ bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_err
         // While every row matches, a step need not look further than it can change.
         filter.values[FILTER_STEP_ROWS] = changed == CHANGE_ROWS ? change_rows : search_rows;
         PQclear(result);
-        scan_progress(cli, scan, count);
+        progress_show("%lld %s", (long long)count, scan->noun);
         if (cursor.length > 0 && !option_given(cli, "dry-run")) {
             poll(NULL, 0, (int)(clock_ms() - began_ms)); // leaves time for other subscriptions' deliveries
         }

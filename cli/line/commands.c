@@ -5,6 +5,7 @@
 static const struct command_option migrate_options[] = {
     FLAG("status", NULL, "list the migrations: name, applied at, state"),
     FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
+    FLAG("verbose", NULL, "list each file that was applied, besides the summary"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
     FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
     FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
@@ -281,7 +282,8 @@ static const struct command_option console_options[] = {
 
 static const struct command_option dev_options[] = {
     FLAG("inbox", "PATTERN,...", "receive these events as webhooks, verify them and print them: 'posts.*'"),
-    FLAG("listen", "ADDRESS:PORT", "where the gateway serves GET /events and its demo page (127.0.0.1:8080)"),
+    FLAG("listen", "ADDRESS:PORT",
+         "where the gateway serves GET /events and its demo page; a free port if the default is busy (127.0.0.1:8080)"),
     FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
     FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; can be repeated"),
     {0},

@@ -1,5 +1,6 @@
 #include "cli/line/connect.h"
 #include "cli/line/arguments.h"
+#include "cli/line/progress.h"
 #include "common/base/memory.h"
 #include "common/db/db_blocking.h"
 #include "common/db/db_error.h"
@@ -82,6 +83,7 @@ static PGresult *run(PGconn *conn, const char *const *before, const char *sql, i
     PGresult *kept = NULL;
     bool synced = !send_all(conn, before, sql, value_count, values);
     while (!synced && PQstatus(conn) == CONNECTION_OK) {
+        progress_await(conn);
         PGresult *result = PQgetResult(conn);
         ExecStatusType status = PQresultStatus(result);
         synced = result && status == PGRES_PIPELINE_SYNC;

@@ -8,6 +8,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/progress.h"
 #include "cli/migrate/migration_plan.h"
 #include "cli/migrations.h"
 #include "cli/sql.h"
@@ -298,16 +299,14 @@ static void print_status(const struct migration_plan *plan, bool json) {
     }
 }
 
-// Prints the names of the steps that run. Returns their count.
-static int print_steps(const struct migration_plan *plan, bool roles, bool json, const char *verb) {
+// Prints the names of the steps that run.
+static void print_steps(const struct migration_plan *plan, bool roles, bool json, const char *verb) {
     json_object *names = json_object_new_array();
-    int count = 0;
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
         if (!migration_plan_runs(plan, step, roles)) {
             continue;
         }
-        count++;
         if (json) {
             json_object_array_add(names, json_object_new_string(step->name));
         } else {
@@ -322,12 +321,33 @@ static int print_steps(const struct migration_plan *plan, bool roles, bool json,
     } else {
         json_object_put(names);
     }
-    return count;
+}
+
+static void print_summary(const struct migration_plan *plan, bool roles, bool changes) {
+    int steps = 0, tables = 0;
+    for (size_t i = 0; i < plan->count; i++) {
+        bool runs = migration_plan_runs(plan, &plan->steps[i], roles);
+        steps += runs;
+        tables += runs && plan->steps[i].kind == MIGRATION_TABLES;
+    }
+    if (steps == 0) {
+        printf("nothing to do: the schema is at version %d\n", plan->version);
+    } else if (changes && plan->database_version == 0) {
+        printf("installed Rowbell: the schema is at version %d\n"
+               "next, capture the changes of a table: rowbell publish TABLE\n",
+               plan->version);
+    } else if (changes && tables > 0) {
+        printf("upgraded from version %d with %d migration%s: the schema is at version %d\n", plan->database_version,
+               tables, tables == 1 ? "" : "s", plan->version);
+    } else if (changes) {
+        printf("renewed functions and grants: the schema is at version %d\n", plan->version);
+    }
 }
 
 static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles, struct error *ret_error) {
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
+        progress_show("step %zu of %zu: %s", i + 1, plan->count, step->name);
         if (step_runs(plan, step, roles) && !run_step(cli, step, ret_error)) {
             return false;
         }
@@ -338,6 +358,7 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     PGresult *raised = NULL;
     bool ok = cli_query(cli, &sql_raise_sequences, 0, NULL, &raised, ret_error) &&
               cli_script(cli, sql_migration_note.sql, ret_error) && cli_script(cli, "commit", ret_error);
+    progress_clear();
     for (int row = 0; ok && row < PQntuples(raised); row++) {
         fprintf(stderr, "rowbell: migrate: %s was behind its table; its next number is %s\n",
                 PQgetvalue(raised, row, 0), PQgetvalue(raised, row, 1));
@@ -483,13 +504,11 @@ static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
             "rowbell: migrate: this upgrade introduces owners. If it needs --owner, it lists why and changes nothing\n",
             stderr);
     }
-    if (ok) {
-        int count = print_steps(&plan, roles, cli->json, changes ? "applied" : "pending");
-        if (!cli->json && count == 0) {
-            printf("nothing to do: the schema is at version %d\n", plan.version);
-        } else if (!cli->json && changes) {
-            printf("the schema is at version %d\n", plan.version);
-        }
+    if (ok && (cli->json || !changes || option_given(cli, "verbose"))) {
+        print_steps(&plan, roles, cli->json, changes ? "applied" : "pending");
+    }
+    if (ok && !cli->json) {
+        print_summary(&plan, roles, changes);
     }
 done:
     migration_plan_close(&plan);
@@ -505,6 +524,7 @@ static bool with_database(struct cli *cli, bool roles, struct error *ret_error) 
     uint64_t give_up_ms = clock_ms() + BUSY_MOST_MS;
     bool ok = cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error), told = false;
     while (ok && !(ok = run_once(cli, roles, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
+        progress_clear();
         if (!told) {
             fprintf(stderr, "rowbell: %s: nothing was changed: trying again for a minute\n", ret_error->text);
         }

@@ -5,6 +5,7 @@
 #include "cli/line/list.h"
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
+#include "cli/line/progress.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "common/db/db_array.h"
@@ -154,7 +155,8 @@ static void list_rebuilds(const PGresult *rebuilds, struct buffer *names, struct
     db_array_end(events);
 }
 
-static void print_progress(const PGresult *rows, bool terminal) {
+// lasting: as a line of its own, for a log or as the last word.
+static void print_progress(const PGresult *rows, bool lasting) {
     long long done = 0, expected = 0;
     int ready = 0;
     for (int row = 0; row < PQntuples(rows); row++) {
@@ -162,8 +164,15 @@ static void print_progress(const PGresult *rows, bool terminal) {
         expected += db_int64(rows, row, 2);
         ready += db_bool(rows, row, 3);
     }
-    fprintf(stderr, "%s%lld of about %lld rows, %d of %d tables ready%s", terminal ? "\r\033[K" : "", done,
-            expected > done ? expected : done, ready, PQntuples(rows), terminal ? "" : "\n");
+    char text[120];
+    snprintf(text, sizeof text, "%lld of about %lld rows, %d of %d tables ready", done,
+             expected > done ? expected : done, ready, PQntuples(rows));
+    if (lasting) {
+        progress_clear();
+        fprintf(stderr, "%s\n", text);
+    } else {
+        progress_show("%s", text);
+    }
 }
 
 // Waits until every table is rebuilt. If the command is interrupted, the rebuild continues.
@@ -186,16 +195,11 @@ static bool follow(struct cli *cli, const PGresult *rebuilds, struct error *ret_
                                cli->arguments[0]);
             }
         }
-        if (terminal || look % 10 == 0 || ready) {
-            print_progress(rows, terminal);
-        }
+        print_progress(rows, ready || (!terminal && look % 10 == 0));
         PQclear(rows);
         if (ok && !ready) {
             nanosleep(&(struct timespec){.tv_nsec = LOOK_MS * 1000000L}, NULL);
         }
-    }
-    if (terminal) {
-        fputc('\n', stderr);
     }
     buffer_free(&names);
     buffer_free(&events);

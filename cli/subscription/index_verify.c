@@ -11,6 +11,7 @@
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
+#include "cli/line/progress.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "cli/subscription/engine_reader.h"
@@ -36,7 +37,6 @@ struct verify {
     struct cli *cli;
     struct engine_reader *engine; // NULL: rowbell.search
     const char *trusted;          // an array literal, or NULL
-    bool progress;                // is shown on the terminal
     // The current table.
     const char *table;
     int64_t counts[COUNTS];
@@ -48,12 +48,6 @@ struct verify {
 };
 
 // ---- Differences
-
-static void clear_progress(const struct verify *verify) {
-    if (verify->progress) {
-        fputs("\r\033[K", stderr);
-    }
-}
 
 static void note(struct verify *verify, const char *key, const char *difference, const char *problem) {
     enum count kind = MISSING;
@@ -76,7 +70,7 @@ static void note(struct verify *verify, const char *key, const char *difference,
         struct buffer line = {0};
         buffer_format(&line, "%-7s  %s/%s%s%s", difference, verify->table, key, problem ? "  " : "",
                       problem ? problem : "");
-        clear_progress(verify);
+        progress_clear();
         output_text(line.bytes);
         putchar('\n');
         buffer_free(&line);
@@ -172,10 +166,7 @@ static bool run_step(struct verify *verify, const char *listed, char **after_key
     bool ok = examine(verify, keys, count, 1, ret_error);
     free(keys);
     PQclear(rows);
-    if (verify->progress) {
-        fprintf(stderr, "\r\033[K%" PRId64 " rows, %" PRId64 " documents", verify->counts[ROWS],
-                verify->counts[DOCUMENTS]);
-    }
+    progress_show("%" PRId64 " rows, %" PRId64 " documents", verify->counts[ROWS], verify->counts[DOCUMENTS]);
     return ok;
 }
 
@@ -215,7 +206,7 @@ static bool repair(struct verify *verify, struct error *ret_error) {
 
 // queued: the kind of repair, or NULL. error: why the table was not compared to its end, or NULL.
 static void report_table(const struct verify *verify, const char *queued, const char *error, json_object *tables) {
-    clear_progress(verify);
+    progress_clear();
     if (verify->cli->json) {
         json_object *json = json_object_new_object();
         json_object_object_add(json, "table", json_object_new_string(verify->table));
@@ -339,8 +330,7 @@ bool run_index_verify(struct cli *cli, struct error *ret_error) {
         return false;
     }
     struct buffer trusted = {0}, authorization = {0};
-    struct verify verify = {
-        .cli = cli, .trusted = parameter_array(cli, "trust", ',', &trusted), .progress = isatty(STDERR_FILENO)};
+    struct verify verify = {.cli = cli, .trusted = parameter_array(cli, "trust", ',', &trusted)};
     json_object *tables = json_tokener_parse(db_text(index, 0, TABLES));
     bool ok = json_object_array_length(tables) > 0 ||
               error_set(ret_error, ERROR_SQL,

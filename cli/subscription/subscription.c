@@ -4,6 +4,7 @@
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
 #include "cli/line/output.h"
+#include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "cli/subscription/setting_flags.h"
 #include "common/db/db_row.h"
@@ -89,12 +90,15 @@ bool run_subscription_pause(struct cli *cli, struct error *ret_error) {
 // A pause leaves most of a large backlog for the dispatchers to hold. Jobs that are not held yet would ignore the rate.
 static bool finish_pause(struct cli *cli, struct error *ret_error) {
     bool ok = true;
+    int steps = 0;
     for (bool more = true; more;) {
         PGresult *result = NULL;
+        progress_show("holding the backlog, step %d", ++steps);
         ok = cli_query(cli, &sql_subscription_hold, 1, cli->arguments, &result, ret_error);
         more = ok && PQntuples(result) > 0 && db_bool(result, 0, 0);
         PQclear(result);
     }
+    progress_clear();
     return ok;
 }
 

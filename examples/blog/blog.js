@@ -5,6 +5,13 @@ import { connect } from "./rowbell.js";
 const HEARD_MOST = 8;
 const tenants = new URLSearchParams(location.search).getAll("tenant");
 
+// dev/up puts the console's token into the fragment, which no server sees. The redirect of /console keeps it.
+if (location.hash.startsWith("#token=")) {
+  sessionStorage.setItem("console", location.hash);
+  history.replaceState(null, "", location.pathname + location.search);
+}
+document.getElementById("console").hash = sessionStorage.getItem("console") ?? "";
+
 function section(tenant) {
   const root = document.getElementById("blog").content.cloneNode(true).firstElementChild;
   const part = (selector) => root.querySelector(selector);

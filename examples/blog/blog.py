@@ -6,6 +6,7 @@ Arguments: a port (0 for any), or --ticket SCOPE to print a ticket.
 Environment:
   DATABASE_URL
   BLOG_GATEWAYS         URLs of the gateways, separated by spaces
+  BLOG_CONSOLE          the URL of `rowbell console`
   BLOG_TICKET_SECRET    the HS256 secret of gateways that run with --auth jwt
   BLOG_TICKET_SECONDS   how long a ticket is valid
   BLOG_PARTNER_SECRET   the secret of the partner's webhook
@@ -82,6 +83,10 @@ class Handler(BaseHTTPRequestHandler):
             kind, file = FILES[path]
             with open(file, "rb") as opened:
                 self.answer(200, opened.read(), kind)
+        elif path == "/console":
+            self.send_response(302)
+            self.send_header("Location", os.environ.get("BLOG_CONSOLE", "http://127.0.0.1:8070/"))
+            self.end_headers()
         else:
             self.api("GET", path)
 

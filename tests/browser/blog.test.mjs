@@ -4,13 +4,14 @@ import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { chromiumStart } from './chromium.mjs';
-import { daemonStart, databaseMake, everythingStop, listenPort, programStart, psql } from './harness.mjs';
+import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from './harness.mjs';
 import { freePort } from './proxy.mjs';
 
 let browser;
 let origin; // of the blog
 let hasty; // of the same blog with tickets that end after 3 s, used only by the test of renewal
 let gateways;
+let consoleUrl, consoleToken;
 
 before(async () => {
     await databaseMake();
@@ -28,7 +29,9 @@ before(async () => {
     const blog = new URL('../../examples/blog/blog.py', import.meta.url).pathname;
     const subscriptions = readFileSync(new URL('../../examples/blog/subscriptions.sql', import.meta.url), 'utf8');
     const partnerSecret = (await psql(subscriptions.replace(":'url'", `'${origin}/partner/hook'`))).trim();
-    const environment = { BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
+    const rowbellConsole = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['console', '--listen', '127.0.0.1:0']);
+    [, consoleUrl, consoleToken] = await logMatch(rowbellConsole, /(http:\S+\/)(#token=\w+)\n/);
+    const environment = { BLOG_CONSOLE: consoleUrl, BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };
     await listenPort(programStart(blog, [new URL(origin).port], environment));
     await listenPort(programStart(blog, [new URL(hasty).port], { ...environment, BLOG_TICKET_SECONDS: 3 }));
     browser = await chromiumStart();
@@ -68,6 +71,18 @@ const shows = (page, tenant, title) =>
         [tenant, title],
         { timeout: 60_000 },
     );
+
+test('empty lists say what will appear, and the link to the console signs in', async () => {
+    const context = await browser.newContext();
+    const page = await open(context, `${origin}/${consoleToken}`);
+    const hints = await page.locator('ul:empty, ol:empty').evaluateAll((all) => all.map((it) => getComputedStyle(it, '::before').content));
+    assert.ok(hints.length >= 3 && hints.every((hint) => hint.includes('appear')), hints.join());
+    await page.getByRole('link', { name: 'acme', exact: true }).click();
+    await page.locator('#console[href*=token]').click();
+    await page.locator('#subscriptions').waitFor();
+    assert.ok(page.url().startsWith(consoleUrl));
+    await context.close();
+});
 
 test('an edit in one tab is in the other; each tenant reads its own posts', { timeout: 300_000 }, async () => {
     const context = await browser.newContext();

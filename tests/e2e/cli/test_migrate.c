@@ -64,9 +64,25 @@ static const char *records(PGconn *conn) {
                     "from rowbell.migrations");
 }
 
+START_TEST(migrate_prints_a_summary) {
+    char expected[200];
+    fixture_empty_database();
+    expect_status(RUN("migrate"), 0);
+    snprintf(
+        expected, sizeof expected,
+        "installed Rowbell: the schema is at version %d\nnext, capture the changes of a table: rowbell publish TABLE\n",
+        SCHEMA_VERSION);
+    ck_assert_str_eq(out, expected);
+    sql_run(fixture_admin(), "update rowbell.migrations set checksum = 'other' where name = 'functions/text'");
+    expect_status(RUN("migrate"), 0);
+    snprintf(expected, sizeof expected, "renewed functions and grants: the schema is at version %d\n", SCHEMA_VERSION);
+    ck_assert_str_eq(out, expected);
+}
+END_TEST
+
 START_TEST(test_migrate_twice) {
     const char *url = fixture_empty_database();
-    expect_status(RUN("migrate"), 0);
+    expect_status(RUN("migrate", "--verbose"), 0);
     expect_text(out, "applied 0001_outbox\n");
     expect_text(out, "applied functions/publish\n");
     expect_text(out, "applied grants\n");
@@ -95,7 +111,7 @@ START_TEST(test_migrate_at_once) {
     fixture_empty_database();
     struct daemon *daemons[4];
     for (int i = 0; i < 4; i++) {
-        daemons[i] = daemon_start("rowbell", (const char *const[]){"migrate", NULL});
+        daemons[i] = daemon_start("rowbell", (const char *const[]){"migrate", "--verbose", NULL});
     }
     int applied = 0;
     for (int i = 0; i < 4; i++) {
@@ -167,7 +183,7 @@ START_TEST(test_migrate_replaces_changed_functions) {
     expect_text(out, "pending functions/text\n");
     expect_text(out, "pending grants\n");
     ck_assert_str_eq(sql_text(conn, "select rowbell.scope_of('a')"), "x");
-    expect_status(RUN("migrate"), 0);
+    expect_status(RUN("migrate", "--verbose"), 0);
     expect_text(out, "applied functions/publish\n");
     ck_assert_ptr_null(strstr(out, "0001"));
     ck_assert_str_eq(records(conn), before);
@@ -377,6 +393,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "migrate", 90);
     tcase_add_test(tcase, test_migrate_twice);
+    tcase_add_test(tcase, migrate_prints_a_summary);
     tcase_add_test(tcase, test_migrate_at_once);
     tcase_add_test(tcase, test_migrate_says_that_it_waits);
     tcase_add_test(tcase, test_migrate_stops_nobody_while_it_waits);

@@ -1,9 +1,13 @@
 // What people watch an installation with, and `rowbell dev`.
 #include "tests/e2e/cli/world.h"
+#include <fcntl.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
 START_TEST(test_status) {
     make_events();
@@ -168,12 +172,87 @@ START_TEST(test_settings_of_the_database_do_not_end_a_command) {
 }
 END_TEST
 
+START_TEST(dev_avoids_a_busy_port_and_says_when_it_is_ready) {
+    set_up();
+    struct sockaddr_in usual = {
+        .sin_family = AF_INET, .sin_port = htons(8080), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    int holder = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    setsockopt(holder, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
+    if (bind(holder, (struct sockaddr *)&usual, sizeof usual) == 0) { // otherwise it is busy already
+        listen(holder, 1);
+    }
+    struct daemon *daemon = daemon_start("rowbell", WITH("dev"));
+    daemon_wait_log(daemon, "Ctrl-C stops it", HANG_MS);
+    expect_text(daemon->log, "port 8080 is busy");
+    expect_text(daemon->log, "Rowbell is ready. No table is published yet");
+    int port = daemon_log_port(daemon, "listen");
+    char url[64];
+    const char *body;
+    snprintf(url, sizeof url, "http://127.0.0.1:%d/", port);
+    ck_assert_int_ne(port, 8080);
+    expect_text(daemon->log, url);
+    ck_assert_int_eq(http_get(url, &body), 200);
+    daemon_signal(daemon, SIGINT);
+    ck_assert_int_eq(daemon_wait_exit(daemon, HANG_MS), 0);
+
+    expect_status(RUN("dev", "--listen", "127.0.0.1:8080"), 1); // a port that was asked for is not replaced
+    expect_text(err, "address already in use");
+    ck_assert_ptr_null(strstr(out, "is ready"));
+    close(holder);
+}
+END_TEST
+
+struct screen {
+    int fd;
+    char text[16384];
+    const char *wanted;
+};
+
+static bool screen_shows(void *arg) {
+    struct screen *screen = arg;
+    size_t length = strlen(screen->text);
+    ssize_t got = read(screen->fd, screen->text + length, sizeof screen->text - 1 - length);
+    screen->text[length + (size_t)(got > 0 ? got : 0)] = '\0';
+    return strstr(screen->text, screen->wanted) != NULL;
+}
+
+START_TEST(a_long_command_shows_progress_only_on_a_terminal) {
+    set_up();
+    struct screen screen = {.fd = posix_openpt(O_RDWR | O_NOCTTY | O_NONBLOCK), .wanted = "waiting for the database, "};
+    ck_assert(screen.fd >= 0 && grantpt(screen.fd) == 0 && unlockpt(screen.fd) == 0);
+    int terminal = open(ptsname(screen.fd), O_RDWR | O_NOCTTY);
+    char program[4096];
+    snprintf(program, sizeof program, "%s/cli/rowbell", getenv("ROWBELL_TEST_BIN"));
+    setenv("TERM", "xterm", 1);
+    PGconn *holder = fixture_admin();
+    sql_run(holder, "begin; lock table rowbell.stream_log");
+    pid_t pid = fork();
+    if (pid == 0) {
+        dup2(terminal, STDOUT_FILENO);
+        dup2(terminal, STDERR_FILENO);
+        execl(program, program, "prune", "--database-url", database_url, (char *)NULL);
+        _exit(127);
+    }
+    wait_for(screen_shows, &screen, HANG_MS, "the wait to be shown");
+    sql_run(holder, "rollback");
+    screen.wanted = "\r\033[K0 events pruned";
+    wait_for(screen_shows, &screen, HANG_MS, "the result in place of the progress");
+    ck_assert_int_eq(waitpid(pid, NULL, 0), pid);
+    close(terminal);
+    close(screen.fd);
+    expect_status(RUN("prune"), 0);
+    ck_assert_str_eq(err, "");
+}
+END_TEST
+
 void operating_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "operating", 60);
     tcase_add_test(tcase, test_settings_of_the_database_do_not_end_a_command);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_watch);
     tcase_add_test(tcase, test_doctor);
+    tcase_add_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
+    tcase_add_test(tcase, a_long_command_shows_progress_only_on_a_terminal);
     tcase_add_test(tcase, test_dev_runs_all_and_stops_all);
     tcase_add_test(tcase, test_dev_ends_with_any_of_its_children);
 }

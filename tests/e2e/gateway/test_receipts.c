@@ -407,7 +407,7 @@ START_TEST(an_upgrade_keeps_the_grants_on_functions) {
     const char *out, *err;
     sql_run(conn, "grant execute on all functions in schema rowbell to pg_monitor;"
                   "update rowbell.migrations set checksum = 'other' where name = 'functions/receipt'");
-    const char *const arguments[] = {"migrate", fixture_has_roles() ? NULL : "--no-roles", NULL};
+    const char *const arguments[] = {"migrate", "--verbose", fixture_has_roles() ? NULL : "--no-roles", NULL};
     ck_assert_int_eq(program_run("rowbell", arguments, &out, &err), 0);
     HAS(out, "applied functions/receipt");
     ck_assert_str_eq(sql_text(conn, "select string_agg(proname, ' ') from pg_proc "
