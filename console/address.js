@@ -17,6 +17,15 @@ export function currentAddress() {
 }
 
 export const link = (label, path, filters) => make("a", { href: address(path, filters) }, label);
+
+// A row of links that each set one filter. A choice is [value, content]; `current` is the value in force.
+export function choices(label, path, filters, name, all, current = filters[name]) {
+  const choice = ([value, content]) =>
+    make("a", { href: address(path, { ...filters, after: undefined, [name]: value }), ariaCurrent: value === current ? "true" : undefined,
+      data: { key: `${name} ${value}` } }, content);
+  return make("div", { className: "choices", role: "group", "aria-label": label }, all.map(choice));
+}
+
 export const eventLink = (row) => link(row.seq, ["events", row.seq]);
 
 // Commands print a removed subscription as #ID.

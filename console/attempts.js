@@ -1,9 +1,9 @@
 // The delivery log, and its failures grouped by error.
 import { sendNow } from "./actions.js";
-import { eventLink, exists, link, subscriptionLink } from "./address.js";
-import { div, section, small, table } from "./dom.js";
+import { choices, eventLink, exists, link, subscriptionLink } from "./address.js";
+import { div, section, small, snippet, table } from "./dom.js";
 import { code, milliseconds, number, state, when } from "./format.js";
-import { filter, listView } from "./list.js";
+import { filter, listView, ranges } from "./list.js";
 
 export const subscriptionColumn = ["Subscription", (row) => subscriptionLink(row.subscription)];
 export const attemptColumns = [
@@ -18,6 +18,11 @@ export const responseColumns = [
   ["Peer", (row) => row.peer],
   ["Response", (row) => code(row.response_head || null), "text"],
 ];
+
+// Only webhooks have a body. `jobs` are those of the event.
+export const readBody = async (read, seq, jobs) =>
+  jobs.some((job) => job.kind === "webhook") && (await read("event show", [seq], { body: true })).body;
+export const bodySection = (body) => body && section("Webhook body", div("body", snippet(body)));
 
 export const attemptList = listView("attempt", {
   title: "Attempts",
@@ -46,7 +51,8 @@ export const failureList = {
   title: () => "Failures",
   filters: [filter.search, filter.subscription, filter.class, filter.type, filter.since, filter.until],
   load: (read, filters) => read("attempt errors", [], filters),
-  draw: (rows, filters) =>
-    section(filters.since ? "Grouped by error" : "The last hour, grouped by error",
-      table("failures", rows, failureColumns(filters), "No failed attempts match.")),
+  draw: (rows, filters) => [
+    div("above", choices("Time range", ["failures"], filters, "since", ranges, filters.since ?? "1h")),
+    section("Grouped by error", table("failures", rows, failureColumns(filters), "No failed attempts match.")),
+  ],
 };

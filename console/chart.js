@@ -1,12 +1,12 @@
-// A small SVG chart of the last hour. A missing sample leaves a gap; it is never drawn as zero.
+// A small SVG chart of a range of time. A missing sample leaves a gap; it is never drawn as zero.
 import { div, fill, make, small } from "./dom.js";
 import { clock } from "./format.js";
 
-// The drawing's x is seconds since an hour ago. Its y runs from 0 at the peak to HEIGHT at zero.
-const HOUR = 3600;
-const STEP = 60;
+// The drawing's x runs from 0 at the start of the range to WIDTH now. Its y runs from 0 at the peak to HEIGHT at zero.
+const WIDTH = 3600;
 const HEIGHT = 100;
-export const GAP_SECONDS = 2.5 * STEP;
+const MINUTE = 60;
+export const GAP_SECONDS = 2.5 * MINUTE;
 
 function svg(tag, attributes, ...children) {
   const made = document.createElementNS("http://www.w3.org/2000/svg", tag);
@@ -14,41 +14,43 @@ function svg(tag, attributes, ...children) {
   return fill(made, children);
 }
 
-const xOf = (sample) => HOUR - sample.age_seconds;
+// `rowbell history` has a sample for each minute, or 60 for a longer range.
+const stepOf = (range) => Math.max(MINUTE, range.seconds / 60) * WIDTH / range.seconds;
 
-function splitAtGaps(samples) {
+function splitAtGaps(samples, step) {
   const runs = [];
   samples.forEach((sample, i) => {
-    if (i === 0 || xOf(sample) - xOf(samples[i - 1]) > GAP_SECONDS) runs.push([]);
+    if (i === 0 || sample.x - samples[i - 1].x > 2.5 * step) runs.push([]);
     runs.at(-1).push(sample);
   });
   return runs;
 }
 
-function lines(samples, { key, tone }, scale) {
+function lines(samples, { key, tone }, scale, step) {
   const yOf = (sample) => HEIGHT - sample[key] * scale;
-  return splitAtGaps(samples).map((run) => {
-    const left = xOf(run[0]) - STEP / 2; // so that a single sample is visible
-    const path = `M${left},${yOf(run[0])} ${run.map((sample) => `L${xOf(sample)},${yOf(sample)}`).join(" ")}`;
+  return splitAtGaps(samples, step).map((run) => {
+    const left = run[0].x - step / 2; // so that a single sample is visible
+    const path = `M${left},${yOf(run[0])} ${run.map((sample) => `L${sample.x},${yOf(sample)}`).join(" ")}`;
     return [svg("path", { class: `area ${tone}`, d: `${path} V${HEIGHT} H${left} Z` }), svg("path", { class: `line ${tone}`, d: path })];
   });
 }
 
-function stackedBar(sample, series, scale) {
+function stackedBar(sample, series, scale, step) {
   let y = HEIGHT;
   return series.map(({ key, tone }) => {
     const height = sample[key] > 0 ? Math.max(sample[key] * scale, 2) : 0;
     y -= height;
-    return svg("rect", { class: `bar ${tone}`, x: xOf(sample) - STEP * 0.85, y, width: STEP * 0.7, height });
+    return svg("rect", { class: `bar ${tone}`, x: sample.x - step * 0.85, y, width: step * 0.7, height });
   });
 }
 
 // `series` is [{ key, tone, label }]: one is drawn as a line, several as stacked bars. `history` is oldest first.
-// The headline shows `latest`, or the sample under the pointer.
-export function chart({ title, unit, series, format }, history, latest) {
+// The headline shows `latest`, or the sample under the pointer. `range` is { label, seconds }.
+export function chart({ title, unit, series, format }, history, latest, range) {
   const known = (sample) => series.every(({ key }) => Number.isFinite(sample[key]));
   const total = (sample) => series.reduce((sum, { key }) => sum + sample[key], 0);
-  const samples = history.filter(known);
+  const samples = history.filter(known).map((sample) => ({ ...sample, x: WIDTH * (1 - sample.age_seconds / range.seconds) }));
+  const step = stepOf(range);
   const peak = Math.max(0, ...samples.map(total));
   const scale = HEIGHT / (peak || 1);
   const stacked = series.length > 1;
@@ -60,19 +62,19 @@ export function chart({ title, unit, series, format }, history, latest) {
     return fill(headline, make("b", {}, format(total(sample))), stacked && series.map(legend), note && small(note));
   }
   function slot(sample) {
-    const area = svg("rect", { class: "slot", x: xOf(sample) - STEP, width: STEP, height: HEIGHT });
-    area.onpointerenter = () => describe(sample, clock(sample.sampled_at));
+    const area = svg("rect", { class: "slot", x: sample.x - step, width: step, height: HEIGHT });
+    area.onpointerenter = () => describe(sample, clock(sample.sampled_at, range));
     area.onpointerleave = () => describe(latest, unit);
     return area;
   }
 
   const summary = samples.length > 0 ? `peak ${format(peak)}` : "no samples";
-  const frame = { viewBox: `0 0 ${HOUR} ${HEIGHT}`, preserveAspectRatio: "none" };
+  const frame = { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none" };
   return div("chart",
     make("h2", {}, title),
     describe(latest, unit),
-    svg("svg", { ...frame, role: "img", "aria-label": `${title} over the last hour: ${summary}` },
-      stacked ? samples.map((sample) => stackedBar(sample, series, scale)) : lines(samples, series[0], scale),
+    svg("svg", { ...frame, role: "img", "aria-label": `${title} over the last ${range.label.replace(/^1 /, "")}: ${summary}` },
+      stacked ? samples.map((sample) => stackedBar(sample, series, scale, step)) : lines(samples, series[0], scale, step),
       samples.map(slot)),
-    div("axis soft", ["1 h ago", summary, "now"].map((text) => make("span", {}, text))));
+    div("axis soft", [`${range.label} ago`, summary, "now"].map((text) => make("span", {}, text))));
 }

@@ -96,6 +96,9 @@ function refresh() {
 // The form is kept while it agrees with the address, so that typing is not interrupted.
 function drawFilters(name, viewChanged) {
   const form = element("filters");
+  const set = current.view.filters?.filter((it) => current.filters[it.name]).length;
+  element("show-filters").hidden = !current.view.filters;
+  element("show-filters").textContent = set > 0 ? `Filters (${set})` : "Filters";
   const formAddress = () => address([name], formValues(form));
   if (!viewChanged && formAddress() === location.hash) return;
   fill(form, current.view.filters?.map((it) => field(it, current.filters[it.name])), make("button", {}, "Apply"));
@@ -132,6 +135,7 @@ function navigate() {
 }
 
 element("skip").onclick = () => element("heading").focus();
+element("show-filters").onclick = ({ target }) => target.setAttribute("aria-expanded", target.ariaExpanded !== "true");
 element("live").onclick = () => {
   paused = !paused;
   refresh();

@@ -1,9 +1,9 @@
 // The outbox, and one event with where it went and why.
 import { poisonedEventButtons, requeue } from "./actions.js";
 import { eventLink } from "./address.js";
-import { attemptColumns, responseColumns, subscriptionColumn } from "./attempts.js";
+import { attemptColumns, bodySection, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { code, number, plural, state, when } from "./format.js";
+import { code, number, plural, state, when, words } from "./format.js";
 import { jobButtons, jobColumns } from "./jobs.js";
 import { filter, listView } from "./list.js";
 import { eventStates, kindOf } from "./rules.js";
@@ -40,7 +40,7 @@ const facts = (event) => record([
   ["Last error", event.last_error],
 ]);
 
-const kindColumn = ["Kind", (row) => row.kind];
+const kindColumn = ["Kind", (row) => row.kind && words(row.kind)];
 const detailColumn = ["Detail", (row) => row.detail && div("", row.detail, row.inferred && small("inferred, not recorded")), "text"];
 
 function destinations({ seq, fanout, fanned_out_at }) {
@@ -51,12 +51,16 @@ function destinations({ seq, fanout, fanned_out_at }) {
 
 export const eventDetail = {
   title: ([id]) => `Event ${id}`,
-  load: (read, _, ids) => read("event show", ids),
+  async load(read, _, ids) {
+    const event = await read("event show", ids);
+    return { ...event, body: await readBody(read, event.seq, event.fanout) };
+  },
   tools: (event) => poisonedEventButtons([event]),
   draw: (event) => [
     div("columns",
       section(null, facts(event)),
       event.data !== null && section("Data", make("pre", { id: "data" }, JSON.stringify(event.data, null, 2)))),
+    bodySection(event.body),
     section("Fanned out to", destinations(event)),
     section("Attempts",
       table("attempts", event.attempts, [subscriptionColumn, ...attemptColumns, ...responseColumns], "No attempts are logged.")),

@@ -1,5 +1,6 @@
 // Form fields, for filters and dialogs. A field is { name, label, hint, example, required, choices, check }.
 import { div, make } from "./dom.js";
+import { words } from "./format.js";
 
 let fieldCount = 0;
 
@@ -7,7 +8,7 @@ export function field({ name, label, hint, example, required, choices, check }, 
   const id = `field-${fieldCount++}`;
   const caption = make("label", { htmlFor: id }, label);
   if (check) return div("field check", make("input", { id, name, type: "checkbox", checked: Boolean(value) }), caption);
-  const option = (choice) => make("option", { value: choice, selected: choice === value }, choice || (example ?? "any"));
+  const option = (choice) => make("option", { value: choice, selected: choice === value }, words(choice) || (example ?? "any"));
   const control = choices
     ? make("select", { id, name }, [...new Set(["", ...choices, value])].map(option))
     : make("input", { id, name, value, required, placeholder: example, spellcheck: false, autocomplete: "off", autocapitalize: "off" });

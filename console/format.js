@@ -27,11 +27,15 @@ export function age(iso) {
   return seconds < 0 ? `in ${duration(-seconds)}` : `${duration(seconds)} ago`;
 }
 export const when = optional((iso) => make("time", { dateTime: iso, title: iso }, age(iso)));
-export const clock = (iso) => new Date(iso).toLocaleTimeString([], { hour: "2-digit", minute: "2-digit" });
+export const clock = (iso, range) =>
+  new Date(iso).toLocaleString([], { weekday: range.seconds >= 86400 ? "short" : undefined, hour: "2-digit", minute: "2-digit" });
 
 const tones = new Map(Object.entries({
   ...eventStates, ...jobStates, ...attemptClasses,
   active: "good", paused: "warn", failing: "bad", disabled: "bad",
   ok: "good", critical: "bad", warning: "warn",
 }));
-export const state = optional((name) => make("span", { className: `state ${tones.get(name) ?? ""}`, data: { state: name } }, name));
+// The words for a name that commands use, such as http_4xx or fanned-out.
+const spelled = new Map(Object.entries({ dns: "DNS", tls: "TLS", http_4xx: "HTTP 4xx", http_5xx: "HTTP 5xx", sse: "stream" }));
+export const words = (name) => spelled.get(name) ?? name.replace(/[_-]/g, " ");
+export const state = optional((name) => make("span", { className: `state ${tones.get(name) ?? ""}`, data: { state: name } }, words(name)));

@@ -1,9 +1,9 @@
 // Undelivered jobs, and one job with its attempts.
 import { cancelJobs, requeue, sendNow } from "./actions.js";
-import { eventLink, exists, link, subscriptionLink } from "./address.js";
-import { attemptColumns, responseColumns, subscriptionColumn } from "./attempts.js";
-import { div, record, section, small, table } from "./dom.js";
-import { state, when } from "./format.js";
+import { choices, eventLink, exists, link, subscriptionLink } from "./address.js";
+import { attemptColumns, bodySection, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
+import { div, make, record, section, small, table } from "./dom.js";
+import { number, state, when } from "./format.js";
 import { filter, listView } from "./list.js";
 import { jobStates, kindOf } from "./rules.js";
 
@@ -14,6 +14,15 @@ export const jobColumns = [
   ["Due", (row) => when(row.run_at)],
   ["Last result", (row) => row.last_class && div("", state(row.last_class), row.error && small(row.error)), "text"],
 ];
+
+// The counts follow only the subscription filter.
+const stateTabs = {
+  load: (read, { subscription }) => read("job count", [], subscription ? { subscription } : {}),
+  draw(counts, filters) {
+    const tab = (it) => [it.state, [it.state, " ", make("b", {}, number(it.jobs) + (it.at_least ? "+" : ""))]];
+    return choices("State", ["jobs"], filters, "state", [[undefined, "All"], ...counts.map(tab)]);
+  },
+};
 
 export const jobList = listView("job", {
   title: "Jobs",
@@ -31,11 +40,15 @@ export const jobList = listView("job", {
   },
   name: (row) => `event ${row.seq} for ${row.subscription}`,
   buttons: jobButtons,
+  tabs: stateTabs,
 });
 
 export const jobDetail = {
   title: ([subscription, seq]) => `Event ${seq} for ${subscription}`,
-  load: (read, _, ids) => read("job show", ids),
+  async load(read, _, ids) {
+    const job = await read("job show", ids);
+    return { ...job, body: await readBody(read, job.seq, [job]) };
+  },
   tools: (job) => kindOf(job.kind).repairs && jobButtons([job]),
   draw: (job) => [
     section(null, record([
@@ -47,6 +60,7 @@ export const jobDetail = {
       ["Due", when(job.run_at)],
       ["Lease ends", when(job.lease_until)],
     ])),
+    bodySection(job.body),
     section("Attempts", table("attempts", job.history, [...attemptColumns, ...responseColumns], "No attempts are logged.")),
   ],
 };

@@ -1,5 +1,5 @@
 // What the lists share: filters, which are the flags of the list commands, and pages.
-import { address } from "./address.js";
+import { address, choices } from "./address.js";
 import { div, make, section } from "./dom.js";
 import { attemptClasses } from "./rules.js";
 import { selectableTable } from "./selection.js";
@@ -17,22 +17,29 @@ export const filter = {
   limit: { name: "limit", label: "Rows", example: "50", choices: ["10", "200"] },
 };
 
+export const ranges = [["15m", "15 min"], ["1h", "1 hour"], ["6h", "6 hours"], ["24h", "1 day"], ["7d", "7 days"]];
+
 // The filters without those that only affect the display. An action on all matching rows takes these.
 const criteria = ({ after, limit, ...others }) => others;
 
 // Returns a view. `noun` is "event", "job" or "attempt"; `name` and `buttons` are those of selectableTable.
-export function listView(noun, { title, filters: fields, columns, tools, name, buttons }) {
+// `tabs` is optional: { load(read, filters), draw(data, filters) } for more choices above the list.
+export function listView(noun, { title, filters: fields, columns, tools, name, buttons, tabs }) {
   const id = `${noun}s`;
   return {
     title: () => title,
     filters: [filter.search, ...fields, filter.type, filter.subject, filter.since, filter.until, filter.limit],
-    load: (read, filters) => read(`${noun} list`, [], { ...filters, page: true }),
+    async load(read, filters) {
+      const [page, tabData] = await Promise.all([read(`${noun} list`, [], { ...filters, page: true }), tabs?.load(read, filters)]);
+      return { ...page, tabData };
+    },
     tools: ({ rows }, filters) => rows.length > 0 && tools?.(criteria(filters)),
-    draw({ rows, next }, filters) {
+    draw({ rows, next, tabData }, filters) {
       // A search stops after a few seconds, so an empty page is not always the last one.
       const empty = next ? "Nothing found yet. The next page continues the search." : `No ${id} match.`;
       const page = (label, after) => make("a", { className: "button", href: address([id], { ...filters, after }) }, label);
       return [
+        div("above", tabs?.draw(tabData, filters), choices("Time range", [id], filters, "since", [[undefined, "Any time"], ...ranges])),
         section(null, selectableTable(id, rows, columns, { empty, name, buttons })),
         div("actions", filters.after && page("First page"), next && page("Next page", next)),
       ];

@@ -1,9 +1,10 @@
-// The first view: the last hour, what needs attention, the queues, and the processes.
-import { address } from "./address.js";
+// The first view: what needs attention, the charts, the queues, and the processes.
+import { address, choices } from "./address.js";
 import { chart, GAP_SECONDS } from "./chart.js";
 import { div, make, section, small, table } from "./dom.js";
 import { findings } from "./findings.js";
 import { bytes, clock, count, duration, milliseconds, number, when } from "./format.js";
+import { ranges } from "./list.js";
 import { subscriptionTable } from "./subscriptions.js";
 
 // Each key is a column of `rowbell history`.
@@ -20,25 +21,32 @@ const charts = [
   { title: "Events per second", format: number, series: [{ key: "events_per_second", tone: "busy" }] },
 ];
 
-const historyColumns = [
-  ["Time", (sample) => clock(sample.sampled_at)],
+const historyColumns = (range) => [
+  ["Time", (sample) => clock(sample.sampled_at, range)],
   ...charts.flatMap(({ title, format, series }) =>
     series.map(({ key, label }) => [label ?? title, (sample) => format(sample[key]), "number"])),
 ];
 
-function lastHour(history, status) {
+// An unknown range in the address means the default.
+function rangeOf(filters) {
+  const [value, label] = ranges.find(([it]) => it === filters.range) ?? ranges.find(([it]) => it === "1h");
+  return { value, label, seconds: parseInt(value, 10) * { m: 60, h: 3600, d: 86400 }[value.at(-1)] };
+}
+
+function overTime(history, lastHour, status, range) {
   // The gauges come from status, so they are current even when no dispatcher takes samples.
   const latest = {
-    ...history.findLast((sample) => sample.age_seconds <= GAP_SECONDS),
+    ...lastHour.findLast((sample) => sample.age_seconds <= GAP_SECONDS),
     oldest_due_seconds: status.oldest_due_seconds,
     failing: status.subscriptions_failing,
     backlog: status.events_pending + status.events_retrying + status.jobs_open + status.jobs_waiting + status.jobs_held,
   };
   return [
-    div("charts", charts.map((it) => chart(it, history, latest))),
+    div("above", choices("Time range", [""], {}, "range", ranges, range.value)),
+    div("charts", charts.map((it) => chart(it, history, latest, range))),
     make("details", { id: "numbers" },
       make("summary", {}, "Show the charts as a table"),
-      section(null, table("history", [...history].reverse(), historyColumns, "No samples yet. A dispatcher takes one every minute."))),
+      section(null, table("history", [...history].reverse(), historyColumns(range), "No samples yet. A dispatcher takes one every minute."))),
   ];
 }
 
@@ -71,10 +79,14 @@ const asFinding = (error) => [{ severity: "warning", problem: "checks failed", s
 
 export const overview = {
   title: () => "Overview",
-  load: (read) => Promise.all([read("status"), read("doctor").catch(asFinding), read("history")]),
-  draw: ([status, problems, history]) => [
-    lastHour(history, status),
+  load(read, filters) {
+    const range = rangeOf(filters).value;
+    const lastHour = read("history");
+    return Promise.all([read("status"), read("doctor").catch(asFinding), range === "1h" ? lastHour : read("history", [], { range }), lastHour]);
+  },
+  draw: ([status, problems, history, lastHour], filters) => [
     findings(problems),
+    overTime(history, lastHour, status, rangeOf(filters)),
     div("cards",
       cards(status, "events", ["pending", "retrying", "poisoned"]),
       cards(status, "jobs", ["open", "waiting", "held", "poisoned"])),

@@ -3,9 +3,10 @@ import { pause, replay, requeue, resume, sendTest } from "./actions.js";
 import { eventLink, link, subscriptionLink } from "./address.js";
 import { attemptColumns } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { code, count, duration, number, state, when } from "./format.js";
+import { code, count, duration, number, state, when, words } from "./format.js";
 import { filter } from "./list.js";
 import { kindOf } from "./rules.js";
+import { settingPairs } from "./settings.js";
 import { addWebhook, changeWebhook, rotateSecret } from "./webhook.js";
 
 const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
@@ -21,7 +22,7 @@ function jobCount(it, key) {
 const countColumns = ["Open", "Waiting", "Held", "Poisoned"].map((name) => [name, (it) => jobCount(it, name.toLowerCase()), "number"]);
 const columns = [
   ["Name", (it) => div("", make("b", {}, subscriptionLink(it.name)), small(it.url)), "text"],
-  ["Kind", (it) => it.kind],
+  ["Kind", (it) => words(it.kind)],
   ["Health", health, "text"],
   ["Types", (it) => div("", it.types.join(", "), it.scope && small(`scope ${it.scope}`)), "text"],
   ...countColumns,
@@ -58,7 +59,7 @@ const delivery = (it) => record([
 ]);
 
 const settings = (it) => record([
-  ["Kind", it.kind],
+  ["Kind", words(it.kind)],
   ["Types", it.types.join(", ")],
   ["Scope", it.scope ?? "all"],
   ["Condition", code(it.condition)],
@@ -66,7 +67,7 @@ const settings = (it) => record([
   ["Secret", it.signs_with],
   ["Owner", it.owner],
   ["Created", when(it.created_at)],
-  ...Object.entries(it.settings).map(([key, value]) => [code(key), code(typeof value === "string" ? value : JSON.stringify(value))]),
+  ...settingPairs(it.settings),
 ]);
 
 const walkColumns = [

@@ -372,7 +372,7 @@ create table rowbell.backlog_alerts (
   alerted_at timestamptz not null default now()         -- When it was recorded.
 );
 
--- One sample for each minute of the last hour, for `rowbell history` and the console.
+-- One sample for each minute of the last week, for `rowbell history` and the console.
 create table rowbell.history (
   sampled_at         timestamptz primary key,           -- When it was taken.
   oldest_due_seconds bigint not null,                   -- How long the oldest due event or job had waited.

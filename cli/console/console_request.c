@@ -13,10 +13,11 @@
 const struct runnable runnables[] = {
     {"status", "", CONSOLE_READ, 3000},
     {"doctor", "", CONSOLE_READ, 15000},
-    {"history", "", CONSOLE_READ, 10000},
+    {"history", "range=", CONSOLE_READ, 10000},
     {"event list", EVENT_FILTERS PAGING, CONSOLE_READ, 0},
-    {"event show", "", CONSOLE_READ, 0},
+    {"event show", "body", CONSOLE_READ, 0},
     {"job list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
+    {"job count", "subscription=", CONSOLE_READ, 3000},
     {"job show", "", CONSOLE_READ, 0},
     {"attempt list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
     {"attempt errors", JOB_FILTERS, CONSOLE_READ, 10000},

@@ -1,5 +1,6 @@
-// job: lists jobs and attempts; requeues, retries and cancels jobs.
+// job: lists and counts jobs; lists attempts; requeues, retries and cancels jobs.
 #include "cli/event/scan.h"
+#include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
@@ -7,8 +8,27 @@
 #include "common/db/db_row.h"
 #include <string.h>
 
+enum { COUNT_MOST = 100000 };
+
 bool run_job_list(struct cli *cli, struct error *ret_error) {
     return scan_list(cli, &(struct scan){.step = &sql_job_list, .key_length = 2}, ret_error);
+}
+
+bool run_job_count(struct cli *cli, struct error *ret_error) {
+    const char *name = option_value(cli, "subscription");
+    PGresult *counts = NULL;
+    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
+        !cli_query(cli, &sql_job_count, DB_VALUES(name, DB_INT(COUNT_MOST)), &counts, ret_error)) {
+        return false;
+    }
+    bool found =
+        PQntuples(counts) > 0 ||
+        error_set(ret_error, ERROR_SQL, "there is no subscription named '%s': see rowbell subscription list", name);
+    if (found) {
+        output_rows(counts, cli->json);
+    }
+    PQclear(counts);
+    return found;
 }
 
 bool run_attempt_list(struct cli *cli, struct error *ret_error) {

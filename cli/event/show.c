@@ -6,7 +6,9 @@
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"
+#include "common/webhook/webhook_settings.h"
 #include <stdio.h>
+#include <unistd.h>
 
 struct history {
     PGresult *event, *fanout, *skipped, *skipped_count, *attempts;
@@ -16,18 +18,23 @@ static const char *field(const PGresult *result, const char *name) {
     return PQgetvalue(result, 0, PQfnumber(result, name));
 }
 
-// subscription may be NULL. limit applies to the subscriptions that did not get the event.
-static bool history_read(struct history *history, struct cli *cli, const char *id, const char *subscription,
-                         int64_t limit, struct error *ret_error) {
-    // One snapshot, so that the parts agree while the event is being delivered.
+// Begins one snapshot, so that the parts agree while the event is being delivered.
+static bool event_read(struct history *history, struct cli *cli, const char *id, struct error *ret_error) {
     if (!parameter_event(id, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
         !cli_script(cli, "begin isolation level repeatable read, read only", ret_error) ||
         !cli_query(cli, &sql_event_show, 1, &id, &history->event, ret_error)) {
         return false;
     }
-    if (PQntuples(history->event) == 0) {
-        return error_set(ret_error, ERROR_SQL,
-                         "there is no event %s: it was never committed, or pruned after its retention", id);
+    return PQntuples(history->event) > 0 ||
+           error_set(ret_error, ERROR_SQL,
+                     "there is no event %s: it was never committed, or pruned after its retention", id);
+}
+
+// subscription may be NULL. limit applies to the subscriptions that did not get the event.
+static bool history_read(struct history *history, struct cli *cli, const char *id, const char *subscription,
+                         int64_t limit, struct error *ret_error) {
+    if (!event_read(history, cli, id, ret_error)) {
+        return false;
     }
     const char *values[] = {field(history->event, "seq"), subscription, DB_INT(limit)};
     if (!cli_query(cli, &sql_event_skipped_count, 2, values, &history->skipped_count, ret_error)) {
@@ -76,7 +83,48 @@ static void print_event(const struct history *history, bool as_json) {
     output_table(history->attempts);
 }
 
+// Bodies are not stored. An event never changes, so this is what each attempt has sent.
+static void write_body(const PGresult *parts, struct buffer *body) {
+    enum { ID, TYPE, AT, SUBJECT, OP, KEY, DATA };
+    const char *type = db_text(parts, 0, TYPE), *op = db_text(parts, 0, OP), *data = db_text(parts, 0, DATA);
+    struct buffer address = {0};
+    if (op) {
+        webhook_address_write(&address, type, op, PQgetvalue(parts, 0, KEY));
+        data = address.bytes;
+    }
+    webhook_body_write(body, &(struct webhook_event){db_text(parts, 0, ID), type, db_text(parts, 0, AT),
+                                                     db_text(parts, 0, SUBJECT), data ? data : "{}"});
+    buffer_free(&address);
+}
+
+static bool show_body(struct cli *cli, struct error *ret_error) {
+    struct history history = {0};
+    struct buffer body = {0};
+    PGresult *parts = NULL;
+    bool ok = event_read(&history, cli, cli->arguments[0], ret_error) &&
+              cli_query(cli, &sql_event_body, DB_VALUES(field(history.event, "seq")), &parts, ret_error) &&
+              cli_script(cli, "commit", ret_error);
+    if (ok) {
+        write_body(parts, &body);
+    }
+    if (ok && cli->json) {
+        output_done(true, FIELDS("body", body.bytes), "%s", "");
+    } else if (ok && isatty(STDOUT_FILENO)) {
+        output_text(body.bytes);
+        putchar('\n');
+    } else if (ok) {
+        fputs(body.bytes, stdout);
+    }
+    buffer_free(&body);
+    PQclear(parts);
+    history_close(&history);
+    return ok;
+}
+
 bool run_event_show(struct cli *cli, struct error *ret_error) {
+    if (option_given(cli, "body")) {
+        return show_body(cli, ret_error);
+    }
     struct history history = {0};
     int64_t limit = 50;
     bool ok = option_integer(cli, "limit", 1, 100000, &limit, ret_error) &&

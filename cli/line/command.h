@@ -74,6 +74,7 @@ bool run_event_cancel(struct cli *cli, struct error *ret_error);
 bool run_attempt_list(struct cli *cli, struct error *ret_error);
 bool run_attempt_errors(struct cli *cli, struct error *ret_error);
 bool run_job_show(struct cli *cli, struct error *ret_error);
+bool run_job_count(struct cli *cli, struct error *ret_error);
 bool run_job_list(struct cli *cli, struct error *ret_error);
 bool run_job_retry(struct cli *cli, struct error *ret_error);
 bool run_job_cancel(struct cli *cli, struct error *ret_error);

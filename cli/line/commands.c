@@ -186,6 +186,7 @@ static const struct command_option event_list_options[] = {
 static const struct command_option event_show_options[] = {
     FLAG("subscription", "NAME", "only this subscription"),
     FLAG("limit", "N", "maximum number of subscriptions that did not get the event (50)"),
+    FLAG("body", NULL, "print only the body that a webhook gets, byte for byte"),
     {0},
 };
 
@@ -202,6 +203,10 @@ static const struct command_option job_list_options[] = {
     {0},
 };
 
+static const struct command_option job_count_options[] = {
+    FLAG("subscription", "NAME", "only this subscription"),
+    {0},
+};
 static const struct command_option job_retry_options[] = {
     DELIVERY_OPTIONS("jobs of events"),
     FLAG("state", "STATE,...", "these states instead of waiting and poisoned", JOB_WAITING_STATE_NAMES),
@@ -253,6 +258,10 @@ static const struct command_option prune_options[] = {
     {0},
 };
 
+static const struct command_option history_options[] = {
+    FLAG("range", "DURATION", "how far to look back, up to 7d; above 1h, samples are merged into 60 rows (1h)"),
+    {0},
+};
 static const struct command_option status_options[] = {
     FLAG("watch", NULL, "refresh every two seconds until interrupted"),
     {0},
@@ -332,6 +341,7 @@ const struct command commands[] = {
     {"event cancel", "[IDS]", 0, 1, "Cancel poisoned events; webhooks and indexes skip them", poisoned_events_options,
      run_event_cancel},
     {"job list", "", 0, 0, "List jobs that are not delivered yet", job_list_options, run_job_list},
+    {"job count", "", 0, 0, "Count the jobs in each state, up to 100,000", job_count_options, run_job_count},
     {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", NULL, run_job_show},
     {"job retry", "[NAME [IDS]]", 0, 2, "Send jobs now; events given as 7,8,9 are sent even if they were delivered",
      job_retry_options, run_job_retry},
@@ -347,7 +357,7 @@ const struct command commands[] = {
     {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
      run_secrets_rekey},
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},
-    {"history", "", 0, 0, "Show backlog, outcomes and rates for each minute of the last hour", NULL, run_history},
+    {"history", "", 0, 0, "Show backlog, outcomes and rates over time", history_options, run_history},
     {"status", "", 0, 0, "Show an overview of the installation", status_options, run_status},
     {"doctor", "", 0, 0, "List problems and their remedies; exit with 5 if there are any", NULL, run_doctor},
     {"check", "relay|dispatcher|gateway", 1, 1, "Check the variables and the database of a process before it starts",

@@ -129,6 +129,16 @@ void webhook_settings_close(struct webhook_settings *settings) {
 
 // ---- the request
 
+void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key) {
+    buffer_text(text, "{\"table\":");
+    buffer_json_string(text, type, strlen(type) - strlen(op) - 1);
+    buffer_text(text, ",\"key\":");
+    buffer_json_string(text, key, strlen(key));
+    buffer_text(text, ",\"op\":\"");
+    buffer_text(text, op);
+    buffer_text(text, "\"}");
+}
+
 void webhook_body_write(struct buffer *body, const struct webhook_event *event) {
     buffer_text(body, "{\"id\":");
     buffer_json_string(body, event->id, strlen(event->id));

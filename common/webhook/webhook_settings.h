@@ -31,6 +31,8 @@ struct webhook_event {
     const char *id, *type, *timestamp, *subject, *data;
 };
 void webhook_body_write(struct buffer *body, const struct webhook_event *event);
+// The data of a row change is its address. Its type is "TABLE.OP".
+void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key);
 
 // Makes the request and signs it with the time now_s. The call's strings are views of settings, body, headers and list.
 struct http_call webhook_settings_call(const struct webhook_settings *settings, const char *event_id, int64_t now_s,

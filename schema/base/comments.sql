@@ -255,7 +255,7 @@ begin
       ('heartbeats', 'clock_offset_seconds', 'How far its clock is ahead of the database''s.'),
       ('heartbeats', 'gauges', 'A few lines of its metrics.'),
 
-      ('history', null, 'One sample for each minute of the last hour, for `rowbell history` and the console.'),
+      ('history', null, 'One sample for each minute of the last week, for `rowbell history` and the console.'),
       ('history', 'sampled_at', 'When it was taken.'),
       ('history', 'oldest_due_seconds', 'How long the oldest due event or job had waited.'),
       ('history', 'failing', 'How many subscriptions were failing.'),

@@ -1,4 +1,4 @@
--- The history of the last hour. It is sampled, because a past backlog cannot be computed later, and because every open console would
+-- The history of the last week. It is sampled, because a past backlog cannot be computed later, and because every open console would
 -- otherwise read an hour of attempts.
 
 -- Summarizes at most `most` attempts that ended in the last minute. The index knows only when they started, so an attempt that ran for
@@ -15,7 +15,7 @@ begin atomic
            limit most) r;
 end;
 
--- Adds a sample and deletes those older than an hour. Does nothing within 30 s of the last sample, so restarts cannot grow the table.
+-- Adds a sample and deletes those older than a week. Does nothing within 30 s of the last sample, so restarts cannot grow the table.
 -- The event rate comes from sequence numbers and needs no scan. It includes numbers that rolled-back transactions have used.
 create or replace function rowbell.sample_history() returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -24,7 +24,8 @@ declare
   newest_seq bigint;
   new_events bigint;
 begin
-  delete from rowbell.history h where h.sampled_at not between now() - interval '1 hour' and now();   -- the clock may have gone back
+  delete from rowbell.history h where h.sampled_at < now() - interval '168 hours';
+  delete from rowbell.history h where h.sampled_at > now();   -- the clock may have gone back
   select * into previous from rowbell.history h order by h.sampled_at desc limit 1;
   if previous.sampled_at > now() - interval '30 seconds' then
     return;

@@ -122,6 +122,28 @@ test('the overview counts what is poisoned, and says what to do', async () => {
     assert.equal(new URL(page.url()).hash, '#/', 'the token stays in the address');
 });
 
+test('findings come before the charts, whose range can be chosen', async () => {
+    const top = async (selector) => (await page.locator(selector).boundingBox()).y;
+    assert.ok(await top('#problems') < await top('.charts'));
+    await psql(`insert into rowbell.history values (now() - interval '20 hours', 0, 0, 9000, 0, 0, 1, 1, 0)`);
+    await page.getByRole('link', { name: '1 day' }).click();
+    await page.getByRole('img', { name: 'Backlog over the last day: peak 9,000' }).waitFor();
+    assert.equal(await page.locator('.choices [aria-current]').innerText(), '1 day');
+    await open('');
+});
+
+test('jobs are counted by state, and a list has a choice of time range', async () => {
+    await open('jobs?subscription=partner');
+    assert.deepEqual(await page.getByRole('group', { name: 'State' }).getByRole('link').allTextContents(),
+        ['All', 'ready 0', 'running 0', 'waiting 0', 'held 0', 'poisoned 2', 'cancelled 0']);
+    await page.getByRole('link', { name: 'poisoned 2' }).click();
+    await page.locator('[aria-current]', { hasText: 'poisoned' }).waitFor();
+    await page.getByRole('link', { name: '6 hours' }).click();
+    await page.locator('[aria-current]', { hasText: '6 hours' }).waitFor();
+    assert.equal(new URL(page.url()).hash, '#/jobs?subscription=partner&state=poisoned&since=6h');
+    await open('');
+});
+
 test('its jobs, and one event with all that is known about it', async () => {
     await card('jobs poisoned').click();
     await has('#jobs', 'condition');
@@ -258,6 +280,18 @@ test('changing a webhook sends only the edited fields', async () => {
     assert.equal(await psql(`select condition is null, settings -> 'retry' from rowbell.subscriptions where name = 'shop'`), 't|[0]\n');
 });
 
+test('labels are words, and an event shows the body that was sent', async () => {
+    await open('subscriptions/shop');
+    const settings = await page.locator('section', { hasText: 'Settings' }).innerText();
+    assert.match(settings, /Allows http: URLs\s+yes/);
+    assert.match(settings, /Status rules\s+422: reject/);
+    assert.doesNotMatch((await page.locator('dt').allInnerTexts()).join(), /_/);
+    const [body, headers] = shopRequest;
+    await open(`events/${headers['webhook-id']}`);
+    assert.equal(await page.locator('.body pre').textContent(), body);
+    assert.doesNotMatch((await page.locator('.state').allInnerTexts()).join(), /[_-]/);
+});
+
 test('lists are filtered and paged, and Back restores the filters', async () => {
     await recordOrders('paged', 12);
     await open('events?limit=10');
@@ -348,6 +382,17 @@ test('axe finds no violation, and nothing is wider than a phone', async () => {
         await closeDialog();
     }
     await page.locator('#live').click();
+});
+
+test('on a phone, rows are compact and the filters are folded away', async () => {
+    await page.setViewportSize({ width: 375, height: 900 });
+    await open('attempts');
+    const { height, y } = await page.locator('#attempts').boundingBox();
+    const each = height / await page.locator('#attempts tbody tr').count();
+    assert.ok(each < 80 && y < 350, `rows of ${each} px, from ${y} px`);
+    await button('Filters').click();
+    assert.ok(await page.getByLabel('Subject', { exact: true }).isVisible());
+    await page.setViewportSize({ width: 1400, height: 900 });
 });
 
 test('a read-only console offers no actions', async () => {

@@ -69,9 +69,11 @@ async function takePictures(browser) {
     }
     await picture('light', '', { fullPage: true });
     await picture('dark', 'jobs', { colorScheme: 'dark', prepare: selectRows });
-    await picture('phone', 'subscriptions', { width: 380 });
+    await picture('phone', 'attempts', { width: 380 });
     if (!all) return;
     await picture('phone-overview', '', { width: 380, height: 1500, colorScheme: 'dark' });
+    await picture('day', '?range=24h');
+    for (const path of ['subscriptions', 'jobs', 'events', 'events/3', 'failures']) await picture(`phone-${path.replace('/', '-')}`, path, { width: 380 });
     for (const path of ['subscriptions/warehouse', 'events', 'events/3', 'attempts', 'failures']) await picture(path.replace('/', '-'), path);
     await picture('form', 'subscriptions/billing', { prepare: () => page.getByRole('button', { name: 'Change' }).click() });
 }

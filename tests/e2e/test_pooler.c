@@ -94,6 +94,8 @@ static const struct {
     {{"event", "cancel", "2"}, 0},
     {{"event", "cancel", "2"}, 1},
     {{"job", "list"}, 0},
+    {{"job", "count"}, 0},
+    {{"event", "show", "1", "--body"}, 0},
     {{"job", "retry", "b", "1"}, 0},
     {{"job", "cancel", "b", "1"}, 0},
     {{"job", "show", "b", "1"}, 0},

@@ -369,7 +369,7 @@ END_TEST
 START_TEST(test_history_samples_the_last_minute) {
     set_up();
     sql_run(conn, "begin"); // now() stays the same
-    sql_run(conn, INSERT_SAMPLE("61 minutes") INSERT_SAMPLE("1 minute") INSERT_SAMPLE("-1 day"));
+    sql_run(conn, INSERT_SAMPLE("168 hours 1 minute") INSERT_SAMPLE("1 minute") INSERT_SAMPLE("-1 day"));
     sql_run(conn, "select rowbell.declare_type('order.paid', 'x', true);"
                   "select rowbell.record('order.paid', 'order/' || n) from generate_series(1, 30) n;"
                   "update rowbell.events set occurred_at = now() - interval '40 seconds'");
@@ -384,6 +384,65 @@ START_TEST(test_history_samples_the_last_minute) {
     expect_json(
         "j -> 1 @> '{\"oldest_due_seconds\": 40, \"failing\": 0, \"backlog\": 30, \"delivered\": 99, \"failed\": 1, "
         "\"p99_ms\": 99, \"events_per_second\": 0.5}'");
+}
+END_TEST
+
+START_TEST(a_longer_history_is_kept_and_merged) {
+    set_up();
+    sql_run(conn,
+            "insert into rowbell.history select now() - ago * interval '1 minute', 0, 0, ago, 10, ago % 2, 5, 1, 0"
+            "  from unnest('{10, 20, 130, 131, 9000}'::int[]) ago;"
+            "select rowbell.sample_history()");
+    expect_status(RUN("history", "--range", "15m", "--json"), 0);
+    expect_json("jsonb_path_query_array(j, '$[*].backlog') = '[10, 0]'");
+    expect_status(RUN("history", "--range", "7d", "--json"), 0);
+    expect_json("jsonb_path_query_array(j, '$[*].backlog') = '[9000, 131]'");
+    expect_status(RUN("history", "--range", "6h", "--json"), 0);
+    expect_json("j -> 0 @> '{\"age_seconds\": 7560, \"backlog\": 131, \"delivered\": 10, \"failed\": 0.5}'");
+    expect_status(RUN("history", "--range", "8d"), 2);
+    expect_text(err, "--range 8d: expected 1m to 7d");
+}
+END_TEST
+
+START_TEST(jobs_are_counted_by_state) {
+    set_up();
+    add_endpoint("a", "https://a.example/");
+    add_endpoint("b", "https://b.example/");
+    sql_run(
+        conn,
+        "insert into rowbell.jobs (subscription_id, event_seq, lease_until)"
+        "  select s.id, n, now() + (n - 1.5) * interval '1 hour' from rowbell.subscriptions s, generate_series(1, 3) n"
+        "   where s.name in ('a', 'b');"
+        "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at)"
+        "  select s.id, 10 * k.place + n, k.state, now() from rowbell.subscriptions s,"
+        "         unnest('{waiting,held,poisoned,cancelled}'::text[]) with ordinality k (state, place),"
+        "         generate_series(1, k.place + 2) n where s.name in ('a', 'b')");
+    expect_status(RUN("job", "count", "--json"), 0);
+    expect_json("jsonb_path_query_array(j, '$[*].jobs') = '[2, 4, 6, 8, 10, 12]' and j -> 1 ->> 'state' = 'running'");
+    expect_status(RUN("job", "count", "--subscription", "b", "--json"), 0);
+    expect_json("jsonb_path_query_array(j, '$[*].jobs') = '[1, 2, 3, 4, 5, 6]' and not j @> '[{\"at_least\": true}]'");
+    expect_status(RUN("job", "count", "--subscription", "c"), 1);
+    expect_text(err, "there is no subscription named 'c'");
+}
+END_TEST
+
+START_TEST(the_body_that_is_shown_is_the_one_that_was_sent) {
+    set_up();
+    expect_status(RUN("publish", "posts"), 0);
+    struct receiver *receiver = receiver_start();
+    add_endpoint("w", receiver_url(receiver));
+    sql_run(conn, "insert into posts values ('p \"1\"/é', 't1', 'x');"
+                  "select rowbell.declare_type('order.paid', 'x', true);"
+                  "select rowbell.record('order.paid', 'order/1', '{\"price\": 1.10, \"note\": \"a\\nb\"}');"
+                  "select rowbell.record('order.paid', null)");
+    daemon_start("rowbell-relay", NULL);
+    daemon_start("rowbell-dispatcher", WITH("--allow-egress", "127.0.0.1"));
+    receiver_wait(receiver, 3, HANG_MS);
+    for (int i = 0; i < 3; i++) {
+        struct received sent = receiver_get(receiver, i);
+        expect_status(RUN("event", "show", received_header(&sent, "webhook-id"), "--body"), 0);
+        ck_assert_str_eq(out, sent.body);
+    }
 }
 END_TEST
 
@@ -410,6 +469,9 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tests, test_console_edits_webhooks_without_local_files);
     tcase_add_test(tests, test_console_caches_until_an_action);
     tcase_add_test(tests, test_history_samples_the_last_minute);
+    tcase_add_test(tests, a_longer_history_is_kept_and_merged);
+    tcase_add_test(tests, jobs_are_counted_by_state);
+    tcase_add_test(tests, the_body_that_is_shown_is_the_one_that_was_sent);
     tcase_add_test(tests, test_history_is_sampled_by_a_dispatcher);
 }
 

@@ -128,7 +128,7 @@ const AT_REST = `select not exists (select from rowbell.events where fanned_out_
                     and exists (select from rowbell.processes where shards ?& '{index,webhook}')`;
 
 async function readingCommands({ command, lines }, database, seq) {
-  for (const label of ['status', 'history', 'subscription list', 'attempt errors', 'generate client', 'migrate --status',
+  for (const label of ['status', 'history', 'job count', 'subscription list', 'attempt errors', 'generate client', 'migrate --status',
     'migrate --uninstall --dry-run']) await command(label);
   for (const list of ['event list', 'job list', 'attempt list']) {
     await command(list);
@@ -137,6 +137,7 @@ async function readingCommands({ command, lines }, database, seq) {
   await command('doctor', [], { status: 5 });
   await command('index status', ['search']);
   await command('event show', [seq]);
+  await command('event show --body', [seq]);
   await command('job show', ['hook', seq]);
   lines.push(`exit rowbell with an unknown subscription: ${(await run(['rowbell', 'subscription', 'show', 'x'], database.variables)).status}`);
 }
