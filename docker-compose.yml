@@ -166,6 +166,9 @@ services:
       <<: *environment
       # Webhooks go to public addresses only, unless a network is named here: 10.1.0.0/16.
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-}
+      ROWBELL_PROXY: ${ROWBELL_PROXY:-}
+      ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
+      ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
     volumes:
       - secrets-dispatcher:/secrets:ro
     networks: [database, redis, egress]
