@@ -85,7 +85,9 @@ problems as (
    where not exists (select from home) and (m.admin_option or o.rolname = 'rowbell_owner') and m.member not in (select t.oid from trusted t)
   union all
   select 4, 'schema rowbell', format('it belongs to %I, and not to rowbell_owner', h.owner_name),
-         'if this database was migrated with --no-roles, give --no-roles again; else look at what is in it, and drop schema rowbell cascade'
+         case when exists (select from pg_class c where c.relnamespace = h.oid and c.relname = 'migrations')
+              then 'it was migrated without roles: give --no-roles again'
+              else 'if this database was migrated with --no-roles, give --no-roles again; else look at what is in it, and drop schema rowbell cascade' end
     from home h cross join settings s where s.roles and h.owner_name <> 'rowbell_owner'
   union all
   select 4, 'schema rowbell',

@@ -5,6 +5,7 @@ function_files = files(
   'access/caller.sql',
   'base/notify.sql',
   'base/text.sql',
+  'base/typed.sql',
   'base/urls.sql',
   'base/event_id.sql',
   'access/owners.sql',

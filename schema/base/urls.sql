@@ -11,7 +11,7 @@ begin
   if url is null or octet_length(url) > 2048 or url collate "C" !~ '^[!-~]*$' or url ~ '[\\#]' or authority is null then
     return 'it is not https://host/path in printable ASCII, with no fragment, no backslash and at most 2048 characters';
   elsif authority ~ '@' then
-    return 'it has a user or a password';
+    return 'it has a user or a password; send them in an Authorization header instead';
   elsif host is null then
     return 'its host is not written with letters, digits, dots, - and _ (others: xn--...), or its port is not 1 to 65535';
   elsif host like '[%' then

@@ -82,7 +82,11 @@ begin
     if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
       raise exception 'rowbell.publish: column % of table % does not exist', quote_ident(column_name), p.relation
-        using errcode = 'undefined_column';
+        using errcode = 'undefined_column', hint = coalesce(
+          (select format('Did you mean %s? Give it without quotes.', a.attname) from pg_attribute a
+            where a.attrelid = p.relation and a.attnum > 0 and not a.attisdropped
+              and translate(lower(a.attname), '_ ', '') = translate(lower(column_name), '_ "', '') limit 1),
+          'Give each name as the table has it, without quotes.');
     end if;
   end loop;
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column

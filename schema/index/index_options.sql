@@ -25,8 +25,10 @@ begin
       hint = 'Its documents are in rowbell.search of this database.';
   end if;
   if target <> 'postgres' and (rowbell.url_problem(url) is not null or url ~ '\?') then
-    raise exception 'rowbell.add_index: % is not the URL of a search engine', coalesce(quote_literal(left(url, 200)), 'NULL')
-      using errcode = 'invalid_parameter_value', hint = 'Give https://host or https://host/path: no user name, no query.';
+    raise exception 'rowbell.add_index: % is not the URL of a search engine', rowbell.url_shown(url)
+      using errcode = 'invalid_parameter_value',
+            hint = 'Give https://host or https://host/path: no user name, no query.'
+                   || case when url ~ '@' then ' Credentials go in the Authorization header: --authorization-file, or the option authorization.' else '' end;
   end if;
   foreach option in array array['allow_http', 'coalesce'] loop
     if jsonb_typeof(options -> option) not in ('boolean', 'null') then
@@ -34,7 +36,7 @@ begin
     end if;
   end loop;
   if url ~* '^http:' and options -> 'allow_http' is distinct from 'true' then
-    raise exception 'rowbell.add_index: % is not https', quote_literal(left(url, 200))
+    raise exception 'rowbell.add_index: % is not https', rowbell.url_shown(url)
       using errcode = 'invalid_parameter_value', hint = 'Allow it for this index: options {"allow_http": true}.';
   end if;
   if options ? 'columns' and (jsonb_typeof(options -> 'columns') <> 'array' or jsonb_array_length(options -> 'columns') not between 1 and 200

@@ -80,7 +80,7 @@ declare
   name     constant text := arguments ->> 'name';
   types    constant text[] := array(select jsonb_array_elements_text(nullif(arguments -> 'types', 'null')));
   scope    constant text := arguments ->> 'scope';
-  options  constant jsonb := coalesce(nullif(arguments -> 'options', 'null'), '{}');
+  options  constant jsonb := rowbell.options_read(coalesce(nullif(arguments -> 'options', 'null'), '{}'));
   target   constant text := options ->> 'target';
   walked   text[];
   fault    text;

@@ -60,6 +60,7 @@ begin atomic
     ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
+    ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
     ('owner is gone', 'notice', 'This gives it to your role. `rowbell subscription set-owner` gives it to another.'),
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)

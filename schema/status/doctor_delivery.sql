@@ -92,6 +92,12 @@ begin atomic
          'rowbell subscription show ' || s.name
     from rowbell.subscriptions s where s.condition_aside
   union all
+  select 'secret has blanks', 'subscription ' || s.name,
+         'a space, line end or byte order mark at its start or end is part of the secret, so a receiver without it rejects each signature',
+         'rowbell subscription rotate-secret ' || s.name
+    from rowbell.subscriptions s where s.kind = 'webhook' and starts_with(s.secrets[1], 'plain:') and s.secrets[1] !~ '^plain:[!-~]+$'
+     and rowbell.secret_read(s.secrets[1]) <> s.secrets[1]
+  union all
   select 'owner is gone', 'subscription ' || s.name, 'role ' || quote_ident(s.owner) || ' does not exist: only operators may change it',
          format('select rowbell.set_subscription_owner(%L, current_user)', s.name)
     from rowbell.subscriptions s where not exists (select from pg_roles r where r.rolname = s.owner)

@@ -28,6 +28,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   pattern text;
   near    text;
+  meant   text;
 begin
   for pattern in
       select p from unnest(patterns) as p
@@ -36,8 +37,16 @@ begin
                 where rowbell.type_matches(p, t.type)
                   and case rowbell.kind_events(kind) when 'exported' then t.webhook when 'rows' then t.published_id is not null else true end)
        limit 5 loop
+    -- SQL's own words, and those of other tools, for what our types call create, update and delete.
+    meant := regexp_replace(regexp_replace(regexp_replace(pattern, '[.:_](insert(ed)?|created?|add(ed)?|new)$', '.create', 'i'),
+               '[.:_](updated?|changed?|edit(ed)?|modif(y|ied))$', '.update', 'i'), '[.:_](deleted?|removed?|destroy(ed)?)$', '.delete', 'i');
+    if meant <> pattern and exists (select from rowbell.event_types t
+                                     where rowbell.type_matches(meant, t.type) and (kind is null or t.webhook)) then
+      raise warning '%', format('no known event type matches %L: did you mean %s?', pattern, meant);
+      continue;
+    end if;
     select string_agg(b.candidate, ' or ' order by b.score desc, b.candidate) into near
-      from (select c.candidate, rowbell.text_similarity(btrim(pattern, '.*'), btrim(c.candidate, '.*')) as score
+      from (select c.candidate, rowbell.text_similarity(btrim(meant, '.*'), btrim(c.candidate, '.*')) as score
               from (select distinct case when starts_with(pattern, '*.') then regexp_replace(t.type, '^.*[.]', '*.')
                                          when pattern ~ '^[^.]*$|[*]$' then regexp_replace(t.type, '[.][^.]*$', '.*')
                                          else t.type end as candidate

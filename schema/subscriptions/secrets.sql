@@ -1,12 +1,32 @@
 -- The secrets of subscriptions: making, rotating and listing them. seal.sql has the rules for sealed ones.
 
+-- The stored form of a secret as it was pasted: without blanks around it, and with plain: before a bare whsec_ or whsk_.
+create or replace function rowbell.secret_read(given text) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  form constant text := rowbell.trimmed(given);
+begin
+  return case when starts_with(form, 'plain:') then 'plain:' || rowbell.trimmed(substr(form, 7))
+              when form ~ '^(whsec|whsk)_' then 'plain:' || form
+              else form end;
+end $$;
+
+-- The options of a webhook or index, with their URL and secrets as they are stored, and our own words in lower case.
+create or replace function rowbell.options_read(given jsonb) returns jsonb
+language sql immutable set search_path = pg_catalog, pg_temp
+return coalesce(given || (
+  select jsonb_object_agg(n, case when n = 'secret' then rowbell.secret_read(given ->> n)
+                                  when n in ('signature', 'target', 'language') then lower(rowbell.trimmed(given ->> n) collate "C")
+                                  else rowbell.trimmed(given ->> n) end collate "C")
+    from unnest('{url,secret,authorization,signature,target,language}'::text[]) as n where jsonb_typeof(given -> n) = 'string'), given);
+
 -- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case
   when secret ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
   when secret !~ '^plain:.' or length(secret) > 518 then
-    'a secret is stored as plain:... (at most 512 characters) or sealed:2:...'
+    'a secret is given as whsec_..., or stored as plain:... (at most 512 characters) or sealed:2:...'
   when signature <> 'standard' then null
   when secret !~ '^plain:(whsec|whsk)_[A-Za-z0-9+/]+=*$' or length(secret) not between 38 and 101 then
     'a secret of the standard signature is whsec_ and the base64 of 24 to 64 bytes, or whsk_ and that of an Ed25519 key'
@@ -19,7 +39,7 @@ return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_r
 
 -- PUBLIC
 -- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new secret, which is
--- never shown again, or NULL if the caller supplied it (plain:..., or sealed:2:... for this subscription). For an index, the caller
+-- never shown again, or NULL if the caller supplied it (whsec_..., plain:..., or sealed:2:... for this subscription). For an index, the caller
 -- supplies the authorization, which replaces the old one at once.
 create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -36,7 +56,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   name       constant text := arguments ->> 'name';
   grace_s    numeric := (arguments ->> 'grace_s')::numeric;
-  secret     constant text := arguments ->> 'secret';
+  secret     constant text := rowbell.secret_read(arguments ->> 'secret');
   found_row  rowbell.subscriptions;
   new_secret text;
   new_end_s  bigint;

@@ -110,7 +110,7 @@ begin
   end loop;
 
   if url ~* '^http:' and not coalesce((settings ->> 'allow_http')::boolean, false) then
-    return format('%L is not https: allow it for this endpoint with the option allow_http', left(url, 200));
+    return format('%s is not https: allow it for this endpoint with the option allow_http', rowbell.url_shown(url));
   end if;
 
   if (select count(*) from jsonb_object_keys(settings -> 'headers')) > max_headers then
@@ -119,7 +119,7 @@ begin
   -- The rule of common/webhook/webhook_header.c. Errors never quote a value, because it may be a credential.
   for header in select h.key as name, h.value, h.value #>> '{}' as text from jsonb_each(settings -> 'headers') as h loop
     if header.name !~ '^[!#$%&''*+.^_`|~0-9A-Za-z-]+$' then
-      return format('headers: %s is not a header name', quote_literal(left(header.name, 60)));
+      return format('headers: %s is not a header name', quote_literal(left(regexp_replace(header.name, '(: *).+', '\1***'), 60)));
     elsif lower(header.name) ~ '^(webhook-|proxy-)' or lower(header.name) = any (reserved_headers) then
       return format('headers: %s is reserved', left(header.name, 60));
     elsif jsonb_typeof(header.value) <> 'string' then
@@ -156,7 +156,7 @@ declare
   url constant text := settings ->> 'url';
 begin
   if jsonb_typeof(settings -> 'url') is distinct from 'string' or rowbell.url_problem(url) is not null then
-    return format('%s is not a URL for a webhook: %s', coalesce(quote_literal(left(url, 200)), 'NULL'), rowbell.url_problem(url));
+    return format('%s is not a URL for a webhook: %s', rowbell.url_shown(url), rowbell.url_problem(url));
   end if;
   return rowbell.settings_problem(settings);
 end $$;

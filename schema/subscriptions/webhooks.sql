@@ -3,7 +3,7 @@
 -- PUBLIC
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied it. `scope`
 -- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference/settings.md,
--- and ordered (boolean), condition (a jsonpath on the event's data) and secret (plain:...). Sealed values need an existing
+-- and ordered (boolean), condition (a jsonpath on the event's data) and secret (whsec_... or plain:...). Sealed values need an existing
 -- subscription: pass them to rotate_secret or set_webhook (client_key) afterwards.
 create or replace function rowbell.add_webhook(name text, url text, types text[], scope text default null,
                                               options jsonb default '{}', all_scopes boolean default false)
@@ -34,8 +34,8 @@ begin
   if jsonb_typeof(options) <> 'object' then
     raise exception 'rowbell.add_webhook: options must be a JSON object' using errcode = 'invalid_parameter_value';
   end if;
-  options := jsonb_strip_nulls(options);
-  settings := options - 'ordered' - 'condition' - 'secret' || jsonb_strip_nulls(jsonb_build_object('url', arguments -> 'url'));
+  options := rowbell.options_read(jsonb_strip_nulls(options));
+  settings := options - 'ordered' - 'condition' - 'secret' || jsonb_strip_nulls(jsonb_build_object('url', rowbell.trimmed(arguments ->> 'url')));
   problem := case
     when options ? 'url' then 'there is no option ''url'': it is an argument'
     when jsonb_typeof(options -> 'ordered') <> 'boolean' then 'ordered must be true or false'
@@ -82,7 +82,7 @@ end $$;
 create or replace function rowbell.set_webhook_as(caller name, arguments jsonb) returns jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  changes      constant jsonb := arguments -> 'changes';
+  changes      constant jsonb := rowbell.options_read(arguments -> 'changes');
   found_row    rowbell.subscriptions;
   new_types    text[];
   new_scope    text;

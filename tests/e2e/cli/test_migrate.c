@@ -298,6 +298,7 @@ START_TEST(test_migrate_without_roles_as_the_database_owner) {
     // What it was made as, it stays.
     expect_status(RUN("migrate"), 4);
     expect_text(err, "give --no-roles again");
+    ck_assert_ptr_null(strstr(err, "drop schema"));
     snprintf(sql, sizeof sql, "reassign owned by owner_of_%s to current_user; drop role owner_of_%s", database,
              database);
     sql_run(superuser, sql);
