@@ -3,9 +3,17 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/progress.h"
+#include "common/base/variables.h"
 #include "common/daemon/process.h"
 #include <stdio.h>
 #include <stdlib.h>
+
+// A shell has the variables of many things, so only likely mistakes are named.
+static void warn_ignored(const char *name, const char *problem, bool likely) {
+    if (likely) {
+        fprintf(stderr, "rowbell: %s is ignored: %s\n", name, problem);
+    }
+}
 
 int main(int argc, char **argv) {
     process_keep_memory_private();
@@ -17,11 +25,16 @@ int main(int argc, char **argv) {
         if (!cli.json) {
             progress_enable();
         }
+        if (cli.command->run != run_check) { // the process that it runs does this
+            variables_check(warn_ignored);
+        }
         ok = cli.command->run(&cli, &error);
         progress_clear();
     }
     cli_disconnect(&cli);
-    free(cli.given);
+    arguments_free(&cli);
+    free(cli.url);
+    free(cli.direct_url);
     if (ok && (fflush(stdout) != 0 || ferror(stdout))) {
         ok = error_set(&error, ERROR_IO, "standard output: %m");
     }

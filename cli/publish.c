@@ -5,7 +5,9 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
+#include "common/base/config_parse.h"
 #include "common/base/memory.h"
+#include "common/base/typed.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +18,31 @@ struct relation {
     const char *name; // view; "public.posts"
 };
 
+// SQL folds BlogPost to blogpost, and looks only on the search_path.
+static bool no_table(struct cli *cli, struct error *ret_error) {
+    const char *name = cli->arguments[0], *dot = strrchr(name, '.');
+    PGresult *near;
+    if (!cli_query(cli, &sql_relation_near, DB_VALUES(dot ? dot + 1 : name, name), &near, ret_error)) {
+        return false;
+    }
+    struct buffer names = {0};
+    for (int row = 0; row < PQntuples(near); row++) {
+        const char *found = PQgetvalue(near, row, 0), *quote = strchr(found, '"') ? "'" : "";
+        buffer_format(&names, "%s%s%s%s", row > 0 ? " or " : "", quote, found, quote);
+    }
+    if (names.length > 0) {
+        error_set(ret_error, ERROR_SQL, "there is no table %s: did you mean %s?%s", name, names.bytes,
+                  strchr(names.bytes, '"') ? " A name with capitals or signs needs SQL's double quotes" : "");
+    } else {
+        error_set(ret_error, ERROR_SQL,
+                  "there is no table %s: check its name, and put its schema before it if it is not on the search_path",
+                  name);
+    }
+    buffer_free(&names);
+    PQclear(near);
+    return false;
+}
+
 static bool relation_find(struct cli *cli, struct relation *relation, struct error *ret_error) {
     const char *values[] = {cli->arguments[0], cli->search_path};
     bool ok = cli_query(cli, &sql_relation_find, 2, values, &relation->row, ret_error);
@@ -25,10 +52,7 @@ static bool relation_find(struct cli *cli, struct relation *relation, struct err
         return false;
     }
     if (no_name || PQgetisnull(relation->row, 0, 0)) {
-        return error_set(
-            ret_error, ERROR_SQL,
-            "there is no table %s: check its name, and put its schema before it if it is not on the search_path",
-            cli->arguments[0]);
+        return no_table(cli, ret_error);
     }
     relation->oid = PQgetvalue(relation->row, 0, 0);
     relation->name = PQgetvalue(relation->row, 0, 1);
@@ -70,11 +94,34 @@ static bool print_visibility(struct cli *cli, const struct relation *relation, s
     return true;
 }
 
+// Other lists skip an empty item. Here it may be an unset shell variable, and the next column would become the tenant.
+static bool has_no_gap(void *arg, const char *list) {
+    for (const char *item = list; strchr(list, ','); item += strcspn(item, ",") + 1) {
+        size_t length = strcspn(item, ","), whole = length;
+        typed_trim(item, &length);
+        if (length == 0) {
+            return error_set(arg, ERROR_USAGE, "--scope %s: the name of a column is missing", list);
+        }
+        if (item[whole] == '\0') {
+            break;
+        }
+    }
+    return true;
+}
+
 // Runs `statement` with the flags of publish, and with --unset if the command has it. A flag that is absent is NULL.
 static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     bool allowed = option_given(cli, "webhook"), forbidden = option_given(cli, "no-webhook");
     if (allowed && forbidden) {
         return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
+    }
+    const char *lastval = option_value(cli, "lastval");
+    bool keeps_lastval = false;
+    if (lastval && !config_parse_boolean(lastval, &keeps_lastval, ret_error)) {
+        return error_wrap(ret_error, "--lastval");
+    }
+    if (!option_each(cli, "scope", 0, has_no_gap, ret_error)) {
+        return false;
     }
     struct relation relation = {0};
     struct buffer scope = {0}, watch = {0}, key = {0}, unset = {0};
@@ -95,7 +142,9 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
         : forbidden ? "false"
                     : NULL,
         option_value(cli, "capture"),
-        option_value(cli, "lastval"),
+        !lastval        ? NULL
+        : keeps_lastval ? "true"
+                        : "false",
         unsets ? parameter_array(cli, "unset", ',', &unset) : NULL,
     };
     ok = cli_query(cli, statement, unsets ? 10 : 9, values, NULL, ret_error);

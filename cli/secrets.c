@@ -4,7 +4,10 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
+#include "common/base/flags.h"
 #include "common/base/memory.h"
+#include "common/base/text_file.h"
+#include "common/base/variables.h"
 #include "common/db/db_row.h"
 #include <assert.h>
 #include <openssl/crypto.h>
@@ -17,7 +20,14 @@
 enum { SECRET_BYTES = 32, MAX_OWN_SECRET_BYTES = 512 };
 
 bool secrets_keys(struct seal_keys *keys, struct error *ret_error) {
-    return seal_keys_init(keys, getenv("ROWBELL_SECRET_KEY"), ret_error);
+    char name[VARIABLE_SIZE], *text = NULL;
+    bool ok = variables_read("secret-key", flags_traits("secret-key", NULL), &text, name, ret_error) &&
+              seal_keys_init(keys, text, ret_error);
+    if (text) {
+        OPENSSL_cleanse(text, strlen(text));
+    }
+    free(text);
+    return ok;
 }
 
 // ---- new ones
@@ -54,24 +64,12 @@ static void make_ed25519(struct buffer *private_text, struct buffer *public_text
 
 // The first line of a file, or of standard input for "-".
 static bool read_secret_file(const char *path, struct buffer *text, struct error *ret_error) {
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
-    if (!file) {
-        return error_set(ret_error, ERROR_IO, "--secret-file %s: %m", path);
+    if (!text_file_read_line(path, MAX_OWN_SECRET_BYTES, text, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--secret-file %s", ret_error->text);
     }
-    char line[MAX_OWN_SECRET_BYTES + 2];
-    bool ok = fgets(line, sizeof line, file) != NULL;
-    if (file != stdin) {
-        fclose(file);
-    }
-    size_t length = ok ? strcspn(line, "\r\n") : 0;
-    if (length == 0 || length > MAX_OWN_SECRET_BYTES) {
-        ok = error_set(ret_error, ERROR_USAGE, "--secret-file %s: its first line must be a secret of at most %d bytes",
-                       path, MAX_OWN_SECRET_BYTES);
-    } else {
-        buffer_append(text, line, length);
-    }
-    OPENSSL_cleanse(line, sizeof line);
-    return ok;
+    return text->length > 0 ||
+           error_set(ret_error, ERROR_USAGE, "--secret-file %s: its first line must be a secret of at most %d bytes",
+                     path, MAX_OWN_SECRET_BYTES);
 }
 
 void secret_wipe(struct buffer *buffer) {

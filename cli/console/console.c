@@ -16,6 +16,7 @@
 #include "cli/line/output.h"
 #include "common/base/json_read.h"
 #include "common/base/memory.h"
+#include "common/base/text_file.h"
 #include "common/http/http_server.h"
 #include <assert.h>
 #include <ctype.h>
@@ -283,25 +284,19 @@ static void handle(void *arg, struct http_exchange *exchange, const struct http_
 // ---- start and end
 
 static bool read_token_file(const char *path, char ret_token[TOKEN_MOST + 1], struct error *ret_error) {
-    char line[TOKEN_MOST + 2];
-    FILE *file = fopen(path, "r");
-    if (!file) {
-        return error_set(ret_error, ERROR_IO, "--token-file %s: %m", path);
+    struct buffer line = {0};
+    if (!text_file_read_line(path, TOKEN_MOST, &line, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--token-file %s", ret_error->text);
     }
-    bool ok = fgets(line, sizeof line, file) != NULL;
-    fclose(file);
-    size_t length = ok ? strcspn(line, "\r\n") : 0;
-    for (size_t i = 0; i < length; i++) {
-        ok = ok && isgraph((unsigned char)line[i]);
+    bool ok = line.length >= TOKEN_LEAST;
+    for (size_t i = 0; i < line.length; i++) {
+        ok = ok && isgraph((unsigned char)line.bytes[i]);
     }
-    if (!ok || length < TOKEN_LEAST || length > TOKEN_MOST) {
-        return error_set(ret_error, ERROR_USAGE,
-                         "--token-file %s: its first line must be %d to %d printable characters", path, TOKEN_LEAST,
-                         TOKEN_MOST);
-    }
-    memcpy(ret_token, line, length);
-    ret_token[length] = 0;
-    return true;
+    snprintf(ret_token, TOKEN_MOST + 1, "%s", buffer_cstr(&line));
+    buffer_free(&line);
+    return ok ||
+           error_set(ret_error, ERROR_USAGE, "--token-file %s: its first line must be %d to %d printable characters",
+                     path, TOKEN_LEAST, TOKEN_MOST);
 }
 
 static void make_token(char ret_token[TOKEN_MOST + 1]) {

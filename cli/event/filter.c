@@ -2,6 +2,7 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"
 #include <stdlib.h>
@@ -66,7 +67,7 @@ static bool check_flags(const struct cli *cli, const struct filter_defaults *def
 static bool resolve(struct filter *filter, struct cli *cli, const char *subscription, const char *events,
                     struct error *ret_error) {
     bool hides = option_find(cli, "internal") && !option_given(cli, "internal") && !given_besides_time(cli);
-    const char *types = parameter_array(cli, "type", ',', &filter->types), *scope = option_value(cli, "scope");
+    const char *types = patterns_array(cli, "type", &filter->types), *scope = option_value(cli, "scope");
     if (!cli_query(cli, &sql_filter_resolve,
                    DB_VALUES(subscription, events, types, scope, filter->since, filter->until, hides ? "t" : "f"),
                    &filter->resolved, ret_error)) {

@@ -4,6 +4,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "cli/subscription/setting_flags.h"
@@ -14,7 +15,7 @@ static bool replay(struct cli *cli, const char *since, const char *until, const 
     enum { QUEUED, LAST_SEQ, BEGAN_AT };
     static const struct scan scan = {.noun = "events", .verb = "queued"};
     struct buffer buffer = {0};
-    const char *types = parameter_array(cli, "type", ',', &buffer);
+    const char *types = patterns_array(cli, "type", &buffer);
     const char *dry_run = option_given(cli, "dry-run") ? "t" : "f", *again = option_given(cli, "again") ? "t" : "f";
     const char *after = "0", *began_at = NULL; // views of the last result
     PGresult *last = NULL;

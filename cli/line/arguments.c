@@ -1,10 +1,11 @@
 #include "cli/line/arguments.h"
 #include "common/base/aliases.h"
+#include "common/base/config_parse.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
+#include "common/base/typed.h"
 #include "common/rules/settings.h"
 #include <assert.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -31,6 +32,15 @@ static const struct command_option *find_option(const struct command *command, c
     return NULL;
 }
 
+static const struct given_option *last_of(const struct cli *cli, const struct command_option *option) {
+    for (int i = cli->given_count - 1; i >= 0; i--) {
+        if (cli->given[i].option == option) {
+            return &cli->given[i];
+        }
+    }
+    return NULL;
+}
+
 static bool read_flag(struct cli *cli, struct flags *flags, struct error *ret_error) {
     const struct command_option *option = find_option(cli->command, flags->name);
     if (!option && aliases_resolve(flags)) {
@@ -45,8 +55,12 @@ static bool read_flag(struct cli *cli, struct flags *flags, struct error *ret_er
     if (option->argument && !flags_take_value(flags, option->argument, ret_error)) {
         return false;
     }
-    cli->given[cli->given_count++] = (struct given_option){option, flags->value};
-    return true;
+    unsigned traits = flags_traits(option->flag, option->argument);
+    const struct given_option *before = last_of(cli, option);
+    char *value = flags->value ? flags_clean(flags->value, traits) : NULL;
+    cli->given[cli->given_count++] = (struct given_option){option, value};
+    return !(traits & FLAG_SINGLE) || !before || !value || strcmp(before->value, value) == 0 ||
+           flags_repeated(option->flag, ret_error);
 }
 
 static bool in_group(const struct command *command, const char *prefix) {
@@ -68,12 +82,68 @@ static bool extend_path(const struct command *table, char path[PATH_BYTES], cons
     return false;
 }
 
-static bool unknown_command(const char *path, const char *word, struct error *ret_error) {
-    if (path[0] != '\0') {
-        return error_set(ret_error, ERROR_USAGE, "%s is not a whole command: see rowbell %s --help", path, path);
+// Appends "did you mean WORD? " if a command has a near word after the path.
+static void write_near_word(const struct command *table, const char *path, const char *word, struct buffer *out) {
+    for (const struct command *command = table; command->path && out->length == 0; command++) {
+        if (in_group(command, path)) {
+            const char *rest = command->path + strlen(path) + (path[0] != '\0');
+            char next[PATH_BYTES];
+            snprintf(next, sizeof next, "%.*s", (int)strcspn(rest, " "), rest);
+            if (typed_is_near(word, next)) {
+                buffer_format(out, "did you mean %s? Or ", next);
+            }
+        }
     }
-    return word ? error_set(ret_error, ERROR_USAGE, "unknown command %s: see rowbell --help", word)
-                : error_set(ret_error, ERROR_USAGE, "no command given: see rowbell --help");
+}
+
+static const char *shown(const char *word) {
+    return typed_is_harmless(word) ? word : "(not shown)";
+}
+
+static bool unknown_command(const struct command *table, const char *path, const char *word, struct error *ret_error) {
+    struct buffer near = {0};
+    write_near_word(table, path, word, &near);
+    if (path[0] != '\0') {
+        error_set(ret_error, ERROR_USAGE, "%s is not a whole command: %ssee rowbell %s --help", path,
+                  buffer_cstr(&near), path);
+    } else {
+        error_set(ret_error, ERROR_USAGE, "unknown command %s: %ssee rowbell --help", shown(word), buffer_cstr(&near));
+    }
+    buffer_free(&near);
+    return false;
+}
+
+static bool unexpected(const struct cli *cli, const struct flags *flags, struct error *ret_error) {
+    const char *flag = cli->given_count > 0 ? cli->given[cli->given_count - 1].option->flag : "";
+    if (strstr(flag, "header")) { // the rest of its value, which may be a credential
+        return error_set(ret_error, ERROR_USAGE, "unexpected argument after --%s: put 'NAME: VALUE' in quotes", flag);
+    }
+    return error_set(ret_error, ERROR_USAGE, "unexpected argument %s: see %s --help", shown(flags->value),
+                     flags->program);
+}
+
+// A word before the command is complete. `help` and `version` stand for their flags.
+static bool read_word(const struct command *table, char path[PATH_BYTES], const char *given, struct cli *cli,
+                      struct error *ret_error) {
+    char *word = typed_copy(given);
+    bool ok = true;
+    if (strcmp(word, "help") == 0 || strcmp(word, "version") == 0) {
+        cli->given[cli->given_count++] = (struct given_option){find_option(NULL, word), NULL};
+    } else {
+        ok = (*word != '\0' && extend_path(table, path, word, cli)) || unknown_command(table, path, word, ret_error);
+    }
+    free(word);
+    return ok;
+}
+
+void arguments_free(struct cli *cli) {
+    for (int i = 0; i < cli->given_count; i++) {
+        free(cli->given[i].value);
+    }
+    for (int i = 0; i < cli->argument_count; i++) {
+        free((char *)cli->arguments[i]);
+    }
+    free(cli->given);
 }
 
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
@@ -88,22 +158,22 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
                 return false;
             }
         } else if (!cli->command) {
-            if (!extend_path(table, path, flags.value, cli)) {
-                return unknown_command(path, flags.value, ret_error);
+            if (!read_word(table, path, flags.value, cli, ret_error)) {
+                return false;
             }
-            snprintf(program, sizeof program, "rowbell %s", path);
+            snprintf(program, sizeof program, "rowbell%s%s", path[0] != '\0' ? " " : "", path);
         } else if (flags.ended && strstr(cli->command->arguments, " -- ")) {
             cli->program = flags.next - 1;
             break;
         } else if (cli->argument_count < cli->command->most) {
             assert(cli->argument_count < COMMAND_ARGUMENTS_MAX);
-            cli->arguments[cli->argument_count++] = flags.value;
+            cli->arguments[cli->argument_count++] = typed_copy(flags.value);
         } else {
-            return error_set(ret_error, ERROR_USAGE, "unexpected argument %s: see %s --help", flags.value, program);
+            return unexpected(cli, &flags, ret_error);
         }
     }
     cli->json = option_given(cli, "json");
-    bool version = option_given(cli, "version"), help = option_given(cli, "help");
+    bool version = option_given(cli, "version"), help = option_given(cli, "help") || (!cli->command && path[0] != '\0');
     *ret_exit = version || help;
     if (version) {
         printf("rowbell %s\n", ROWBELL_VERSION);
@@ -112,7 +182,7 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
     } else if (help) {
         arguments_print_tree(stdout, table, path);
     } else if (!cli->command) {
-        return unknown_command(path, NULL, ret_error);
+        return error_set(ret_error, ERROR_USAGE, "no command given: see rowbell --help");
     } else if (cli->argument_count < cli->command->least) {
         return error_set(ret_error, ERROR_USAGE, "%s needs %s: see %s --help", path, cli->command->arguments, program);
     }
@@ -200,12 +270,7 @@ const struct command_option *option_find(const struct cli *cli, const char *flag
 static const struct given_option *last_given(const struct cli *cli, const char *flag) {
     const struct command_option *option = find_option(cli->command, flag);
     assert(option); // catches a misspelt flag in our own code
-    for (int i = cli->given_count - 1; i >= 0; i--) {
-        if (cli->given[i].option == option) {
-            return &cli->given[i];
-        }
-    }
-    return NULL;
+    return last_of(cli, option);
 }
 
 bool option_given(const struct cli *cli, const char *flag) {
@@ -217,22 +282,13 @@ const char *option_value(const struct cli *cli, const char *flag) {
     return given ? given->value : NULL;
 }
 
+static bool stop(void *arg, const char *item) {
+    return false;
+}
+
 bool option_each_part(const char *value, char separator, bool (*each)(void *arg, const char *value), void *arg) {
-    if (separator == 0) {
-        return each(arg, value);
-    }
-    char *copy = memory_copy_text(value);
-    bool ok = true;
-    for (char *part = copy; ok && part;) {
-        char *end = strchr(part, separator);
-        if (end) {
-            *end = 0;
-        }
-        ok = each(arg, part);
-        part = end ? end + 1 : NULL;
-    }
-    free(copy);
-    return ok;
+    bool has_items = separator != 0 && !typed_each(value, stop, NULL);
+    return has_items ? typed_each(value, each, arg) : each(arg, value);
 }
 
 bool option_each(const struct cli *cli, const char *flag, char separator, bool (*each)(void *arg, const char *value),
@@ -255,7 +311,7 @@ bool option_check_choice(const char *flag, const char *value, const char *const 
     }
     struct buffer list = {0};
     write_choices(choices, "", &list);
-    error_set(ret_error, ERROR_USAGE, "--%s %s: expected one of %s", flag, value, buffer_cstr(&list));
+    error_set(ret_error, ERROR_USAGE, "--%s %s: expected one of %s", flag, shown(value), buffer_cstr(&list));
     buffer_free(&list);
     return false;
 }
@@ -271,12 +327,10 @@ bool option_integer(const struct cli *cli, const char *flag, int64_t least, int6
     if (!text) {
         return true;
     }
-    char *end = NULL;
-    errno = 0;
-    long long value = strtoll(text, &end, 10);
-    if (errno != 0 || end == text || *end != '\0' || value < least || value > most) {
-        return error_set(ret_error, ERROR_USAGE, "--%s %s: expected a whole number from %lld to %lld", flag, text,
-                         (long long)least, (long long)most);
+    int64_t value = 0;
+    if (!config_parse_whole(text, most, &value, NULL) || value < least) {
+        return error_set(ret_error, ERROR_USAGE, "--%s %s: expected a whole number from %lld to %lld", flag,
+                         shown(text), (long long)least, (long long)most);
     }
     *ret_value = value;
     return true;

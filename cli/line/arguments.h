@@ -11,17 +11,21 @@
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
                      struct error *ret_error);
 
+void arguments_free(struct cli *cli); // also after a failure
+
 // The tree of the commands whose path begins with prefix ("" for all).
 void arguments_print_tree(FILE *file, const struct command *table, const char *prefix);
 void arguments_print_command(FILE *file, const struct command *command);
 
 // Returns NULL if the command that runs has no such flag.
 const struct command_option *option_find(const struct cli *cli, const char *flag);
-// Options of the command that runs. The flag must be in its table. The last one given wins.
+// Options of the command that runs. The flag must be in its table. The last one given wins, unless
+// common/base/flag_rules.def refuses a second.
 bool option_given(const struct cli *cli, const char *flag);
 const char *option_value(const struct cli *cli, const char *flag); // view; NULL when not given
-// Calls each for every value given, in order, and for each part of a value where separator is not 0. False as soon as
-// each returns false.
+// Calls each for every value given, in order, or for each of their items (typed_each) if separator is ','. A value
+// without items counts as one item, so that an unset shell variable is not overlooked. False as soon as each returns
+// false.
 bool option_each(const struct cli *cli, const char *flag, char separator, bool (*each)(void *arg, const char *value),
                  void *arg);
 // The same for one value.

@@ -31,20 +31,21 @@ extern const struct command commands[]; // ends with path NULL
 
 struct given_option {
     const struct command_option *option;
-    const char *value; // view of argv; NULL for a flag without a value
+    char *value; // owned, and cleaned (flags_clean); NULL for a flag without a value
 };
 
 struct cli {
     const struct command *command;
-    const char *arguments[COMMAND_ARGUMENTS_MAX]; // views of argv
+    const char *arguments[COMMAND_ARGUMENTS_MAX]; // owned, and trimmed
     int argument_count;
     char **program;             // view of argv: the words after `--`, ending with NULL; NULL if there are none
     struct given_option *given; // owned; in the order of the command line
     int given_count;
     bool json;
-    PGconn *conn;          // owned; NULL until cli_connect
-    bool transaction_sets; // the open transaction has its own settings, so statements send none
-    char *search_path;     // owned; the one of the user
+    PGconn *conn;           // owned; NULL until cli_connect
+    bool transaction_sets;  // the open transaction has its own settings, so statements send none
+    char *url, *direct_url; // owned; those of the variables, NULL until cli_connect
+    char *search_path;      // owned; the one of the user
 };
 
 bool run_migrate(struct cli *cli, struct error *ret_error);

@@ -1,7 +1,9 @@
 #include "cli/line/connect.h"
 #include "cli/line/arguments.h"
 #include "cli/line/progress.h"
+#include "common/base/flags.h"
 #include "common/base/memory.h"
+#include "common/base/variables.h"
 #include "common/db/db_blocking.h"
 #include "common/db/db_error.h"
 #include "common/db/db_server.h"
@@ -17,23 +19,17 @@ static const char expected_url[] = "expected postgres://user:password@host:5432/
 static const char refused[] = "check user, password and database name in --database-url or DATABASE_URL";
 static const char unreachable[] = "is PostgreSQL running, and is --database-url or DATABASE_URL right?";
 
-static const char *environment(const char *name) {
-    const char *value = getenv(name);
-    return value && value[0] != 0 ? value : NULL;
+// Reads them only once, because a file may be a pipe.
+static bool read_urls(struct cli *cli, struct error *ret_error) {
+    char name[VARIABLE_SIZE];
+    return option_given(cli, "database-url") || cli->url || cli->direct_url ||
+           (variables_read("database-url", FLAG_SECRET, &cli->url, name, ret_error) &&
+            variables_read("direct-database-url", FLAG_SECRET, &cli->direct_url, name, ret_error));
 }
 
 const char *cli_database_url(const struct cli *cli, bool direct) {
     const char *url = option_value(cli, "database-url");
-    if (!url && direct) {
-        url = environment("ROWBELL_DIRECT_DATABASE_URL");
-    }
-    if (!url && direct) {
-        url = environment("DIRECT_DATABASE_URL");
-    }
-    if (!url) {
-        url = environment("ROWBELL_DATABASE_URL");
-    }
-    return url ? url : environment("DATABASE_URL");
+    return url ? url : direct && cli->direct_url ? cli->direct_url : cli->url;
 }
 
 // Removes prefixes such as "rowbell.publish: ", which only help callers in SQL.
@@ -198,6 +194,9 @@ static bool allow_idling(struct cli *cli, struct error *ret_error) {
 }
 
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
+    if (!read_urls(cli, ret_error)) {
+        return false;
+    }
     // A pooler may limit the long statements of a migration.
     const char *url = cli_database_url(cli, purpose == CONNECT_FOR_MIGRATE);
     if (!url) {

@@ -14,7 +14,8 @@ enum connect_for {
 // carry the remedy and never the URL, which may hold a password.
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error);
 void cli_disconnect(struct cli *cli);
-// The URL from the flag or the environment (a view), or NULL. direct: prefers DIRECT_DATABASE_URL to DATABASE_URL.
+// After cli_connect: the URL from the flag or the environment (a view), or NULL. direct: prefers DIRECT_DATABASE_URL to
+// DATABASE_URL.
 const char *cli_database_url(const struct cli *cli, bool direct);
 
 // These functions leave no session state, so they work through a transaction pooler. If the database is read-only, the

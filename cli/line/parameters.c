@@ -2,9 +2,11 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/sql.h"
-#include "common/base/config.h"
 #include "common/base/memory.h"
+#include "common/base/moment.h"
+#include "common/base/typed.h"
 #include "common/db/db_array.h"
+#include "common/db/db_row.h"
 #include <ctype.h>
 #include <string.h>
 
@@ -71,6 +73,17 @@ bool parameter_events(const struct cli *cli, const char *argument, struct buffer
     return true;
 }
 
+static bool add_to_text(void *arg, const char *value) {
+    struct buffer *text = arg;
+    buffer_format(text, "%s%s", text->length > 0 ? "," : "", value);
+    return true;
+}
+
+const char *parameter_list(const struct cli *cli, const char *flag, struct buffer *buffer) {
+    option_each(cli, flag, ',', add_to_text, buffer);
+    return buffer_cstr(buffer);
+}
+
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error) {
     return parameter_time_text(cli, flag, option_value(cli, flag), ret_time, ret_error);
 }
@@ -81,19 +94,36 @@ bool parameter_time_text(struct cli *cli, const char *flag, const char *text, ch
     if (!text) {
         return true;
     }
-    long age_ms = 0;
-    bool is_age = config_parse_duration_ms(text, &age_ms, NULL);
-    const char *values[] = {is_age ? DB_INT(age_ms) : NULL, is_age ? NULL : text};
+    enum { TIME, READINGS, SHOWN };
+    const char *quoted = typed_is_harmless(text) ? text : "...";
+    struct moment moment;
+    if (!moment_read(text, &moment, ret_error)) {
+        return error_wrap(ret_error, "--%s %s", flag, quoted);
+    }
+    const char *values[] = {moment.is_age ? DB_INT(moment.age_ms) : NULL, moment.is_age ? NULL : moment.local,
+                            moment.has_offset ? DB_INT(moment.offset_s) : NULL, *moment.zone ? moment.zone : NULL};
     PGresult *result;
-    if (!cli_query(cli, &sql_time_parse, 2, values, &result, ret_error)) {
-        // Class 22: PostgreSQL cannot parse the time.
+    if (!cli_query(cli, &sql_time_parse, 4, values, &result, ret_error)) {
+        // Class 22: bad data, such as a place that the server does not know.
         if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
-            error_set(ret_error, ERROR_USAGE, "--%s %s: expected a time (2026-11-29T20:00Z) or an age (2h)", flag,
-                      text);
+            ret_error->code = ERROR_USAGE;
+            error_wrap(ret_error, "--%s %s", flag, quoted);
         }
         return false;
     }
-    *ret_time = memory_copy_text(PQgetvalue(result, 0, 0));
+    int readings = db_int(result, 0, READINGS);
+    if (readings != 1) {
+        error_set(ret_error, ERROR_USAGE, "--%s %s: %s: write an offset such as +02:00", flag, quoted,
+                  readings > 1        ? "that hour comes twice there, because the clocks go back"
+                  : moment.has_offset ? "that zone's name belongs to the other half of the year"
+                                      : "that hour is left out there, because the clocks go forward");
+    } else {
+        *ret_time = memory_copy_text(PQgetvalue(result, 0, TIME));
+        // Commands that change something have --dry-run.
+        if (option_find(cli, "dry-run") || (!moment.is_age && !cli->json)) {
+            fprintf(stderr, "rowbell: --%s is read as %s\n", flag, PQgetvalue(result, 0, SHOWN));
+        }
+    }
     PQclear(result);
-    return true;
+    return readings == 1;
 }

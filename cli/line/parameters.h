@@ -7,6 +7,9 @@
 // view is NULL when the flag was not given, and valid as long as *buffer.
 const char *parameter_array(const struct cli *cli, const char *flag, char separator, struct buffer *buffer);
 
+// The same as a text with commas, which is "" when the flag was not given.
+const char *parameter_list(const struct cli *cli, const char *flag, struct buffer *buffer);
+
 // An event's seq (decimal) or id (UUID)?
 bool parameter_is_event(const char *text);
 bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE names what is neither
@@ -15,8 +18,8 @@ bool parameter_event(const char *text, struct error *ret_error); // ERROR_USAGE 
 bool parameter_events(const struct cli *cli, const char *argument, struct buffer *buffer, const char **ret_array,
                       struct error *ret_error);
 
-// Reads a flag that takes a time ("2026-11-29 20:00", UTC by default) or an age ("2h", by the database's clock). Needs
-// a connection. *ret_time is owned, or NULL if the flag was not given. An invalid value is ERROR_USAGE.
+// Reads a flag that takes a time or an age (common/base/moment.h), and says on stderr how it was read. Needs a
+// connection. *ret_time is owned, or NULL if the flag was not given. An invalid value is ERROR_USAGE.
 bool parameter_time(struct cli *cli, const char *flag, char **ret_time, struct error *ret_error);
 // The same for a given text, which may be NULL.
 bool parameter_time_text(struct cli *cli, const char *flag, const char *text, char **ret_time, struct error *ret_error);

@@ -8,6 +8,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/parameters.h"
 #include "cli/line/progress.h"
 #include "cli/migrate/migration_plan.h"
 #include "cli/migrations.h"
@@ -85,7 +86,9 @@ static void append_setting(struct buffer *sql, const char *name, const char *val
 // The flags that verify.sql and the checks read.
 static void append_mode(struct buffer *sql, const struct cli *cli, bool roles) {
     append_setting(sql, "no_roles", roles ? "off" : "on");
-    append_setting(sql, "trusted", option_value(cli, "trust"));
+    struct buffer trusted = {0};
+    append_setting(sql, "trusted", parameter_list(cli, "trust", &trusted));
+    buffer_free(&trusted);
     append_setting(sql, "owner", option_value(cli, "owner"));
 }
 

@@ -2,6 +2,8 @@
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
 #include "cli/sql.h"
 #include "common/http/http_server.h"
 #include "common/webhook/webhook_signature.h"
@@ -54,17 +56,21 @@ bool inbox_init(struct inbox *inbox, uv_loop_t *loop, struct cli *cli, struct er
     }
     char url[64];
     snprintf(url, sizeof url, "http://%s/", http_server_address(inbox->server));
-    const char *types = option_value(cli, "inbox");
+    struct buffer array = {0}, list = {0};
+    const char *types = patterns_array(cli, "inbox", &array);
     PGresult *added = NULL;
     // A run that was killed has left its subscription behind.
-    if (!unsubscribe(cli, ret_error) ||
-        !cli_query(cli, &sql_inbox_add, DB_VALUES(subscription, url, types), &added, ret_error)) {
+    bool ok = unsubscribe(cli, ret_error) &&
+              cli_query(cli, &sql_inbox_add, DB_VALUES(subscription, url, types), &added, ret_error);
+    buffer_free(&array);
+    if (!ok) {
         return error_wrap(ret_error, "--inbox");
     }
     const char *secret = PQgetvalue(added, 0, 0);
     inbox->signer = webhook_signer_new("standard", &secret, 1, ret_error);
     PQclear(added);
-    printf("inbox: subscription %s sends %s to %s\n", subscription, types, url);
+    printf("inbox: subscription %s sends %s to %s\n", subscription, parameter_list(cli, "inbox", &list), url);
+    buffer_free(&list);
     return inbox->signer != NULL;
 }
 

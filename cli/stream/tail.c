@@ -152,6 +152,11 @@ static bool may_reconnect(struct tail *tail, CURLcode code, struct error *ret_er
     if (status == 401 || status == 403) {
         return error_set(ret_error, ERROR_REFUSED, "%s answered %ld: give credentials with --header", url, status);
     }
+    char *location = NULL;
+    if (!tail->opened && curl_easy_getinfo(tail->curl, CURLINFO_REDIRECT_URL, &location) == CURLE_OK && location) {
+        return error_set(ret_error, ERROR_PROTOCOL, "%s answered %ld, a redirect to %.*s: give that as --url", url,
+                         status, (int)strcspn(location, "?#"), location);
+    }
     // A proxy's 502 during a deploy must not end a stream that was open.
     if (status != 0 && (!tail->opened || (status >= 400 && status < 500 && status != 429))) {
         return error_set(ret_error, ERROR_PROTOCOL,
@@ -172,6 +177,14 @@ static bool add_table(void *arg, const char *value) {
     buffer_format(&tail->url, "%ctable=%s", strchr(buffer_cstr(&tail->url), '?') ? '&' : '?', escaped);
     curl_free(escaped);
     return true;
+}
+
+// A table's name may have a comma, and there is no database here to ask. A name that is no table's matches nothing.
+static bool add_tables(void *arg, const char *value) {
+    if (strchr(value, ',') && !strchr(value, ' ')) {
+        add_table(arg, value);
+    }
+    return option_each_part(value, ',', add_table, arg);
 }
 
 static bool tail_set_up(struct tail *tail, struct error *ret_error) {
@@ -196,7 +209,7 @@ static bool tail_set_up(struct tail *tail, struct error *ret_error) {
     }
     tail->curl = curl_easy_init();
     buffer_text(&tail->url, url);
-    option_each(tail->cli, "table", 0, add_table, tail);
+    option_each(tail->cli, "table", 0, add_tables, tail);
     curl_easy_setopt(tail->curl, CURLOPT_URL, buffer_cstr(&tail->url));
     curl_easy_setopt(tail->curl, CURLOPT_PROTOCOLS_STR, "http,https");
     curl_easy_setopt(tail->curl, CURLOPT_USERAGENT, "rowbell/" ROWBELL_VERSION);

@@ -131,6 +131,8 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         unexpected(NULL, "a JSON object: is the URL right?", error);
     } else if (http->status == 404 && says_absent(exchange->json)) {
         exchange->state = EXCHANGE_ABSENT;
+    } else if (http->location) {
+        error_set(error, ERROR_PROTOCOL, "the engine answered %d, a redirect to %s", http->status, http->location);
     } else {
         const char *name = error_name(exchange->json);
         error_set(error, ERROR_PROTOCOL, "the engine answered %d%s%.80s%s", http->status, *name ? " " : "", name,

@@ -4,15 +4,14 @@
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
 #include "cli/line/progress.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
+#include "common/base/text_file.h"
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include "common/rules/settings.h"
-#include <errno.h>
-#include <openssl/crypto.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,23 +38,10 @@ static bool read_authorization(struct cli *cli, struct buffer *ret_text, struct 
     if (!path) {
         return true;
     }
-    FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "r");
-    if (!file) {
-        return error_set(ret_error, ERROR_IO, "--authorization-file %s: %s", path, strerror(errno));
+    if (!text_file_read_line(path, AUTHORIZATION_MAX_BYTES, ret_text, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--authorization-file %s", ret_error->text);
     }
-    char line[AUTHORIZATION_MAX_BYTES + 2];
-    bool ok = fgets(line, sizeof line, file) != NULL;
-    if (file != stdin) {
-        fclose(file);
-    }
-    size_t length = ok ? strcspn(line, "\r\n") : 0;
-    if (length == 0 || length > AUTHORIZATION_MAX_BYTES) {
-        return wrong_authorization(path, ret_error);
-    }
-    line[length] = '\0';
-    buffer_text(ret_text, line);
-    OPENSSL_cleanse(line, sizeof line);
-    return true;
+    return ret_text->length > 0 || wrong_authorization(path, ret_error);
 }
 
 static bool read_options(struct cli *cli, json_object *options, struct error *ret_error) {
@@ -105,14 +91,16 @@ bool run_subscription_add_index(struct cli *cli, struct error *ret_error) {
     struct buffer types = {0}, authorization = {0};
     PGresult *added = NULL;
     bool ok = read_options(cli, options, ret_error) && read_authorization(cli, &authorization, ret_error) &&
-              cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_script(cli, "begin", ret_error);
+              cli_connect(cli, CONNECT_FOR_WORK, ret_error);
+    const char *patterns = ok ? patterns_array(cli, "type", &types) : NULL;
+    ok = ok && cli_script(cli, "begin", ret_error);
     // The index must exist before its authorization can be sealed for it.
     if (ok && authorization.length > 0 && keys.count == 0) {
         json_object_object_add(options, "authorization", json_object_new_string(authorization.bytes));
     }
     if (ok) {
         const char *values[] = {
-            cli->arguments[0], parameter_array(cli, "type", 0, &types), option_value(cli, "scope"),
+            cli->arguments[0], patterns, option_value(cli, "scope"),
             json_object_to_json_string_ext(options, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE)};
         ok = cli_query(cli, &sql_subscription_add_index, 4, values, &added, ret_error);
         if (!ok && strcmp(ret_error->sqlstate, "22023") == 0) {

@@ -1,69 +1,87 @@
 #include "cli/subscription/outbound.h"
 #include "cli/line/arguments.h"
+#include "cli/line/parameters.h"
 #include "common/base/buffer.h"
 #include "common/base/config.h"
+#include "common/base/flags.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/base/variables.h"
 #include "common/net/resolver.h"
+#include "common/webhook/pem.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-struct ranges {
-    const char *items[64];
-    size_t count;
-    char *copy; // of the variable
-};
-
 static bool add_range(void *arg, const char *value) {
-    struct ranges *ranges = arg;
-    if (ranges->count < sizeof ranges->items / sizeof *ranges->items) {
-        ranges->items[ranges->count++] = memory_copy_text(value);
+    struct config_list *ranges = arg;
+    ranges->items = (const char **)memory_resize((void *)ranges->items, ranges->count + 1, sizeof *ranges->items);
+    ranges->items[ranges->count++] = memory_copy_text(value);
+    return true;
+}
+
+static bool read_dns_servers(struct error *ret_error) {
+    char name[VARIABLE_SIZE], *servers = NULL;
+    bool ok = variables_read("dns-servers", flags_traits("dns-servers", NULL), &servers, name, ret_error) &&
+              (resolver_set_servers(servers, ret_error) || error_wrap(ret_error, "%s", name));
+    free(servers);
+    return ok;
+}
+
+// Replaces the flag's value by the path that the TLS library gets.
+static bool open_authorities(const struct cli *cli, struct error *ret_error) {
+    const struct command_option *option = option_find(cli, "ca-file");
+    for (struct given_option *given = cli->given; given < cli->given + cli->given_count; given++) {
+        char *path = NULL;
+        if (given->option != option) {
+            continue;
+        }
+        if (!pem_authorities_open(given->value, &path, ret_error)) {
+            return error_wrap(ret_error, "--ca-file");
+        }
+        free(given->value);
+        given->value = path;
     }
     return true;
 }
 
 static bool egress_read(const struct cli *cli, struct egress_policy *ret_egress, struct error *ret_error) {
-    struct ranges ranges = {0};
-    const char *variable = getenv("ROWBELL_ALLOW_EGRESS");
+    char name[VARIABLE_SIZE], *variable = NULL;
+    if (!variables_read("allow-egress", 0, &variable, name, ret_error)) {
+        return false;
+    }
+    struct config_list ranges = {0};
     if (option_given(cli, "allow-egress")) {
         option_each(cli, "allow-egress", ',', add_range, &ranges);
     } else if (variable) {
-        ranges.copy = memory_copy_text(variable);
-        for (char *rest = ranges.copy, *item; (item = strsep(&rest, ","));) {
-            add_range(&ranges, item);
-        }
+        option_each_part(variable, ',', add_range, &ranges);
     }
-    bool ok = egress_policy_init(ret_egress, &(struct config_list){ranges.items, ranges.count}, ret_error) ||
-              error_wrap(ret_error, "--allow-egress");
+    bool ok = egress_policy_init(ret_egress, &ranges, ret_error) || error_wrap(ret_error, "--allow-egress");
     for (size_t i = 0; i < ranges.count; i++) {
         free((char *)ranges.items[i]);
     }
-    free(ranges.copy);
+    free((void *)ranges.items);
+    free(variable);
     return ok;
 }
 
-static bool add_bypass(void *arg, const char *value) {
-    buffer_format(arg, "%s,", value);
-    return true;
-}
-
 static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, struct error *ret_error) {
-    const char *url = option_given(cli, "proxy") ? option_value(cli, "proxy") : getenv("ROWBELL_PROXY");
-    const char *variable = getenv("ROWBELL_PROXY_RESOLVES");
+    char name[VARIABLE_SIZE], *url = NULL, *resolving = NULL, *bypassed = NULL;
     bool resolves = option_given(cli, "proxy-resolves");
-    if (!resolves && variable && *variable && !config_parse_boolean(variable, &resolves, ret_error)) {
-        return error_wrap(ret_error, "ROWBELL_PROXY_RESOLVES");
-    }
-    struct buffer bypass = {0};
-    if (option_given(cli, "proxy-bypass")) {
-        option_each(cli, "proxy-bypass", 0, add_bypass, &bypass);
-    } else if ((variable = getenv("ROWBELL_PROXY_BYPASS"))) {
-        buffer_text(&bypass, variable);
-    }
-    bool ok = http_proxy_init(ret_proxy, url, &(struct config_list){(const char *[]){buffer_cstr(&bypass)}, 1},
-                              resolves, ret_error);
-    buffer_free(&bypass);
+    bool ok = (option_given(cli, "proxy") || variables_read("proxy", FLAG_SECRET, &url, name, ret_error)) &&
+              variables_read("proxy-bypass", FLAG_JOINED, &bypassed, name, ret_error) &&
+              variables_read("proxy-resolves", 0, &resolving, name, ret_error) &&
+              (resolves || !resolving || config_parse_boolean(resolving, &resolves, ret_error) ||
+               error_wrap(ret_error, "%s", name));
+    struct buffer list = {0};
+    const char *bypass =
+        option_given(cli, "proxy-bypass") || !bypassed ? parameter_list(cli, "proxy-bypass", &list) : bypassed;
+    ok = ok && http_proxy_init(ret_proxy, url ? url : option_value(cli, "proxy"), &(struct config_list){&bypass, 1},
+                               resolves, ret_error);
+    buffer_free(&list);
+    free(url);
+    free(resolving);
+    free(bypassed);
     if (ok && http_proxy_ignored_variable(ret_proxy)) {
         fprintf(stderr, "rowbell: %s is ignored: for a proxy, give --proxy or set ROWBELL_PROXY\n",
                 http_proxy_ignored_variable(ret_proxy));
@@ -72,14 +90,12 @@ static bool proxy_read(const struct cli *cli, struct http_proxy *ret_proxy, stru
 }
 
 bool outbound_read(const struct cli *cli, struct outbound *ret_outbound, struct error *ret_error) {
-    if (!resolver_set_servers(getenv("ROWBELL_DNS_SERVERS"), ret_error)) {
-        return error_wrap(ret_error, "ROWBELL_DNS_SERVERS");
-    }
     const char *ca_file = option_value(cli, "ca-file");
     if (option_given(cli, "ca-only") && !(ca_file && *ca_file)) {
         return error_set(ret_error, ERROR_USAGE, "--ca-only needs --ca-file, the authorities to trust");
     }
-    return egress_read(cli, &ret_outbound->egress, ret_error) && proxy_read(cli, &ret_outbound->proxy, ret_error);
+    return read_dns_servers(ret_error) && open_authorities(cli, ret_error) &&
+           egress_read(cli, &ret_outbound->egress, ret_error) && proxy_read(cli, &ret_outbound->proxy, ret_error);
 }
 
 void outbound_close(struct outbound *outbound) {

@@ -1,6 +1,9 @@
 #include "cli/subscription/setting_flags.h"
 #include "cli/line/arguments.h"
+#include "cli/secrets.h"
 #include "common/base/config.h"
+#include "common/base/text_file.h"
+#include "common/base/typed.h"
 #include "common/webhook/pem.h"
 #include "common/webhook/seal.h"
 #include "common/webhook/status_policy.h"
@@ -18,7 +21,8 @@ struct reading {
 static bool expected(const struct reading *reading, const char *text, const char *what) {
     struct buffer range = {0};
     setting_write_range(reading->setting, " from ", &range);
-    error_set(reading->error, ERROR_USAGE, "--%s %.60s: expected %s%s", reading->flag, text, what, buffer_cstr(&range));
+    error_set(reading->error, ERROR_USAGE, "--%s %.60s: expected %s%s", reading->flag,
+              typed_is_harmless(text) ? text : "...", what, buffer_cstr(&range));
     buffer_free(&range);
     return false;
 }
@@ -65,15 +69,12 @@ static bool read_delay(void *arg, const char *text) {
 
 static bool read_rate(void *arg, const char *text) {
     struct reading *reading = arg;
-    char *unit, decimal[40];
-    double count = strtod(text, &unit);
-    double rate = *unit == 0 || strcmp(unit, "/s") == 0 ? count
-                  : strcmp(unit, "/m") == 0             ? count / 60
-                  : strcmp(unit, "/h") == 0             ? count / 3600
-                                                        : -1;
+    char decimal[40];
+    double rate = 0;
+    bool ok = config_parse_rate(text, &rate, NULL) && is_in_range(reading, rate);
     snprintf(decimal, sizeof decimal, "%.9g", rate);
     reading->value = json_object_new_double_s(rate, decimal);
-    return (unit != text && is_in_range(reading, rate)) || expected(reading, text, "a rate such as 10, 30/m or 100/h,");
+    return ok || expected(reading, text, "a rate such as 10, 30/m or 100/h,");
 }
 
 static bool read_header(void *arg, const char *text) {
@@ -81,7 +82,7 @@ static bool read_header(void *arg, const char *text) {
     const char *colon = strchr(text, ':');
     char name[WEBHOOK_HEADER_MAX_BYTES];
     if (!colon || (size_t)(colon - text) >= sizeof name) {
-        return expected(reading, text, "'name: value'");
+        return expected(reading, "...", "'name: value'"); // the text may be a credential
     }
     snprintf(name, sizeof name, "%.*s", (int)(colon - text), text);
     const char *value = colon + 1 + strspn(colon + 1, " \t");
@@ -96,33 +97,32 @@ static bool read_header(void *arg, const char *text) {
 static bool read_status(void *arg, const char *text) {
     struct reading *reading = arg;
     const char *equals = strchr(text, '=');
-    char key[8];
-    snprintf(key, sizeof key, "%.*s", equals ? (int)(equals - text) : 7, text);
-    json_object_object_add(reading->value, key, json_object_new_string(equals ? equals + 1 : ""));
+    size_t length = strcspn(text, "=");
+    const char *status = typed_trim(text, &length);
+    char key[8], *fate = typed_copy(equals ? equals + 1 : "");
+    snprintf(key, sizeof key, "%.*s", (int)length, status);
+    json_object_object_add(reading->value, key, json_object_new_string(fate));
+    free(fate);
     struct status_policy policy;
     return status_policy_read(&policy, reading->value, NULL) ||
            expected(reading, text, "a status (404) or a class (4xx), then =delivered, =retry, =reject or =disable");
 }
 
-// Reads a text file of fewer than `size` bytes.
-static bool read_file(const char *flag, const char *path, char *ret_text, size_t size, struct error *ret_error) {
-    FILE *file = fopen(path, "r");
-    if (!file) {
-        return error_set(ret_error, ERROR_IO, "--%s %s: %m", flag, path);
-    }
-    size_t length = fread(ret_text, 1, size, file);
-    bool ok = !ferror(file) && length < size && !memchr(ret_text, '\0', length);
-    fclose(file);
-    ret_text[ok ? length : 0] = '\0';
-    return ok || error_set(ret_error, ERROR_USAGE, "--%s %s: not a text of at most %zu bytes", flag, path, size - 1);
+static bool read_file(const char *flag, const char *path, size_t most, struct buffer *ret_text,
+                      struct error *ret_error) {
+    return text_file_read(path, most, ret_text, ret_error) ||
+           error_set(ret_error, ret_error->code, "--%s %s", flag, ret_error->text);
 }
 
 static bool read_certificates(void *arg, const char *path) {
     struct reading *reading = arg;
-    char text[PEM_MAX_BYTES + 1] = "", name[48];
+    struct buffer text = {0};
+    char name[48];
     snprintf(name, sizeof name, "--%s", reading->flag);
-    return read_file(reading->flag, path, text, sizeof text, reading->error) &&
-           pem_certificates_check(text, name, reading->error) && read_text(reading, text);
+    bool ok = read_file(reading->flag, path, PEM_MAX_BYTES, &text, reading->error) &&
+              pem_certificates_check(buffer_cstr(&text), name, reading->error) && read_text(reading, text.bytes);
+    buffer_free(&text);
+    return ok;
 }
 
 static const struct reader {
@@ -174,13 +174,11 @@ bool setting_flags_read(const struct cli *cli, bool can_seal, json_object *json,
     if (!key_path) {
         return true;
     }
-    char key[SEAL_TEXT_MAX_BYTES + 1] = "";
     const char *certificate = json_object_get_string(json_object_object_get(json, "client_certificate"));
-    bool ok =
-        read_file("client-key", key_path, key, sizeof key, ret_error) && pem_pair_check(certificate, key, ret_error);
-    if (ok) {
-        buffer_text(ret_client_key, key);
+    bool ok = read_file("client-key", key_path, SEAL_TEXT_MAX_BYTES, ret_client_key, ret_error) &&
+              pem_pair_check(certificate, buffer_cstr(ret_client_key), ret_error);
+    if (!ok) {
+        secret_wipe(ret_client_key);
     }
-    explicit_bzero(key, sizeof key);
     return ok;
 }

@@ -180,6 +180,9 @@ static void explain_answer(struct test *test, const struct http_outcome *http) {
     step(test, good, "http", "%d after %.0f ms%s%s%s", http->status, http->first_byte_ms,
          fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "", good ? "" : advice_for(http->status),
          http->delivery_control ? "; it sent webhook-delivery, which controls further deliveries" : "");
+    if (http->location) {
+        step(test, good, "location", "%.300s", http->location);
+    }
     if (http->response_head && *http->response_head != 0) {
         step(test, good, "answer", "%.300s", http->response_head);
     }

@@ -3,7 +3,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "cli/subscription/setting_flags.h"
@@ -122,8 +122,9 @@ bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
     PGresult *added = NULL;
     json_object *certificate = NULL;
     bool ok = read_options(cli, &keys, options, &client_key, ret_error) &&
-              new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              cli_script(cli, "begin", ret_error);
+              new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error);
+    const char *patterns = ok ? patterns_array(cli, "type", &types) : NULL;
+    ok = ok && cli_script(cli, "begin", ret_error);
     if (json_object_object_get_ex(options, "client_certificate", &certificate)) {
         json_object_get(certificate);
         json_object_object_del(options, "client_certificate");
@@ -135,8 +136,7 @@ bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
         json_object_object_add(options, "secret", json_object_new_string(form.bytes));
     }
     if (ok) {
-        const char *values[] = {cli->arguments[0], url, parameter_array(cli, "type", 0, &types),
-                                option_value(cli, "scope"), text_of(options)};
+        const char *values[] = {cli->arguments[0], url, patterns, option_value(cli, "scope"), text_of(options)};
         ok = cli_query(cli, &sql_subscription_add_webhook, 5, values, &added, ret_error) || as_usage(ret_error);
     }
     ok = ok && (store_sealed(cli, &keys, &secret, certificate, &client_key, ret_error) || as_usage(ret_error)) &&
@@ -166,8 +166,8 @@ bool run_subscription_add_worker(struct cli *cli, struct error *ret_error) {
               setting_flag_read(cli, "retry", setting_find("retry"), options, ret_error) &&
               setting_flag_read(cli, "max-in-flight", setting_find("max_in_flight"), options, ret_error) &&
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
-    const char *values[] = {cli->arguments[0], parameter_array(cli, "type", 0, &types), option_value(cli, "scope"),
-                            text_of(options)};
+    const char *values[] = {cli->arguments[0], ok ? patterns_array(cli, "type", &types) : NULL,
+                            option_value(cli, "scope"), text_of(options)};
     ok = ok && (cli_query(cli, &sql_subscription_add_worker, 4, values, &added, ret_error) || as_usage(ret_error));
     if (ok && cli->json) {
         output_json(output_json_row(added, 0));
@@ -246,10 +246,10 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     copy_option(cli, "url", changes);
     copy_option(cli, "scope", changes);
     copy_option(cli, "coalesce", changes);
-    if (ok && option_given(cli, "type")) {
-        struct reading types = {.json = json_object_new_array(), .error = ret_error};
+    struct reading types = {.error = ret_error};
+    if (option_given(cli, "type")) {
+        types.json = json_object_new_array();
         json_object_object_add(changes, "types", types.json);
-        ok = option_each(cli, "type", 0, read_text, &types);
     }
     ok = ok && read_header_changes(cli, changes, ret_error);
     struct reading unset = {.json = changes, .error = ret_error};
@@ -260,6 +260,9 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     PGresult *result = NULL;
     ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
          (client_key.length == 0 || seal_client_key(cli, &keys, &client_key, changes, ret_error));
+    if (ok) {
+        patterns_each(cli, "type", read_text, &types);
+    }
     seal_keys_close(&keys);
     secret_wipe(&client_key);
     const char *values[] = {cli->arguments[0], text_of(changes)};

@@ -63,8 +63,17 @@ bool child_guard_start(struct error *ret_error) {
 
 static bool is_ours(const char *variable) {
     static const char *const prefixes[] = {
-        "ROWBELL_",  "DATABASE_URL=", "DIRECT_DATABASE_URL=",   "REDIS_URL=", "PGPASS",
-        "PGSERVICE", "PGSSLKEY",      "CREDENTIALS_DIRECTORY=",
+        "ROWBELL_",
+        "DATABASE_URL=",
+        "DATABASE_URL_FILE=",
+        "DIRECT_DATABASE_URL=",
+        "DIRECT_DATABASE_URL_FILE=",
+        "REDIS_URL=",
+        "REDIS_URL_FILE=",
+        "PGPASS",
+        "PGSERVICE",
+        "PGSSLKEY",
+        "CREDENTIALS_DIRECTORY=",
     };
     for (size_t i = 0; i < sizeof prefixes / sizeof *prefixes; i++) {
         if (strncmp(variable, prefixes[i], strlen(prefixes[i])) == 0) {

@@ -38,8 +38,6 @@ static bool read_options(const struct cli *cli, struct runner_options *options, 
 
 bool run_worker(struct cli *cli, struct error *ret_error) {
     struct runner_options options = {
-        .url = cli_database_url(cli, false),
-        .listen_url = cli_database_url(cli, true),
         .subscription = cli->arguments[0],
         .argv = cli->program,
         .deadline_ms = 5UL * MINUTE_MS,
@@ -56,6 +54,8 @@ bool run_worker(struct cli *cli, struct error *ret_error) {
         return false;
     }
     cli_disconnect(cli);
+    options.url = cli_database_url(cli, false);
+    options.listen_url = cli_database_url(cli, true);
     log_init("rowbell-worker", LOG_INFO, cli->json ? LOG_JSON : LOG_LOGFMT);
     return runner_run(&options, ret_error);
 }

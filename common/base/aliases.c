@@ -14,12 +14,12 @@ static const struct alias {
 #include "common/base/aliases.def"
 };
 
-// A NULL for `old` or `meaning` matches every row.
+// A NULL for `program`, `old` or `meaning` matches every row.
 static const struct alias *find(enum alias_kind kind, const char *program, const char *old, const char *meaning) {
     for (size_t i = 0; i < sizeof aliases / sizeof aliases[0]; i++) {
         const struct alias *alias = &aliases[i];
-        if (alias->kind == kind && strcmp(alias->program, program) == 0 && (!old || strcmp(alias->old, old) == 0) &&
-            (!meaning || strcmp(alias->meaning, meaning) == 0)) {
+        if (alias->kind == kind && (!program || strcmp(alias->program, program) == 0) &&
+            (!old || strcmp(alias->old, old) == 0) && (!meaning || strcmp(alias->meaning, meaning) == 0)) {
             return alias;
         }
     }

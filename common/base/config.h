@@ -4,10 +4,13 @@
 //   STRING    const char *, a view. An argument such as "logfmt|json" lists the allowed values
 //   INT       long, 0 to 2147483647
 //   FLAG      bool; needs no value
-//   DURATION  long, in milliseconds. The unit is required: 200ms, 5s, 1m, 24h, 7d
-//   LIST      struct config_list. The flag can be repeated; a variable is split at commas
+//   DURATION  long, in milliseconds. The unit is required: 200ms, 1.5s, 1h30m, 7d
+//   LIST      struct config_list. The flag can be repeated; each value is split at commas
+//
+// flag_rules.def says which flags refuse a second value, and which values are not trimmed.
 #pragma once
 #include "common/base/buffer.h"
+#include "common/base/config_parse.h"
 #include "common/base/error.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -39,6 +42,7 @@ struct config_common {
 #define OPTION(kind, field, flag, fallback, argument, help) CONFIG_TYPE_##kind field;
 #include "common/base/config.def"
 #undef OPTION
+    struct config_list kept; // the texts that the config owns
 };
 
 // A program: its name, one sentence, and its own table (the common one is implied).
@@ -51,13 +55,10 @@ struct config_program {
 
 // Fills `config` (its first member is a struct config_common). An unknown flag, a bad value or a stray argument is
 // ERROR_USAGE and names the flag or variable and what it takes. `--help` and `--version` print to stdout and set
-// *ret_exit. Unknown ROWBELL_* variables are not an error.
-bool config_parse(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
-                  struct error *ret_error);
-bool config_parse_integer(const char *text, long *ret_value, struct error *ret_error); // 0 to 2147483647
-bool config_parse_boolean(const char *text, bool *ret_value, struct error *ret_error);
-void config_write_duration(struct buffer *out, long ms); // in the largest unit that is exact
-bool config_parse_duration_ms(const char *text, long *ret_ms, struct error *ret_error);
-// "127.0.0.1:8080", "[::1]:0", "0.0.0.0:80"; host must be an IP address. *ret_host is at least 64 bytes.
-bool config_parse_address(const char *text, char *ret_host, size_t host_size, int *ret_port, struct error *ret_error);
-void config_free(const struct config_program *program, void *config); // lists only
+// *ret_exit. Unknown ROWBELL_* variables are not an error (variables_check).
+bool config_read(const struct config_program *program, int argc, char **argv, void *config, bool *ret_exit,
+                 struct error *ret_error);
+// The field of a STRING flag, or NULL if the program has no such flag.
+const char **config_text(const struct config_program *program, void *config, const char *flag);
+const char *config_keep(void *config, char *text); // takes the text, and returns it; freed by config_free
+void config_free(const struct config_program *program, void *config);

@@ -1,4 +1,5 @@
 #include "common/base/error.h"
+#include "common/base/typed.h"
 #include <assert.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,7 +13,7 @@ static const int exit_statuses[] = {
 #undef ERROR_CODE
 };
 
-// Makes the text one line. Messages from libpq and servers may contain any control character.
+// Makes the text one line without secrets. Messages from libpq and servers may contain any control character.
 static void flatten(char *text) {
     size_t length = strlen(text);
     // If vsnprintf cut a UTF-8 character, remove the rest of it.
@@ -32,6 +33,7 @@ static void flatten(char *text) {
     while (length > 0 && text[length - 1] == ' ') {
         text[--length] = '\0';
     }
+    typed_hide_secrets(text);
 }
 
 bool error_set(struct error *ret_error, enum error_code code, const char *format, ...) {

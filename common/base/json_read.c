@@ -304,7 +304,8 @@ struct json_document *json_read(const char *bytes, size_t length, struct error *
     document->values = root + 1;
     document->text = (char *)(root + most_values);
     document->root = root;
-    document->start = document->at = bytes;
+    document->start = bytes;
+    document->at = length >= 3 && memcmp(bytes, "\xef\xbb\xbf", 3) == 0 ? bytes + 3 : bytes; // RFC 8259, 8.1
     document->end = bytes + length;
     document->error = ret_error;
     bool read = read_value(document, root);

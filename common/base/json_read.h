@@ -1,6 +1,7 @@
 // json_read: parses untrusted JSON (a token, a response) strictly by RFC 8259 and RFC 7493 (I-JSON): one
 // value and nothing after it, UTF-8, no NUL, no lone surrogate, and no duplicate members, because parsers disagree
-// about their meaning. Numbers stay as they were written: nothing is rounded or clamped.
+// about their meaning. Numbers stay as they were written: nothing is rounded or clamped. A byte order mark
+// before the value is skipped.
 #pragma once
 #include "common/base/error.h"
 #include <stdbool.h>

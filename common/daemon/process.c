@@ -1,6 +1,7 @@
 #include "common/daemon/process.h"
 #include "common/base/log.h"
 #include "common/daemon/admin_endpoint.h"
+#include "common/daemon/process_settings.h"
 #include "common/daemon/supervisor.h"
 #include "common/db/db_url.h"
 #include "common/net/resolver.h"
@@ -50,8 +51,9 @@ static void raise_descriptor_limit(void) {
 // A core file or a debugger would expose secrets. Sanitizer builds skip this, because the leak checker needs ptrace.
 void process_keep_memory_private(void) {
 #ifndef SANITIZED
-    const char *allowed = getenv("ROWBELL_ALLOW_CORE_DUMPS");
-    if (allowed && strcmp(allowed, "1") == 0) {
+    const char *text = getenv("ROWBELL_ALLOW_CORE_DUMPS");
+    bool allowed = false;
+    if (text && config_parse_boolean(text, &allowed, NULL) && allowed) {
         return;
     }
     setrlimit(RLIMIT_CORE, &(struct rlimit){0});
@@ -149,12 +151,14 @@ bool process_init(struct process *process, const struct config_program *program,
     process_keep_memory_private();
     struct error error;
     bool exit_now = false;
-    if (!config_parse(program, argc, argv, config, &exit_now, &error)) {
+    if (!config_read(program, argc, argv, config, &exit_now, &error)) {
         goto failed;
     }
     if (exit_now) {
         return false;
     }
+    start_log(process);
+    process_settings_warn(program, config);
     if (!process->config->database_url) {
         error_set(&error, ERROR_USAGE, "no database: give --database-url or set DATABASE_URL");
         goto failed;
@@ -172,7 +176,9 @@ bool process_init(struct process *process, const struct config_program *program,
         error_wrap(&error, "--dns-servers");
         goto failed;
     }
-    start_log(process);
+    if (!process_settings_check(program, config, &error)) {
+        goto failed;
+    }
     signal(SIGPIPE, SIG_IGN);
     raise_descriptor_limit();
     int rv = uv_loop_init(&process->loop);

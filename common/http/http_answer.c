@@ -7,6 +7,8 @@
 // an end in the middle.
 #include "common/http/http_answer.h"
 #include "common/base/memory.h"
+#include "common/base/plain_text.h"
+#include "common/base/typed.h"
 #include <llhttp.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -58,6 +60,16 @@ static void take_value(const struct http_answer *answer, char *text, size_t size
     *has = true;
 }
 
+// It ends up in errors, so it loses what may be a credential: a password, and the query.
+static void take_location(struct http_answer *answer) {
+    char *location = answer->location;
+    bool taken = false;
+    take_value(answer, location, sizeof answer->location, &taken);
+    plain_text_make(location, strlen(location));
+    typed_hide_secrets(location);
+    location[strcspn(location, "?#")] = '\0';
+}
+
 static int on_header_end(llhttp_t *llhttp) {
     struct http_answer *answer = llhttp->data;
     if (answer->in_body) {
@@ -69,6 +81,8 @@ static int on_header_end(llhttp_t *llhttp) {
         take_value(answer, answer->delivery_control, sizeof answer->delivery_control, &answer->has_delivery_control);
     } else if (name_is(answer, "date")) {
         take_value(answer, answer->date, sizeof answer->date, &answer->has_date);
+    } else if (name_is(answer, "location") && answer->location[0] == '\0') {
+        take_location(answer);
     } else if (name_is(answer, "transfer-encoding") && (!value_is(answer, "chunked") || llhttp->http_minor == 0)) {
         answer->unclear_end = true; // RFC 9112, 6.1 and 6.3; llhttp ignores an empty value, for example
     }
@@ -130,7 +144,8 @@ void http_answer_start(struct http_answer *answer, size_t whole_max_bytes) {
     answer->has_retry_after = answer->has_delivery_control = answer->has_date = false;
     answer->header_bytes = answer->body_bytes = answer->body_wire_bytes = 0;
     answer->name_length = answer->value_length = 0;
-    answer->retry_after[0] = answer->delivery_control[0] = answer->date[0] = answer->reason[0] = '\0';
+    answer->retry_after[0] = answer->delivery_control[0] = answer->date[0] = answer->location[0] = answer->reason[0] =
+        '\0';
     answer->last = '\0';
     answer->whole_max_bytes = whole_max_bytes;
     buffer_clear(&answer->body);
@@ -180,7 +195,7 @@ static const char *judge_head(struct http_answer *answer) {
         answer->status = llhttp->status_code;
     } else {
         answer->has_retry_after = answer->has_delivery_control = answer->has_date = false;
-        answer->retry_after[0] = answer->delivery_control[0] = answer->date[0] = '\0';
+        answer->retry_after[0] = answer->delivery_control[0] = answer->date[0] = answer->location[0] = '\0';
     }
     return NULL;
 }

@@ -25,6 +25,7 @@ struct http_answer {
     char retry_after[128]; // the headers that we know, "" when absent or longer
     char delivery_control[64];
     char date[64];
+    char location[1024];
     char head[HTTP_ANSWER_HEAD_BYTES + 1]; // the first bytes of the body, as they came
     struct buffer body;                    // all of it, when whole_max_bytes was set; owned
     char reason[160];                      // when BAD
@@ -34,8 +35,8 @@ struct http_answer {
     size_t whole_max_bytes;
     size_t body_wire_bytes; // with the framing of chunks
     bool in_body, complete, chunked, unclear_end, has_retry_after, has_delivery_control, has_date;
-    char last;                 // byte that was read
-    char name[32], value[128]; // of the header that is being read
+    char last;                  // byte that was read
+    char name[32], value[1024]; // of the header that is being read
     size_t name_length, value_length;
 };
 

@@ -60,7 +60,7 @@ static const char *port_problem(const char *port) {
 static const char *authority_read(const char *text, size_t length, struct http_target *target) {
     char copy[sizeof target->authority];
     if (memchr(text, '@', length)) {
-        return "no user or password in the URL; use a header";
+        return "no user or password in the URL; use a header such as 'Authorization: Basic BASE64'";
     }
     if (length >= sizeof copy) {
         return "the host is too long";

@@ -1,8 +1,15 @@
 #include "common/webhook/pem.h"
+#include "common/base/memory.h"
+#include "common/base/text_file.h"
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { AUTHORITIES_MAX_BYTES = 4 << 20 };
 
 // A daemon cannot enter a passphrase. Without this callback, OpenSSL would ask on the terminal.
 static int no_passphrase(char *buffer, int size, int writing, void *arg) {
@@ -43,4 +50,49 @@ bool pem_pair_check(const char *certificate, const char *key, struct error *ret_
     X509_free(leaf);
     ERR_clear_error();
     return good;
+}
+
+// Counts the certificates as OpenSSL loads a file of authorities, which is all or nothing. Takes the BIO.
+static int count_authorities(BIO *bio) {
+    STACK_OF(X509_INFO) *entries = bio ? PEM_X509_INFO_read_bio(bio, NULL, no_passphrase, NULL) : NULL;
+    int count = 0;
+    for (int i = 0; i < sk_X509_INFO_num(entries); i++) {
+        count += sk_X509_INFO_value(entries, i)->x509 != NULL;
+    }
+    sk_X509_INFO_pop_free(entries, X509_INFO_free);
+    BIO_free(bio);
+    ERR_clear_error();
+    return count;
+}
+
+// The descriptor stays open for the life of the process.
+static bool copy_to_memory(const struct buffer *text, char **ret_path, struct error *ret_error) {
+    int fd = memfd_create("authorities", MFD_CLOEXEC);
+    if (fd < 0 || write(fd, text->bytes, text->length) != (ssize_t)text->length) {
+        return error_set(ret_error, ERROR_IO, "cannot keep a copy in memory: %m");
+    }
+    struct buffer path = {0};
+    buffer_format(&path, "/proc/self/fd/%d", fd);
+    *ret_path = path.bytes;
+    return true;
+}
+
+bool pem_authorities_open(const char *path, char **ret_path, struct error *ret_error) {
+    struct buffer text = {0};
+    if (!text_file_read(path, AUTHORITIES_MAX_BYTES, &text, ret_error)) {
+        ret_error->code = ERROR_USAGE;
+        return false;
+    }
+    int count = count_authorities(BIO_new_mem_buf(buffer_cstr(&text), (int)text.length));
+    struct stat file;
+    bool ok = true;
+    if (count == 0) {
+        ok = error_set(ret_error, ERROR_USAGE, "%s: not a certificate in PEM", path);
+    } else if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && count_authorities(BIO_new_file(path, "r")) == count) {
+        *ret_path = memory_copy_text(path);
+    } else {
+        ok = copy_to_memory(&text, ret_path, ret_error);
+    }
+    buffer_free(&text);
+    return ok;
 }

@@ -10,3 +10,6 @@ bool pem_certificates_check(const char *text, const char *what, struct error *re
 // A certificate (its chain may follow) and the private key that belongs to it, without a passphrase. The error never
 // holds the key.
 bool pem_pair_check(const char *certificate, const char *key, struct error *ret_error);
+// Checks a file of certificate authorities that a TLS library will open later. *ret_path (owned) is the path to give to
+// it: the same, or that of a copy in memory if the library would not read all of the file as it was saved.
+bool pem_authorities_open(const char *path, char **ret_path, struct error *ret_error);

@@ -1,5 +1,6 @@
 #include "common/webhook/webhook_settings.h"
 #include "common/base/memory.h"
+#include "common/base/typed.h"
 #include "common/webhook/pem.h"
 #include <json-c/json.h>
 #include <stdlib.h>
@@ -70,6 +71,7 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
     for (int i = 0; i < count && good; i++) {
         good = seal_open(keys, place, seal_split(stored[i], &ends_s[i]), &opened[i], ret_error);
         secrets[i] = buffer_cstr(&opened[i]);
+        settings->secret_has_blanks |= typed_has_blanks(secrets[i]);
     }
     if (good && ends_s[0] != INT64_MAX) {
         good = error_set(ret_error, ERROR_USAGE, "secret: the newest secret must not expire");

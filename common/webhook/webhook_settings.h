@@ -15,6 +15,7 @@ struct webhook_settings {
     char *headers[WEBHOOK_HEADERS_MAX]; // "name: value"
     size_t header_count;
     struct status_policy statuses;
+    bool secret_has_blanks;   // at its ends; they sign too
     struct buffer client_key; // opened
     struct webhook_signer *signer;
 };

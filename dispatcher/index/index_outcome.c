@@ -44,9 +44,13 @@ static void describe(const struct http_outcome *http, struct index_answer_texts 
     }
     // The answer to a wrong credential may quote it.
     bool explained = http->status != 401 && json_object_is_type(reason, json_type_string);
+    const char *detail = http->location ? http->location : explained ? json_object_get_string(reason) : NULL;
     snprintf(texts->error, sizeof texts->error, "the target answered %d%s%s%.300s", http->status,
-             http->status == 401 || http->status == 403 ? ": it refuses our authorization" : "", explained ? ": " : "",
-             explained ? json_object_get_string(reason) : "");
+             http->status == 401 || http->status == 403 ? ": it refuses our authorization" : "",
+             http->location ? ", a redirect to "
+             : detail       ? ": "
+                            : "",
+             detail ? detail : "");
     plain_text_make(texts->error, strlen(texts->error));
     json_object_put(root);
 }

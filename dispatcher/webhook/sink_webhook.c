@@ -1,5 +1,6 @@
 // sink_webhook: sends a delivery as a signed HTTPS POST (Standard Webhooks 1.0). Each send is one attempt.
 #include "common/base/buffer.h"
+#include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/webhook/webhook_settings.h"
 #include "dispatcher/sink/outcome.h"
@@ -40,6 +41,10 @@ static bool webhook_prepare(void *arg, struct subscription *subscription, struct
         free(settings);
         settings = NULL;
     }
+    if (settings && settings->secret_has_blanks) {
+        log_warn("secret_has_blanks", LOG_TEXT("name", subscription->name),
+                 LOG_TEXT("why", "a space, line end or byte order mark at its start or end is part of the secret"));
+    }
     subscription->sink_state = settings;
     return good;
 }
@@ -65,9 +70,10 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     struct send *send = arg;
     struct attempt_outcome outcome =
         outcome_by_policy(http, &send->statuses, database_clock_now_s(send->webhook->clock));
-    char text[64];
+    char text[300];
     if (!outcome.error && outcome.verdict != VERDICT_DELIVERED) {
-        snprintf(text, sizeof text, "the receiver answered %d", http->status);
+        snprintf(text, sizeof text, "the receiver answered %d%s%.200s", http->status,
+                 http->location ? ", a redirect to " : "", http->location ? http->location : "");
         outcome.error = text;
     }
     sink_done *done = send->done;

@@ -163,7 +163,8 @@ static void on_outcome(void *arg, const struct http_outcome *outcome) {
     } else if (outcome->status == 401 || outcome->status == 403) {
         auth_refuse(call->request, outcome->status, "the application refused");
     } else if (outcome->status != 200) {
-        error_set(&error, ERROR_PROTOCOL, "status %d", outcome->status);
+        error_set(&error, ERROR_PROTOCOL, "status %d%s%s", outcome->status, outcome->location ? ", a redirect to " : "",
+                  outcome->location ? outcome->location : "");
         fail(call->method, call->request, error.text);
     } else if (read_answer(call->method, outcome, call->credential, &grant, &lasts_ms, &error)) {
         auth_admit(call->request, &grant, lasts_ms);

@@ -7,9 +7,8 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
+#include "common/base/text_file.h"
 #include "common/http/http_client.h"
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <utlist.h>
@@ -44,21 +43,11 @@ struct auth_jwks {
 };
 
 bool auth_file_read(const char *path, size_t most, struct buffer *ret_bytes, struct error *ret_error) {
-    char chunk[4096];
-    size_t got = 0;
-    FILE *file = fopen(path, "re");
-    if (!file) {
-        return error_set(ret_error, ERROR_USAGE, "%s: %s", path, strerror(errno));
+    bool read = text_file_read(path, most, ret_bytes, ret_error);
+    if (!read) {
+        ret_error->code = ERROR_USAGE;
     }
-    while (ret_bytes->length <= most && (got = fread(chunk, 1, sizeof chunk, file)) > 0) {
-        buffer_append(ret_bytes, chunk, got);
-    }
-    bool failed = ferror(file) != 0;
-    fclose(file);
-    if (failed) {
-        return error_set(ret_error, ERROR_USAGE, "%s: cannot be read", path);
-    }
-    return ret_bytes->length <= most || error_set(ret_error, ERROR_USAGE, "%s: more than %zu bytes", path, most);
+    return read;
 }
 
 static void arm(struct auth_jwks *jwks, uint64_t delay_ms);
@@ -121,7 +110,8 @@ static void on_fetched(void *arg, const struct http_outcome *outcome) {
     if (outcome->failure != HTTP_OK) {
         error_set(&error, ERROR_IO, "%s", outcome->error);
     } else if (outcome->status != 200) {
-        error_set(&error, ERROR_PROTOCOL, "status %d", outcome->status);
+        error_set(&error, ERROR_PROTOCOL, "status %d%s%s", outcome->status, outcome->location ? ", a redirect to " : "",
+                  outcome->location ? outcome->location : "");
     } else if (outcome->answer_length >= SET_MAX_BYTES) {
         error_set(&error, ERROR_PROTOCOL, "more than %d bytes", SET_MAX_BYTES);
     } else {

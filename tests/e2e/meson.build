@@ -15,6 +15,7 @@ test_programs += {'cli-e2e': {
     'cli/test_subscription.c',
     'cli/test_tail.c',
     'cli/test_usage.c',
+    'cli/test_input.c',
   ),
   'logins': 'long',
   'shares': 3,

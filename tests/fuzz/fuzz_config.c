@@ -61,7 +61,8 @@ FUZZ_TARGET(config) {
     }
     for (char *line; count < ARGUMENTS_MOST && (line = input_line(&bytes, &length));) {
         check_texts(line);
-        asks = asks || strcmp(line, "--help") == 0 || strcmp(line, "--version") == 0; // they print
+        asks = asks || strcmp(line, "--help") == 0 || strcmp(line, "-h") == 0 || strcmp(line, "help") == 0 ||
+               strcmp(line, "--version") == 0; // they print
         if (set_variable(line)) {
             free(line);
         } else {
@@ -72,7 +73,7 @@ FUZZ_TARGET(config) {
     struct error error = {0};
     bool exits;
     memset(&sample, 0xaa, sizeof sample);
-    if (!asks && config_parse(&program, count, lines, &sample, &exits, &error)) {
+    if (!asks && config_read(&program, count, lines, &sample, &exits, &error)) {
         require(!exits && sample.count >= 0 && sample.count <= INT32_MAX && sample.pause_ms >= 0);
         require(strcmp(sample.auth, "none") == 0 || strcmp(sample.auth, "jwt") == 0);
         for (size_t i = 0; i < sample.egress.count; i++) {

@@ -21,6 +21,8 @@ test_programs += {'common-unit': {
     'common/base/test_backoff.c',
     'common/base/test_buffer.c',
     'common/base/test_config.c',
+    'common/base/test_readers.c',
+    'common/base/test_variables.c',
     'common/db/test_database_clock.c',
     'common/db/test_db_error.c',
     'common/db/test_db_url.c',

@@ -12,6 +12,7 @@ static void add_tests(Suite *suite) {
     lists_tests(suite);
     operating_tests(suite);
     usage_tests(suite);
+    input_tests(suite);
     tail_tests(suite);
 }
 

@@ -103,7 +103,7 @@ START_TEST(starts_that_cannot_work) {
     check_start(1, WITH("--auth", "none", "--listen", taken), "address already in use");
     check_start(2, WITH("--listen", "127.0.0.1:0"), "--auth is required");
     check_start(2, WITH("--auth", "none", "--listen", "0.0.0.0:0"), "--allow-anonymous");
-    check_start(2, WITH("--auth", "none", "--listen", "localhost:80"), "--listen");
+    check_start(2, WITH("--auth", "none", "--listen", "example.com:80"), "--listen");
     check_start(2, WITH("--auth", "jwt"), "--auth jwt");
     check_start(2, WITH("--auth", "none", "--redis-url", "http://x"), "--redis-url");
     check_start(2, WITH("--auth", "none", "--trusted-proxy", "10.0.0.0/99"), "--trusted-proxy");

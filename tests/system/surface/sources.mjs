@@ -13,7 +13,13 @@ function* programLines() {
   // An event's name comes before its fields. A housekeeping chore is logged under the name in its row.
   const events = captures(c, /\blog_(?:debug|info|warn|error|write)\(([^;]*?)(?:LOG_[A-Z]+\(|\);)/g).flatMap(literals);
   for (const event of [...events, ...captures(c, /\] = \{"(\w+)",\s+&sql_/g)]) yield `log-event ${event}`;
-  for (const name of captures(c, /\b(?:getenv|environment)\("(\w+)"\)/g)) yield `variable read by name ${name}`;
+  for (const name of captures(c, /\bgetenv\("(\w+)"\)/g)) yield `variable read by name ${name}`;
+  const plain = captures(c, /^(bool variables_has_plain\(.*?^\})/gms).flatMap(literals);
+  for (const flag of captures(c, /\bvariables_read\("([a-z-]+)"/g)) {
+    const name = flag.toUpperCase().replaceAll('-', '_');
+    yield `variable read by name ROWBELL_${name}`;
+    if (plain.includes(flag)) yield `variable read by name ${name}`;
+  }
   for (const key of captures(tables, /^SETTING\((\w+),/gm)) yield `webhook-setting ${key}`;
   for (const [, name, labels] of tables.matchAll(/^METRIC\([^"]*"(\w+)",\s+"([\w,]*)"/gm)) yield `metric-labels ${name}{${labels}}`;
   for (const [, kind, row] of tables.matchAll(/^(RENAMED|FIXED|ABBREVIATED)\(([^)]*)\)/gm)) {

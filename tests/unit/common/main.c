@@ -6,6 +6,8 @@ static void add_tests(Suite *suite) {
     buffer_tests(suite);
     backoff_tests(suite);
     config_tests(suite);
+    readers_tests(suite);
+    variables_tests(suite);
     metrics_tests(suite);
     egress_tests(suite);
     process_tests(suite);

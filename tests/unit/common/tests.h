@@ -6,6 +6,8 @@ void error_tests(Suite *suite);
 void buffer_tests(Suite *suite);
 void backoff_tests(Suite *suite);
 void config_tests(Suite *suite);
+void readers_tests(Suite *suite);
+void variables_tests(Suite *suite);
 void metrics_tests(Suite *suite);
 void egress_tests(Suite *suite);
 void process_tests(Suite *suite);

@@ -18,7 +18,7 @@ static bool parse(const char *text) {
     static char *argv[MAX_WORDS + 1];
     int argc = 0;
     free(line);
-    free(cli.given);
+    arguments_free(&cli);
     cli = (struct cli){0};
     error = (struct error){0};
     line = strdup(text);
@@ -67,7 +67,8 @@ END_TEST
 START_TEST(test_refusals) {
     refuse("rowbell", "no command");
     refuse("rowbell nonsense", "unknown command nonsense");
-    refuse("rowbell subscription", "subscription is not a whole command");
+    refuse("rowbell subscriptions list", "did you mean subscription?");
+    refuse("rowbell subscription lsit", "did you mean list?");
     refuse("rowbell subscription nonsense", "subscription is not a whole command");
     refuse("rowbell --nonsense status", "unknown flag --nonsense");
     refuse("rowbell status --nonsense", "unknown flag --nonsense: see rowbell status --help");

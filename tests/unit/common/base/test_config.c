@@ -40,9 +40,10 @@ static bool parse_list(char **argv) {
     while (argv[argc]) {
         argc++;
     }
+    config_free(&program, &sample);
     memset(&sample, 0xAA, sizeof sample); // the fields need not be zero before
     memset(&error, 0, sizeof error);
-    return config_parse(&program, argc, argv, &sample, &exit_now, &error);
+    return config_read(&program, argc, argv, &sample, &exit_now, &error);
 }
 #define parse(...) parse_list((char *[]){"rowbell-sample", __VA_ARGS__ __VA_OPT__(, ) NULL})
 
@@ -114,7 +115,8 @@ static bool parse_as_relay(char *flag) {
     static const struct config_option poll = {
         CONFIG_DURATION, offsetof(struct sample, sweep_ms), "poll", "200ms", "DURATION", "how often it looks"};
     static const struct config_program relay = {"rowbell-relay", "relays", &poll, 1};
-    return config_parse(&relay, flag ? 2 : 1, (char *[]){"rowbell-relay", flag, NULL}, &sample, &exit_now, &error);
+    config_free(&program, &sample);
+    return config_read(&relay, flag ? 2 : 1, (char *[]){"rowbell-relay", flag, NULL}, &sample, &exit_now, &error);
 }
 
 START_TEST(config_old_spellings) {
@@ -154,6 +156,34 @@ START_TEST(config_lists) {
     ck_assert_uint_eq(sample.egress.count, 3);
     ck_assert_str_eq(sample.egress.items[0], "127.0.0.1");
     ck_assert_str_eq(sample.egress.items[2], "10.0.0.0/8");
+}
+END_TEST
+
+START_TEST(config_repeated_flags) {
+    ck_assert(parse("--log-level=debug", "--log-level= INFO\r", "--auth=jwt", "--auth=JWT", "--dns-servers=::1, ::2",
+                    "--dns-servers=::3"));
+    ck_assert_str_eq(sample.common.log_level, "info");
+    ck_assert_str_eq(sample.common.dns_servers, "::1,::2,::3");
+    ck_assert(!parse("--auth=jwt", "--auth=none"));
+    assert_usage("--auth is given twice with different values: it takes only one");
+}
+END_TEST
+
+// An issuer may be a distinguished name. Splitting its flag would admit tokens of "CN=a".
+START_TEST(config_items_with_a_comma) {
+    static const struct config_option issuer = {
+        CONFIG_LIST, offsetof(struct sample, egress), "jwt-issuer", NULL, "TEXT", "who"};
+    static const struct config_program gateway = {"rowbell-gateway", "serves", &issuer, 1};
+    char *argv[] = {"rowbell-gateway", "--jwt-issuer=CN=a,O=b", NULL};
+    setenv("ROWBELL_JWT_ISSUER", "a, b", 1);
+    ck_assert(config_read(&gateway, 2, argv, &sample, &exit_now, &error));
+    ck_assert_uint_eq(sample.egress.count, 1);
+    ck_assert_str_eq(sample.egress.items[0], "CN=a,O=b");
+    teardown();
+    ck_assert(config_read(&gateway, 1, argv, &sample, &exit_now, &error));
+    ck_assert_uint_eq(sample.egress.count, 3);
+    ck_assert_str_eq(sample.egress.items[0], "a, b");
+    ck_assert_str_eq(sample.egress.items[2], "b");
 }
 END_TEST
 
@@ -239,12 +269,12 @@ START_TEST(config_durations) {
                 {"5", -1},
                 {"s", -1},
                 {"", -1},
-                {" 5s", -1},
-                {"5 s", -1},
+                {" 5s", 5000},
+                {"5 s", 5000},
                 {"-5s", -1},
                 {"+5s", -1},
-                {"1.5s", -1},
-                {"5S", -1},
+                {"1.5s", 1500},
+                {"5S", 5000},
                 {"5sx", -1},
                 {"0x10s", -1}};
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
@@ -265,7 +295,10 @@ START_TEST(config_addresses) {
                 {"[::1]:0", "::1", 0},
                 {"0.0.0.0:65535", "0.0.0.0", 65535},
                 {"[2001:db8::1]:80", "2001:db8::1", 80},
-                {"localhost:80", NULL, 0},
+                {"localhost:80", "127.0.0.1", 80},
+                {" LocalHost:9090\r\n", "127.0.0.1", 9090},
+                {"example.com:80", NULL, 0},
+                {"[localhost]:80", NULL, 0},
                 {"127.0.0.1", NULL, 0},
                 {"127.0.0.1:", NULL, 0},
                 {":80", NULL, 0},
@@ -353,6 +386,8 @@ void config_tests(Suite *suite) {
     tcase_add_test(config, config_variables_and_who_wins);
     tcase_add_test(config, config_old_spellings);
     tcase_add_test(config, config_lists);
+    tcase_add_test(config, config_repeated_flags);
+    tcase_add_test(config, config_items_with_a_comma);
     tcase_add_test(config, config_errors_name_flag_and_remedy);
     tcase_add_test(config, config_errors_name_the_variable);
     tcase_add_test(config, config_errors_never_show_a_secret);

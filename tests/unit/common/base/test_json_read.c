@@ -84,7 +84,8 @@ START_TEST(what_is_not_json_is_refused) {
                                         "[1/**/]",
                                         "\"\n\"",
                                         "\"\t\"",
-                                        "\xEF\xBB\xBF{}",
+                                        " \xEF\xBB\xBF{}",
+                                        "\xEF\xBB\xBF",
                                         "\"\xff\"",
                                         "\"\xc0\x80\"",
                                         "\"\xed\xa0\x80\""};
