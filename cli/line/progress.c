@@ -8,7 +8,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { REDRAW_MS = 100, TICK_MS = 1000 };
+enum { REDRAW_MS = 100, POLL_MS = 50 };
 
 static struct {
     bool enabled;
@@ -52,15 +52,20 @@ void progress_clear(void) {
 
 void progress_await(PGconn *conn) {
     uint64_t began_ms = clock_ms();
+    int shown_seconds = 0;
     while (line.enabled && PQisBusy(conn)) {
-        int ready = poll(&(struct pollfd){.fd = PQsocket(conn), .events = POLLIN}, 1, TICK_MS);
-        if (ready == 0) {
+        // TLS may hold bytes that poll does not see, so the input is also read after a timeout.
+        int ready = poll(&(struct pollfd){.fd = PQsocket(conn), .events = POLLIN}, 1, POLL_MS);
+        if (ready < 0 || !PQconsumeInput(conn)) {
+            break; // PQgetResult goes on waiting, or reports the error
+        }
+        int seconds = (int)((clock_ms() - began_ms) / 1000);
+        if (seconds > shown_seconds) {
             char text[sizeof line.text + 64];
             snprintf(text, sizeof text, "%s%swaiting for the database, %d s", line.text, line.text[0] ? ": " : "",
-                     (int)((clock_ms() - began_ms + TICK_MS / 2) / TICK_MS));
+                     seconds);
             draw(text);
-        } else if (ready < 0 || !PQconsumeInput(conn)) {
-            break; // PQgetResult goes on waiting, or reports the error
+            shown_seconds = seconds;
         }
     }
     if (line.text[0] == '\0') {
