@@ -1,5 +1,6 @@
 #include "gateway/auth/jwt_keys.h"
 #include "common/base/memory.h"
+#include <ctype.h>
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/err.h>
@@ -51,7 +52,7 @@ unsigned char *base64_decode_key(const char *text, size_t length, size_t *ret_le
     for (size_t i = 0; i < length; i++) {
         if (text[i] == '\\' && i + 1 < length && (text[i + 1] == 'n' || text[i + 1] == 'r')) {
             i++;
-        } else if (!memchr(" \t\r\n", text[i], 4)) {
+        } else if (!isspace((unsigned char)text[i])) {
             plain[count++] = (char)(text[i] == '+' ? '-' : text[i] == '/' ? '_' : text[i]);
         }
     }
