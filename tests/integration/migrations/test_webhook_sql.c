@@ -74,7 +74,8 @@ static const struct {
     {"{\"client_certificate\": \"-----BEGIN CERTIFICATE-----\", \"client_key\": \"" SEALED "\"}",
      "client_key is given to set_webhook"},
     {"{\"secret\": \"" SEALED "\"}", "a sealed secret is given to rotate_secret"},
-    {"{\"secret\": \"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "stored as plain:"},
+    {"{\"secret\": \"whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", NULL},
+    {"{\"secret\": \"MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "stored as plain:"},
     {"{\"secret\": \"plain:my own\"}", "standard signature"},
     {"{\"secret\": \"until=1;plain:whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw\"}", "stored as plain:"},
 };
