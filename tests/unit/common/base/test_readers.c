@@ -107,7 +107,7 @@ START_TEST(reader_of_rates_and_numbers) {
 END_TEST
 
 START_TEST(reader_of_booleans) {
-    static const char *const yes[] = {"true", "TRUE", "Yes", "y", "on", "1", "t", BOM "True \r"};
+    static const char *const yes[] = {"true", "TRUE", "Yes", "y", "on", "1", "t", "\xef\xbb\xbfTrue \r"};
     static const char *const no[] = {"false", "False", "NO", "n", "off", "0", "f", " off\n"};
     static const char *const neither[] = {"", " ", "2", "o", "tru", "yes no", "true t", "ja"};
     for (int i = 0; i < COUNT(yes); i++) {
@@ -139,7 +139,7 @@ static const char *const times[][2] = {
     {"2028-02-29", "2028-02-29 00:00:00 0 "},
     {"Yesterday 08:00", "yesterday 08:00:00 0 "},
     {"-infinity", "-infinity 0 "},
-    {BOM " 2026-12-01\r\n", "2026-12-01 00:00:00 0 "},
+    {"\xef\xbb\xbf 2026-12-01\r\n", "2026-12-01 00:00:00 0 "},
     {"1h30m", "age 5400000"},
     {"2 hours ago", "age 7200000"},
     {"now", "age 0"},
