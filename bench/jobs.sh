@@ -22,8 +22,8 @@ sql "create table posts (id int primary key); select rowbell.publish('posts');
 
 # fill N: creates N jobs, each with its own event, spread evenly over the subscriptions.
 fill() {
-    sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts" && more "$1"
-    sql 'vacuum analyze rowbell.events, rowbell.jobs, rowbell.attempts' && sql checkpoint
+    sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts_stored" && more "$1"
+    sql 'vacuum analyze rowbell.events, rowbell.jobs, rowbell.attempts_stored' && sql checkpoint
 }
 more() {
     sql "with e as (insert into rowbell.events (type_id, key, op, subject, fanned_out_at)
@@ -46,7 +46,7 @@ work() {
 bound() {
     sql "update rowbell.jobs set lease_until = now(), lease_token = 2, attempts = 1;
          with done as (delete from rowbell.jobs returning subscription_id, event_seq)
-         insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, total_ms, class)
+         insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, total_ms, class)
            select subscription_id, event_seq, 1, now(), 0, 'delivered' from done;
          select $jobs / extract(epoch from clock_timestamp() - now())"
 }

@@ -36,7 +36,7 @@ fill() {
 }
 # The p99 from commit to response for healthy endpoints. Missing events count as delivered at the end of the run.
 late() {
-    sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events, rowbell.subscription_state"
+    sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts_stored, rowbell.events, rowbell.subscription_state"
     "$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --lanes webhook --allow-egress 127.0.0.1 \
         --log-level error &
     local pid=$! ends=$((SECONDS + seconds))

@@ -55,7 +55,7 @@ END_CONF
 }
 # endpoints N: creates N subscriptions, and gives the same URLs to the other queues.
 endpoints() {
-    sql "delete from rowbell.subscriptions where kind = 'webhook'; truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events;
+    sql "delete from rowbell.subscriptions where kind = 'webhook'; truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts_stored, rowbell.events;
          select count(a.*) from generate_series(1, $1) i,
                 rowbell.add_webhook('w' || i, '$receiver_url/' || i, '{posts.*}', null, '{\"allow_http\": true}') a;
          update rowbell.subscriptions set settings = settings || '{\"max_in_flight\": $(($1 == 1 ? in_flight : 64))}' where kind = 'webhook'" >/dev/null
@@ -143,7 +143,7 @@ part_delay() {
 
 # 100 endpoints get 200 jobs per second. Either all are healthy, or one refuses connections and one answers after 30 s.
 late() {
-    sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts, rowbell.events"
+    sql "truncate rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts_stored, rowbell.events"
     "${dispatcher[@]}" &
     local pid=$! i ends=$((SECONDS + seconds))
     background+=("$pid")

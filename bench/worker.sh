@@ -21,7 +21,7 @@ sql "create role app login password 'app' in role rowbell_app; set role app;
 work() { "$node" "$root/bench/queues.mjs" "$1" run "$2" --jobs "$count" --batch "$batch" "${@:3}" | tail -n 1 | cut -d' ' -f1; }
 # ours MAX_IN_FLIGHT [OPTION...]
 ours() {
-    sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts; select rowbell.set_worker('task', '{\"max_in_flight\": $1}');
+    sql "truncate rowbell.events, rowbell.jobs, rowbell.attempts_stored; select rowbell.set_worker('task', '{\"max_in_flight\": $1}');
          select count(rowbell.record('task', n::text, jsonb_build_object('n', n), 't')) from generate_series(1, $count) n" >/dev/null
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --once --log-level error
     sql 'vacuum analyze rowbell.events, rowbell.jobs'

@@ -17,9 +17,11 @@ create table rowbell.installation (
   system_identifier bigint not null,                    -- The cluster that external indexes follow. A change means a restore.
   event_bytes       int not null default 262144 check (event_bytes >= 1024 and event_bytes <= 16777216),
                                                         -- The largest data that rowbell.record accepts.
-  most_per_owner    int not null default 10000 check (most_per_owner >= 0)
+  most_per_owner    int not null default 10000 check (most_per_owner >= 0),
                                                         -- How many subscriptions, and how many types, a role other than an operator may
                                                         -- own.
+  batch_attempts    boolean not null default true       -- Whether successful attempts share rows. An upgrade from schema 24 or older leaves
+                                                        -- it off.
 );
 
 -- The types of events: three for each published table, declared types, and Rowbell's own.
@@ -189,30 +191,33 @@ create index jobs_waiting_held on rowbell.jobs_waiting (subscription_id, event_s
 create index jobs_waiting_state on rowbell.jobs_waiting (state) where state <> 'waiting';
 create index jobs_waiting_subject on rowbell.jobs_waiting (subscription_id, subject, event_seq) where subject is not null;
 
--- One row for each attempt to deliver a job, including lost ones. It has no key, which would slow every delivery.
-create table rowbell.attempts (
-  subscription_id int not null,                         -- The job's subscription.
-  event_seq       bigint not null,                      -- The job's event.
-  attempt         smallint not null,                    -- Its number within the job, from 1.
-  manual          boolean not null default false,       -- Whether a person asked for it.
-  started_at      timestamptz not null,                 -- When it began. For a lost attempt: when the loss was noticed.
-  dns_ms          real,                                 -- Time for the name lookup. Each time is NULL if its step was not reached.
-  connect_ms      real,                                 -- Time for connecting; 0 on a connection that was kept.
-  tls_ms          real,                                 -- Time for the TLS handshake; 0 on a connection that was kept.
-  first_byte_ms   real,                                 -- Time from the start to the first byte of the answer.
-  total_ms        real,                                 -- Time from the start to the end.
-  status          smallint,                             -- The HTTP status; NULL if there was no answer.
-  class           text not null,                        -- How it ended: see docs/reference/settings.md.
-  peer            text,                                 -- The receiver's address and port.
-  response_head   text,                                 -- The beginning of the answer's body, as text.
-  alone           boolean not null default false,       -- For a lost attempt: it was the only delivery of its process.
-  error           text,                                 -- One line for people; NULL after a success.
-  code            text                                  -- The exact failure, if class and status do not tell it. Read it with
+-- The rows behind the view attempts: an attempt to deliver a job, or a batch of successes. A key would slow every delivery.
+create table rowbell.attempts_stored (
+  subscription_id     int not null,                     -- The job's subscription.
+  event_seq           bigint not null,                  -- The job's event. In a batch: the start of its events' block of seqs.
+  attempt             smallint not null,                -- Its number within the job, from 1.
+  manual              boolean not null default false,   -- Whether a person asked for it.
+  started_at          timestamptz not null,             -- When it began. For a lost attempt: when the loss was noticed.
+  dns_ms              real,                             -- Time for the name lookup. Each time is NULL if its step was not reached.
+  connect_ms          real,                             -- Time for connecting; 0 on a connection that was kept.
+  tls_ms              real,                             -- Time for the TLS handshake; 0 on a connection that was kept.
+  first_byte_ms       real,                             -- Time from the start to the first byte of the answer.
+  total_ms            real,                             -- Time from the start to the end.
+  status              smallint,                         -- The HTTP status; NULL if there was no answer.
+  class               text not null,                    -- How it ended: see docs/reference/settings.md.
+  peer                text,                             -- The receiver's address and port.
+  response_head       text,                             -- The beginning of the answer's body, as text.
+  alone               boolean not null default false,   -- For a lost attempt: it was the only delivery of its process.
+  error               text,                             -- One line for people; NULL after a success.
+  code                text,                             -- The exact failure, if class and status do not tell it. Read it with
                                                         -- rowbell.attempt_code.
+  batch_offsets       smallint[],                       -- In a batch: each event's distance from event_seq. Otherwise NULL.
+  batch_first_byte_ms real[],                           -- first_byte_ms for each of them.
+  batch_total_ms      real[]                            -- total_ms for each of them.
 );
-create index attempts_event on rowbell.attempts (event_seq, subscription_id);
-create index attempts_started on rowbell.attempts using brin (started_at) with (autosummarize='on');
-alter table rowbell.attempts replica identity full;
+create index attempts_event on rowbell.attempts_stored (event_seq, subscription_id);
+create index attempts_started on rowbell.attempts_stored using brin (started_at) with (autosummarize='on');
+alter table rowbell.attempts_stored replica identity full;
 
 -- The stream that gateways serve. Its row has the id 1.
 create table rowbell.streams (
@@ -383,6 +388,18 @@ create table rowbell.history (
   p99_ms             real,                              -- The 99th percentile of the durations of both; NULL if there were none.
   events_per_second  real,                              -- Since the previous sample; NULL if there is none.
   last_seq           bigint not null                    -- The newest event.
+);
+
+-- A forecast for each table that has a retention, for status and doctor.
+create table rowbell.growth (
+  name            text primary key,                     -- The table.
+  keep_ms         bigint not null,                      -- The retention that the housekeeper applies.
+  first_at        timestamptz not null,                 -- The first sample.
+  sampled_at      timestamptz not null,                 -- The latest sample.
+  inserted        bigint not null,                      -- PostgreSQL's count of inserted rows at that time.
+  rows_per_second double precision not null,            -- The mean of about a day.
+  expected_bytes  bigint                                -- The size that it reaches at this rate, with indexes; NULL before the second
+                                                        -- sample.
 );
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.

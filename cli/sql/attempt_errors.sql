@@ -18,7 +18,7 @@
 )
 select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subscription_id), '#' || g.subscription_id) as subscription,
        g.class, g.code, g.attempts, g.first_at, g.last_at, g.last_seq,
-       (select a.error from rowbell.attempts a
+       (select a.error from rowbell.attempts_stored a
          where a.event_seq = g.last_seq and a.subscription_id = g.subscription_id
            and rowbell.attempt_code(a.code, a.class, a.status, a.error) = g.code
          order by a.attempt desc limit 1),

@@ -2,6 +2,6 @@
 select coalesce(s.name, '#' || a.subscription_id) as subscription, a.attempt, a.manual, a.started_at, a.class, a.status,
        round(a.total_ms::numeric, 1) as total_ms, a.peer, rowbell.attempt_code(a.code, a.class, a.status, a.error) as code, a.error,
        a.response_head
-  from rowbell.attempts a left join rowbell.subscriptions s on s.id = a.subscription_id
- where a.event_seq = $1::bigint and ($2::text is null or s.name = $2)
+  from rowbell.attempts_of($1::bigint) a left join rowbell.subscriptions s on s.id = a.subscription_id
+ where $2::text is null or s.name = $2
  order by a.started_at, a.subscription_id, a.attempt;

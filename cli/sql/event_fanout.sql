@@ -18,6 +18,6 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
   left join lateral (select k.blocked from rowbell.jobs_waiting k where k.subscription_id = f.id and k.event_seq = e.seq limit 1) w on true
  cross join lateral (
    select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
-     from rowbell.attempts k where k.event_seq = e.seq and k.subscription_id = f.id) a
+     from rowbell.attempts_of(e.seq) k where k.subscription_id = f.id) a
  where e.seq = $1::bigint and ($2::text is null or s.name = $2)
  order by f.id;

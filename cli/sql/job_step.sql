@@ -44,8 +44,8 @@ found as materialized (
     left join lateral (select * from rowbell.events v where f.needs_details and v.seq = j.event_seq limit 1) e on true
     left join lateral (
       select rowbell.attempt_code(t.code, t.class, t.status, t.error) as code, t.error, t.response_head
-        from rowbell.attempts t
-       where f.needs_details and j.attempts > 0 and t.event_seq = j.event_seq and t.subscription_id = j.subscription_id
+        from rowbell.attempts_of(j.event_seq) t
+       where f.needs_details and j.attempts > 0 and t.subscription_id = j.subscription_id
        order by t.attempt desc limit 1) a on true
    where (f.since is null or e.occurred_at >= f.since)
      and (f.until is null or e.occurred_at < f.until)

@@ -3,7 +3,8 @@ select greatest(e.oldest_due_seconds::bigint, j.oldest_due_seconds, 0) as oldest
        e.pending as events_pending, e.oldest_due_seconds as events_oldest_age_seconds, e.retrying as events_retrying,
        e.poisoned as events_poisoned, j.ready as jobs_open, j.waiting as jobs_waiting, j.held as jobs_held, j.poisoned as jobs_poisoned,
        (select l.position from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 1) as stream_position,
-       (select max(m.version) from rowbell.migrations m) as schema_version
+       (select max(m.version) from rowbell.migrations m) as schema_version,
+       (select sum(g.expected_bytes)::bigint from rowbell.growth g) as expected_bytes
   from rowbell.event_backlog(100000) e,
        (select sum(b.ready) as ready, sum(b.waiting) as waiting, sum(b.held) as held, sum(b.poisoned) as poisoned,
                sum(b.failing) as failing, max(b.oldest_due_seconds) as oldest_due_seconds

@@ -62,7 +62,8 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
     const struct attempt_outcome *outcome = &end->outcome;
     struct db_column *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token,
                                    end->attempt, (int64_t)(pg->now_ms - end->started_ms));
-    db_column_real(column++, outcome->dns_ms);
+    // A name from the cache takes microseconds. As 0, it lets attempts share a batch.
+    db_column_real(column++, outcome->dns_ms > 0 && outcome->dns_ms < 0.1 ? 0 : outcome->dns_ms);
     db_column_real(column++, outcome->connect_ms);
     db_column_real(column++, outcome->tls_ms);
     db_column_real(column++, outcome->first_byte_ms);
@@ -89,7 +90,7 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
 // Adds a row if this end needs the part.
 static void put_end(struct round_pg *pg, enum part part, const struct job_end *end) {
     bool only_delivered = end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error &&
-                          !end->pause_ms && !end->subject;
+                          !end->pause_ms;
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
         put_attempt(pg, part, end);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {

@@ -47,7 +47,8 @@ grant select on rowbell.events, rowbell.events_set_aside, rowbell.event_types, r
 grant select (id) on rowbell.installation to rowbell_dispatcher, rowbell_gateway;
 grant update (state) on rowbell.subscriptions to rowbell_dispatcher;
 grant select, insert, update, delete on rowbell.jobs, rowbell.jobs_waiting, rowbell.subscription_state to rowbell_dispatcher;
-grant select, insert on rowbell.attempts, rowbell.stream_log to rowbell_dispatcher;
+grant select (batch_attempts) on rowbell.installation to rowbell_dispatcher;
+grant select, insert on rowbell.attempts, rowbell.attempts_stored, rowbell.stream_log to rowbell_dispatcher;
 grant update (timeline, system_identifier) on rowbell.streams to rowbell_dispatcher;
 grant execute on function rowbell.hold_jobs(int, int), rowbell.event_id(timestamptz, bigint), rowbell.alert(text, text, jsonb) to rowbell_dispatcher;
 grant execute on function rowbell.prune_attempts_after(bigint, bigint, int), rowbell.order_start(rowbell.subscription_state) to rowbell_dispatcher;
@@ -66,12 +67,12 @@ grant execute on function rowbell.receipt_status to rowbell_gateway, rowbell_ope
 
 -- Operators. They cannot read secrets, header values, client keys (subscription_health redacts them) or indexed documents.
 grant select on rowbell.events, rowbell.events_set_aside, rowbell.event_types, rowbell.published, rowbell.routes, rowbell.jobs,
-  rowbell.jobs_waiting, rowbell.job_states, rowbell.attempts, rowbell.streams, rowbell.stream_log, rowbell.subscription_state,
+  rowbell.jobs_waiting, rowbell.job_states, rowbell.attempts, rowbell.attempts_stored, rowbell.streams, rowbell.stream_log, rowbell.subscription_state,
   rowbell.subscription_health, rowbell.index_walks, rowbell.status, rowbell.housekeeping to rowbell_operator;
 grant select (id, name, kind, state, types, scope, condition, condition_aside, "coalesce", ordered, created_at, owner, seal_id) on rowbell.subscriptions
   to rowbell_operator;
 grant select (subscription_id, name, key, scope, event_seq, indexed_at) on rowbell.search to rowbell_operator;
-grant select (id, wake, timeline, system_identifier, event_bytes, most_per_owner) on rowbell.installation to rowbell_operator;
+grant select (id, wake, timeline, system_identifier, event_bytes, most_per_owner, batch_attempts) on rowbell.installation to rowbell_operator;
 grant execute on function rowbell.administer, rowbell.all_scopes, rowbell.declare_type, rowbell.requeue_events, rowbell.cancel_event,
   rowbell.prune_events, rowbell.prune_attempts, rowbell.prune_stream_log, rowbell.rotate_stream_key, rowbell.set_wake, rowbell.doctor, rowbell.published_tables, rowbell.published_candidates, rowbell.subscription_settings,
   rowbell.subscription_secrets, rowbell.subscription_sealed_secrets, rowbell.secret_parts to rowbell_operator;
@@ -80,12 +81,12 @@ grant execute on function rowbell.administer, rowbell.all_scopes, rowbell.declar
 grant select on sequence rowbell.events_seq_seq to rowbell_operator;
 grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_digest, rowbell.type_matches,
   rowbell.warn_unknown_types, rowbell.kind_events, rowbell.text_similarity,
-  rowbell.attempt_code, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
+  rowbell.attempt_code, rowbell.attempts_of, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
 -- Status and gauges.
 grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;
-grant select on rowbell.processes, rowbell.history to rowbell_operator;
-grant execute on function rowbell.sample_history to rowbell_dispatcher;
+grant select on rowbell.processes, rowbell.history, rowbell.growth to rowbell_operator;
+grant execute on function rowbell.sample_history, rowbell.sample_growth to rowbell_dispatcher;
 grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;
 

@@ -9,7 +9,9 @@ begin atomic
   select v.sequence, v.next, v.highest
     from (select 'rowbell.events_seq_seq'::regclass, q.last_value + q.is_called::int,
                  greatest((select e.seq from rowbell.events e order by e.seq desc limit 1),
-                          (select a.event_seq from rowbell.attempts a order by a.event_seq desc limit 1),
+                          (select max(a.event_seq) from rowbell.attempts a
+                            where a.stored_seq >= (select s.event_seq - s.event_seq % :ATTEMPT_BLOCK from rowbell.attempts_stored s
+                                                    order by s.event_seq desc limit 1)),
                           (select max(few.event_seq) from (select l.event_seq from rowbell.stream_log l where l.stream_id = 1
                                                             order by l.position desc limit 1000) few))
             from rowbell.events_seq_seq q

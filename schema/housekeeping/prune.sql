@@ -42,21 +42,21 @@ begin
   return next;
 end $$;
 
--- Deletes at most `most` attempts that are past their retention, and returns the number. No program depends on attempts. Index:
+-- Deletes at most `most` rows of attempts that are past their retention, and returns the number of attempts. Index:
 -- attempts_started (BRIN). A BRIN range keeps its old minimum when its pages are reused, so this may read the whole table. It is
 -- for `rowbell prune`; the housekeeper calls prune_attempts_after.
 create or replace function rowbell.prune_attempts(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_bitmapscan = on set enable_seqscan = off
 begin atomic
   with gone as (
-    delete from rowbell.attempts a
-     where a.ctid = any (array(select o.ctid from rowbell.attempts o
+    delete from rowbell.attempts_stored a
+     where a.ctid = any (array(select o.ctid from rowbell.attempts_stored o
                                 where o.started_at < now() - older_ms * interval '1 millisecond' limit most))
-    returning 1)
-  select count(*) from gone;
+    returning coalesce(cardinality(a.batch_offsets), 1) as attempts)
+  select coalesce(sum(g.attempts), 0) from gone g;
 end;
 
--- Examines at most `most` attempts of the events after after_seq (0 at first), and deletes those that are past their retention. Returns
+-- Examines at most `most` rows of attempts after after_seq (0 at first), and deletes those that are past their retention. Returns
 -- their number and the seq to continue after (NULL at the end). Index: attempts_event.
 --
 -- Attempts expire roughly in the order of their events, so a step that deletes nothing is usually the last. But it may have found only
@@ -69,17 +69,19 @@ declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
 begin
   with looked as materialized (
-    select a.ctid as at, a.event_seq, a.started_at from rowbell.attempts a where a.event_seq > after_seq order by a.event_seq limit most),
+    select a.ctid as at, a.event_seq, a.started_at from rowbell.attempts_stored a where a.event_seq > after_seq order by a.event_seq limit most),
   gone as (
-    delete from rowbell.attempts a where a.ctid = any (array(select l.at from looked l where l.started_at < before)) returning 1)
-  select (select count(*) from gone), case when count(*) = most then max(l.event_seq) end into pruned, last_seq from looked l;
+    delete from rowbell.attempts_stored a where a.ctid = any (array(select l.at from looked l where l.started_at < before))
+    returning coalesce(cardinality(a.batch_offsets), 1) as attempts)
+  select (select coalesce(sum(g.attempts), 0) from gone g), case when count(*) = most then max(l.event_seq) end
+    into pruned, last_seq from looked l;
 
   if pruned > 0 then
     last_seq := last_seq - 1;   -- the last event may have more attempts
   elsif last_seq is not null then
     select last_seq + min(d.distance) / 2 into last_seq
       from (select 1::bigint << n as distance from generate_series(0, 40) n) d
-     where (select a.started_at from rowbell.attempts a where a.event_seq >= last_seq + d.distance order by a.event_seq limit 1) < before;
+     where (select a.started_at from rowbell.attempts_stored a where a.event_seq >= last_seq + d.distance order by a.event_seq limit 1) < before;
   end if;
   return next;
 end $$;

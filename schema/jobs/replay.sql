@@ -115,7 +115,7 @@ begin
       from unnest(seqs) as s (seq)
      cross join lateral (select * from rowbell.events v where v.seq = s.seq limit 1) e
      cross join lateral (
-       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts t where t.event_seq = e.seq and t.subscription_id = target.id) a
+       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts_of(e.seq) t where t.subscription_id = target.id) a
      where not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq)),
   -- Unchanged rows are written too. A REPEATABLE READ transaction that cannot see our jobs then fails when it locks their events.
   marked as (

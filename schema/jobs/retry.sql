@@ -47,8 +47,7 @@ begin
   end if;
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted)
     select target.id, seq, 'waiting', now(), a.attempts, a.attempts + 1
-      from (select coalesce(max(a.attempt), 0) as attempts from rowbell.attempts a
-             where a.event_seq = seq and a.subscription_id = target.id) as a
+      from (select coalesce(max(a.attempt), 0) as attempts from rowbell.attempts_of(seq) a where a.subscription_id = target.id) as a
      where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
     on conflict do nothing;
   get diagnostics made = row_count;

@@ -22,6 +22,7 @@ begin atomic
     union all select *, null from rowbell.doctor_processes()
     union all select *, null from rowbell.doctor_server()
     union all select *, null from rowbell.doctor_replication()
+    union all select *, null from rowbell.doctor_growth()
   ),
   -- A problem that is not listed is a warning.
   kinds (problem, severity, advice) as (values
@@ -56,6 +57,9 @@ begin atomic
     ('key is not unique', 'warning', 'On a partitioned table, writes wait for this. Alternatively, publish it with another key.'),
     ('key may be NULL', 'warning', 'This scans the table under a lock. Alternatively, publish it with another key.'),
     ('table is gone', 'warning', 'Run this only if the table was dropped on purpose.'),
+    ('attempts are missed', 'warning', 'Better: create it again on the view rowbell.attempts. That also shows it the batches that exist.'),
+    ('will grow', 'notice', 'If the disk has no room for that, lower ROWBELL_KEEP_EVENTS, ROWBELL_KEEP_ATTEMPTS or ROWBELL_KEEP_STREAM, and restart the dispatchers.'),
+    ('attempts are not batched', 'notice', 'Run this as the owner of the schema, after the steps in docs/upgrading.md, "Batches of attempts".'),
     ('logical subscriber', 'notice', 'Keep its tables published, and start no relay or dispatcher before the switch-over: see docs/backup.md.'),
     ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),

@@ -68,7 +68,7 @@ end $$;
 create or replace function rowbell.worker_note_failure(job rowbell.jobs, class text, error text) returns void
 language plpgsql as $$
 begin
-  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, error)
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, total_ms, class, error)
     values (job.subscription_id, job.event_seq, job.attempts, job.uncounted >= job.attempts, to_timestamp(job.lease_token / 1e6),
             case when class <> 'lost' then date_part('epoch', clock_timestamp()) * 1000 - job.lease_token / 1e3 end, class, error);
   perform rowbell.worker_note_health(job.subscription_id, error);
@@ -108,9 +108,15 @@ begin
        and j.event_seq between lowest and highest and j.lease_token::bit(32) = stamp
     returning j.event_seq, j.attempts, j.uncounted >= j.attempts as manual, j.lease_token::float8 as started_us),
   logged as (
-    insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, total_ms, class)
-    select worker_id, d.event_seq, d.attempts, d.manual, to_timestamp(d.started_us / 1e6), now_ms - d.started_us / 1e3, 'delivered'
-      from done d)
+    insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, total_ms, batch_offsets, batch_total_ms)
+    select worker_id, b.block + case when b.size > 1 then 0 else b.offsets[1] end, b.attempts, b.manual, to_timestamp(b.started_us / 1e6),
+           'delivered', case when b.size = 1 then b.total_ms end, case when b.size > 1 then b.offsets end,
+           case when b.size > 1 then array_fill(b.total_ms, array[b.size]) end
+      from (select d.event_seq - d.event_seq % :ATTEMPT_BLOCK as block, d.attempts, d.manual, d.started_us,
+                   case when lowest < highest and not (select i.batch_attempts from rowbell.installation i limit 1) then d.event_seq end as apart,
+                   (now_ms - d.started_us / 1e3)::real as total_ms, count(*)::int as size,
+                   array_agg((d.event_seq % :ATTEMPT_BLOCK)::smallint) as offsets
+              from done d group by 1, 2, 3, 4, 5) b)
   select array(select d.event_seq from done d),
          (select h.failing_since is null and h.last_success_at > clock_timestamp() - interval '1 second'
             from rowbell.subscription_state h where h.subscription_id = worker_id)

@@ -43,7 +43,7 @@ claimed as (
             f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data
 ),
 noted as (
-  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, class, alone)
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, alone)
   select c.subscription_id, c.event_seq, c.attempts - 1, c.uncounted >= c.attempts, now(), 'lost', c.lease_token % 2 = 1
     from claimed c
    where c.expired
@@ -55,7 +55,7 @@ select c.subscription_id, c.event_seq, c.attempts,
        c.uncounted, c.lost, c.lost_alone,
        case when c.stored > 33554432 then c.stored when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
        c.attempts > 1 and exists (
-         select from rowbell.attempts a
+         select from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long
   from (select k.*, k.data::text as text from claimed k offset 0) c

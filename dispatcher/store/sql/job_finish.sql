@@ -36,8 +36,8 @@ moved as (
          uncounted = excluded.uncounted, last_class = excluded.last_class, subject = excluded.subject, blocked = false
 ),
 logged as (
-  insert into rowbell.attempts (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms,
-                                first_byte_ms, total_ms, status, class, peer, response_head, error, code)
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms,
+                                       first_byte_ms, total_ms, status, class, peer, response_head, error, code)
   select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt, statement_timestamp() - d.age_ms * interval '1 millisecond',
          d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms, d.status, d.class, d.peer, d.response_head, d.error, d.code
     from done d

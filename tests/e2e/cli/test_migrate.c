@@ -148,7 +148,7 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     struct daemon *migrate = daemon_start("rowbell", (const char *const[]){"migrate", NULL});
     for (int i = 0; i < 3; i++) {
         sql_wait(conn, 20000,
-                 "select count(*) from pg_locks where relation = 'rowbell.attempts'::regclass and not granted and "
+                 "select count(*) from pg_locks where relation = 'rowbell.attempts_stored'::regclass and not granted and "
                  "database = (select oid from pg_database where datname = current_database())");
         sql_run_behind_lock(writer, write);
     }

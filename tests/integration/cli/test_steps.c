@@ -34,10 +34,10 @@ static void fill(PGconn *conn) {
                   "insert into rowbell.jobs_waiting select 2 + seq % 3, seq, case when seq % 200 = 0 then 'poisoned' "
                   "  when seq % 10 = 2 then 'held' else 'waiting' end from rowbell.events where seq % 2 = 0;"
                   // More attempts share a time than a step examines. The oldest are years old.
-                  "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class) "
+                  "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) "
                   "  select 2, seq, 1, now() - 10 ^ (seq / 700) * interval '1 second', "
                   "  case when seq % 10 = 0 then 'tls' else 'dns' end from rowbell.events;"
-                  "analyze rowbell.events, rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts;"
+                  "analyze rowbell.events, rowbell.jobs, rowbell.jobs_waiting, rowbell.attempts_stored;"
                   "set jit = off; set enable_seqscan = off");
 }
 

@@ -48,7 +48,7 @@ insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, sub
 insert into rowbell.jobs_waiting (subscription_id, event_seq, state, blocked, subject)
   select 3, unit(5) + i, 'held', true, 'posts/' || unit(4) - 100 + i from generate_series(1, 120) i;
 
-insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class)
+insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class)
   select 2, seq, 1, occurred_at, 'delivered' from rowbell.events where seq <= unit(3);
 delete from rowbell.stream_log;
 insert into rowbell.stream_log (stream_id, position, prev, event_seq, scope, name, key, op, appended_at)

@@ -81,7 +81,7 @@ END_TEST
 START_TEST(pruning_attempts_skips_those_that_have_not_expired) {
     fixture_database();
     PGconn *conn = fixture_connect();
-    sql_run(conn, "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, class) "
+    sql_run(conn, "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) "
                   "select s, e, 1, case when e between 3001 and 5000 then '2020-01-01' else now() end, 'delivered' "
                   "from generate_series(1, 10000) e, generate_series(1, 3) s");
     prepare_planner(conn, _i | OUR_SESSION);

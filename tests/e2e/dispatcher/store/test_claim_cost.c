@@ -112,7 +112,7 @@ START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
              "insert into rowbell.events (type_id, subject, op, key, fanned_out_at, fanout) select (select id from "
              "rowbell.event_types where type = 'posts.create'), 'posts/' || i, 'create', i, now(), '{%d}' from "
              "generate_series(1, 300000) i;"
-             "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, status, class) select %d, "
+             "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, status, class) select %d, "
              "seq, 1, "
              "now(), 200, 'delivered' from rowbell.events;"
              "insert into rowbell.jobs (subscription_id, event_seq) select %d, seq from rowbell.events;"

@@ -37,15 +37,15 @@ static const struct {
 } faults[] = {
     {"create trigger fault before delete on rowbell.jobs for each row execute function fault()", false},
     {"create trigger fault before insert on rowbell.jobs_waiting for each row execute function fault()", false},
-    {"create trigger fault before insert on rowbell.attempts for each row execute function fault()", false},
+    {"create trigger fault before insert on rowbell.attempts_stored for each row execute function fault()", false},
     {"create trigger fault before insert or update on rowbell.subscription_state for each row execute function fault()",
      false},
-    {"create constraint trigger fault after insert on rowbell.attempts deferrable initially deferred for each row "
+    {"create constraint trigger fault after insert on rowbell.attempts_stored deferrable initially deferred for each row "
      "execute "
      "function fault()",
      false},
     {"create trigger fault before delete on rowbell.jobs for each row execute function fault()", true},
-    {"create constraint trigger fault after insert on rowbell.attempts deferrable initially deferred for each row "
+    {"create constraint trigger fault after insert on rowbell.attempts_stored deferrable initially deferred for each row "
      "execute "
      "function fault()",
      true},

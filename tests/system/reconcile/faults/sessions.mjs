@@ -43,7 +43,7 @@ const deadlockAt = (table) => `
 export function deadlock({ servers, fleet }) {
     const victims = fleet.watch(/deadlock detected/);
     return evidence('a deadlock', async () => {
-        for (const table of ['attempts', 'stream_log', 'jobs']) await servers.query(deadlockAt(table));
+        for (const table of ['attempts_stored', 'stream_log', 'jobs']) await servers.query(deadlockAt(table));
         const found = await victims();
         return found.length > 0 && whoLogged(found);
     });
