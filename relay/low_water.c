@@ -4,10 +4,8 @@
 #include <sys/param.h>
 
 enum {
-    CHEAP_SWEEP_MS = 2, // while a sweep is faster than this, and there is no backlog, every pass is a sweep
     SAMPLE_EVERY_MS = 200,
-    SWEEP_PAUSE_MS = 3000,   // the pause between two sweeps is this long,
-    SWEEP_PAUSE_FACTOR = 20, // or this multiple of a sweep's duration if that is longer
+    PAUSE_MS = 3000, // between claims from the base; only a relay that died leaves work for them
 };
 
 struct low_water_snapshot low_water_snapshot_parse(const char *text) {
@@ -29,21 +27,12 @@ struct low_water_snapshot low_water_snapshot_parse(const char *text) {
 }
 
 void low_water_init(struct low_water *water, uint64_t sweep_every_ms) {
-    *water = (struct low_water){.sweep = {.rest_most_ms = sweep_every_ms}};
+    *water = (struct low_water){.scan = {.pause_ms = PAUSE_MS, .rest_most_ms = sweep_every_ms}};
 }
 
 void low_water_forget(struct low_water *water) {
-    *water = (struct low_water){.sweep = water->sweep};
-}
-
-void low_water_sweep_next(struct low_water *water) {
-    water->swept_at_ms = 0;
-}
-
-static bool sweep_is_due(const struct low_water *water, uint64_t now_ms) {
-    uint64_t pause_ms = now_ms - water->swept_at_ms;
-    return water->swept_at_ms == 0 || pause_ms >= water->sweep.rest_most_ms ||
-           (pause_ms >= SWEEP_PAUSE_MS && (double)pause_ms >= water->sweep_ms * SWEEP_PAUSE_FACTOR);
+    *water = (struct low_water){.scan = water->scan};
+    queue_scan_recheck(&water->scan);
 }
 
 static struct low_water_window window_of(int64_t lowest, int64_t highest) {
@@ -52,7 +41,7 @@ static struct low_water_window window_of(int64_t lowest, int64_t highest) {
 
 static struct low_water_window ordinary_window(const struct low_water *water) {
     struct low_water_window window = water->window;
-    int64_t least = water->sweep.base - 1;
+    int64_t least = water->scan.base - 1;
     window.top = MAX(window.top, least);
     window.highest = INT64_MAX;
     for (int i = 0; i < window.writer_count; i++) {
@@ -62,21 +51,18 @@ static struct low_water_window ordinary_window(const struct low_water *water) {
 }
 
 struct low_water_window low_water_pending(const struct low_water *water) {
-    const struct sweep *sweep = &water->sweep;
+    const struct sweep *sweep = &water->scan.sweep;
     return sweep->backlog ? window_of(sweep->step.lowest, sweep->step.highest) : ordinary_window(water);
 }
 
 struct low_water_plan low_water_begin_pass(struct low_water *water, uint64_t now_ms) {
-    struct sweep *sweep = &water->sweep;
-    bool stepping = sweep_begin(sweep, now_ms);
-    water->sweeping = !stepping && (water->window.top == 0 || sweep_is_due(water, now_ms));
-    water->measuring = stepping || (water->sweeping && (water->needed || water->swept_at_ms == 0));
-    return (struct low_water_plan){.window = stepping          ? window_of(sweep->step.lowest, sweep->step.highest)
-                                             : water->sweeping ? window_of(sweep->base, INT64_MAX)
-                                                               : ordinary_window(water),
-                                   .sample =
-                                       !stepping && water->needed && now_ms - water->sampled_at_ms >= SAMPLE_EVERY_MS,
-                                   .measure = water->measuring};
+    struct queue_scan *scan = &water->scan;
+    scan->from = MAX(water->window.top > 0 ? water->window.top + 1 : 0, scan->base);
+    struct scan_range range = queue_scan_next(scan, now_ms);
+    return (struct low_water_plan){
+        .window = scan->kind == SCAN_GO_ON ? ordinary_window(water) : window_of(range.lowest, range.highest),
+        .sample = scan->kind != SCAN_STEP && water->needed && now_ms - water->sampled_at_ms >= SAMPLE_EVERY_MS,
+        .measure = scan->measured};
 }
 
 // Dropping a sample is always safe: it can only lower a floor or the top.
@@ -156,24 +142,19 @@ static int64_t start_of(const struct low_water_window *window, const struct low_
 void low_water_on_pass(struct low_water *water, const struct low_water_claim *claim, uint64_t now_ms) {
     struct low_water_window *window = &water->window;
     const struct low_water_snapshot *snapshot = &claim->snapshot;
-    struct sweep *sweep = &water->sweep;
+    struct queue_scan *scan = &water->scan;
     int64_t reach = reach_of(claim);
-    if (!sweep->stepping) {
-        sweep_clamp(sweep, start_of(window, snapshot));
+    bool more = reach < INT64_MAX;
+    if (scan->kind != SCAN_STEP) {
+        queue_scan_hint_below(scan, start_of(window, snapshot));
     }
-    if (water->measuring) {
-        sweep_end(sweep, &claim->walk, reach < INT64_MAX ? reach + 1 : INT64_MAX, now_ms);
-    }
-    if (sweep->stepping) {
+    queue_scan_done(scan, &(struct scan_result){reach + more, more, (uint64_t)claim->duration_ms, claim->cost}, now_ms);
+    if (scan->kind == SCAN_STEP) {
         return;
     }
-    if (water->sweeping) {
-        water->sweep_ms = claim->duration_ms;
-        water->swept_at_ms = now_ms;
-    }
-    // In a backlog, each sweep would walk over all the batches before it. Below the base, only the window knows when
-    // a writer has added events.
-    water->needed = water->sweep_ms >= CHEAP_SWEEP_MS || claim->full || sweep->base > 0;
+    // In a backlog, each claim from the base would read all the batches before it. Below the base, only the window
+    // knows when a writer has added events.
+    water->needed = scan->base_ms >= SCAN_CHEAP_MS || claim->full || scan->base > 0;
     if (!water->needed) {
         water->sample_count = window->writer_count = 0;
         window->top = 0;
@@ -190,12 +171,6 @@ void low_water_on_pass(struct low_water *water, const struct low_water_claim *cl
         }
     }
     drop_useless_samples(water, snapshot);
-}
-
-void low_water_on_timeout(struct low_water *water) {
-    if (water->measuring) {
-        sweep_timed_out(&water->sweep);
-    }
 }
 
 int64_t low_water_mark(const struct low_water *water) {

@@ -9,12 +9,11 @@
 //               low-water mark   add events here
 //
 // A claim starts above the top. If A or B has ended in the claim's snapshot, it starts above that writer's floor.
-// The window is an optimisation and never a cursor. A sweep is a pass without it: it finds the events that this relay
-// skipped because they were locked, and that their holder did not fan out.
-//
-// No pass starts below the base (common/db/sweep.h). If the window says that it should, steps cover the difference.
+// The window is where this queue's scan goes on (common/queue/queue_scan.h), and never a cursor. A claim from the base
+// finds the events that this relay skipped because they were locked, and that their holder did not fan out. If the
+// window reaches below the base, steps cover the difference.
 #pragma once
-#include "common/db/sweep.h"
+#include "common/queue/queue_scan.h"
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -52,17 +51,14 @@ struct low_water_claim {
     bool unfinished;         // some claimed events were not fanned out
     double duration_ms;
     struct low_water_snapshot snapshot;
-    struct sweep_walk walk;
+    struct scan_cost cost;
 };
 
 struct low_water {
     struct low_water_window window;
-    struct sweep sweep;
-    bool sweeping;   // the pass in flight starts at the base
-    bool measuring;  // its cost is counted
-    bool needed;     // a sweep is expensive, or there is a backlog
-    double sweep_ms; // duration of the last sweep's claim
-    uint64_t swept_at_ms, sampled_at_ms;
+    struct queue_scan scan;
+    bool needed; // a claim from the base is expensive, or there is a backlog
+    uint64_t sampled_at_ms;
     struct low_water_sample samples[LOW_WATER_SAMPLES]; // oldest first
     int sample_count;
 };
@@ -71,7 +67,7 @@ struct low_water {
 struct low_water_plan {
     struct low_water_window window;
     bool sample;  // take a sample first
-    bool measure; // fill low_water_claim.walk
+    bool measure; // fill low_water_claim.cost
 };
 
 // Reads the text form of a pg_snapshot, "xmin:xmax:id,id".
@@ -79,10 +75,8 @@ struct low_water_snapshot low_water_snapshot_parse(const char *text);
 
 void low_water_init(struct low_water *water, uint64_t sweep_every_ms); // the longest pause between two sweeps
 void low_water_forget(struct low_water *water);                        // after each error and on each new connection
-void low_water_sweep_next(struct low_water *water);
 struct low_water_plan low_water_begin_pass(struct low_water *water, uint64_t now_ms);
 void low_water_on_sample(struct low_water *water, const struct low_water_sample *sample, uint64_t now_ms);
 void low_water_on_pass(struct low_water *water, const struct low_water_claim *claim, uint64_t now_ms);
-void low_water_on_timeout(struct low_water *water);
 struct low_water_window low_water_pending(const struct low_water *water); // where the gauges count
 int64_t low_water_mark(const struct low_water *water); // no transaction can add an event at or below it

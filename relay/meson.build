@@ -1,7 +1,7 @@
 relay_sql = custom_target('relay-sql',
-  input: files('sql/waiting.sql', 'sql/pass.sql', 'sql/pass_simple.sql', 'sql/retry.sql', 'sql/isolate.sql', 'sql/due.sql', 'sql/fail.sql', 'sql/pending.sql', 'sql/raise_sequences.sql',
+  input: files('sql/start.sql', 'sql/waiting.sql', 'sql/pass.sql', 'sql/pass_simple.sql', 'sql/retry.sql', 'sql/isolate.sql', 'sql/due.sql', 'sql/fail.sql', 'sql/pending.sql', 'sql/raise_sequences.sql',
     'sql/sample_sequence.sql', 'sql/sample_xid.sql', 'sql/awake.sql', 'sql/asleep.sql', 'sql/probe.sql',
-    'sql/examine.sql', 'sql/time_limit.sql', 'sql/walk.sql'),
+    'sql/examine.sql', 'sql/time_limit.sql', 'sql/cost.sql'),
   depend_files: files('sql/window.sql', 'sql/claim.sql', 'sql/match.sql', 'sql/fan_out.sql', 'sql/enqueue.sql'),
   output: ['sql.c', 'sql.h'], command: [embed, 'statements', '@OUTPUT@', '@INPUT@'])
 

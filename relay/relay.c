@@ -161,7 +161,7 @@ static void rest(struct relay *relay) {
         follow_hint(relay);
     } else if (!relay->awake) {
         move(relay, RELAY_ASLEEP);
-        uint64_t step_ms = sweep_due_ms(&relay->water.sweep), now_ms = now(relay), wait_ms = asleep_ms(relay);
+        uint64_t step_ms = queue_scan_due_ms(&relay->water.scan), now_ms = now(relay), wait_ms = asleep_ms(relay);
         relay->store->wait(relay->store->arg, MIN(wait_ms, MAX(step_ms, now_ms) - now_ms));
     } else if (relay->busy && !relay->in_reserve && (unsigned)relay->idle_passes * linger_ms(relay) < close_ms(relay)) {
         move(relay, RELAY_LINGERING);
@@ -320,7 +320,7 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         return; // the connection was lost meanwhile
     }
     if (error && db_error_is_timeout(error)) {
-        low_water_on_timeout(&relay->water);
+        queue_scan_timed_out(&relay->water.scan);
     }
     if (!error) {
         backoff_reset(&relay->backoff);
@@ -331,7 +331,7 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         low_water_on_pass(&relay->water, &done->claim, now(relay));
         metric_set(METRIC_LOW_WATER_MARK, NULL, NULL, (double)low_water_mark(&relay->water));
         metric_set(METRIC_WINDOW_TOP, NULL, NULL, (double)relay->water.window.top);
-        metric_set(METRIC_SWEEP_BASE, NULL, NULL, (double)relay->water.sweep.base);
+        metric_set(METRIC_SWEEP_BASE, NULL, NULL, (double)relay->water.scan.base);
         if (done->events > 0 || done->deferred) {
             found(relay, done);
         } else {
@@ -340,11 +340,11 @@ void relay_on_pass(struct relay *relay, const struct relay_pass *done, const str
         if (relay->hinted && done->events == 0) {
             hint_spend(&relay->hints, now(relay));
         }
-        const struct sweep *sweep = &relay->water.sweep;
-        if (done->claim.full || done->deferred || sweep->stepping || sweep_due_ms(sweep) == 0) {
+        struct queue_scan *scan = &relay->water.scan;
+        if (done->claim.full || done->deferred || queue_scan_due_ms(scan) == 0) {
             work(relay);
-        } else if (relay->options.once && !relay->water.sweeping) { // only a sweep shows that nothing is left
-            low_water_sweep_next(&relay->water);
+        } else if (relay->options.once && scan->kind == SCAN_GO_ON) { // the window may have skipped locked events
+            queue_scan_recheck(scan);
             pass(relay);
         } else {
             rest(relay);

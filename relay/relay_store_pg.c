@@ -98,7 +98,7 @@ static void on_pass(void *arg, const struct db_reply *reply, const struct error 
     const PGresult *row = reply->results[reply->count - 1 - store->measuring];
     struct relay_pass pass = read_pass(row);
     if (store->measuring) {
-        pass.claim.walk = db_walk(reply->results[store->sampling ? 2 : 0], reply->results[reply->count - 1]);
+        pass.claim.cost = db_cost(reply->results[store->sampling ? 2 : 0], reply->results[reply->count - 1]);
     }
     if (store->sampling) {
         pass.sample.seq = db_int64(reply->results[0], 0, 0);
@@ -119,7 +119,7 @@ static void send_pass(struct relay_store_pg *store) {
         db_batch_add(batch, &sql_sample_xid, 0, NULL);
     }
     if (store->measuring) {
-        db_batch_add(batch, &sql_walk, 0, NULL);
+        db_batch_add(batch, &sql_cost, 0, NULL);
     }
     if (store->special_passes > 0) {
         db_batch_add(batch, &sql_time_limit, DB_VALUES(DB_INT(CONDITIONS_PASS_MS)));
@@ -128,7 +128,7 @@ static void send_pass(struct relay_store_pg *store) {
         db_batch_add(batch, &sql_pass_simple, DB_VALUES(store->window.bytes));
     }
     if (store->measuring) {
-        db_batch_add(batch, &sql_walk, 0, NULL);
+        db_batch_add(batch, &sql_cost, 0, NULL);
     }
     db_batch_send(batch, OPERATION_DEADLINE_MS, on_pass, store);
 }
@@ -293,6 +293,18 @@ static void on_gauges(uv_timer_t *timer) {
 
 // ---- life cycle
 
+// The start only saves time, so the relay also begins without it.
+static void on_start(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct relay_store_pg *store = arg;
+    if (error && (error->code == ERROR_CANCELLED || !db_conn_is_up(store->conn))) {
+        return;
+    }
+    if (!error) {
+        queue_scan_start_at(&store->options.relay->water.scan, db_int64(reply->results[0], 0, 0), clock_ms());
+    }
+    relay_on_up(store->options.relay);
+}
+
 static void on_up(void *arg, struct db_conn *conn) {
     struct relay_store_pg *store = arg;
     metric_set(METRIC_DATABASE_CONNECTED, NULL, NULL, 1);
@@ -300,7 +312,7 @@ static void on_up(void *arg, struct db_conn *conn) {
     if (store->options.on_up) {
         store->options.on_up(store->options.arg);
     }
-    relay_on_up(store->options.relay);
+    db_query(conn, &sql_start, 0, NULL, OPERATION_DEADLINE_MS, on_start, store);
     relay_wake_probe_from(store->wake, conn);
 }
 

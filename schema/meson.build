@@ -38,6 +38,7 @@ function_files = files(
   'jobs/attempt_storage.sql',
   'jobs/moves.sql',
   'jobs/held.sql',
+  'jobs/queue_start.sql',
   'jobs/ordering.sql',
   'jobs/requeue.sql',
   'jobs/retry.sql',

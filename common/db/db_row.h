@@ -1,6 +1,6 @@
 // db_row: reads the values of a result in text format. SQL NULL reads as NULL, 0 or false.
 #pragma once
-#include "common/db/sweep.h"
+#include "common/queue/queue_scan.h"
 #include <libpq-fe.h>
 #include <stdbool.h>
 #include <stdint.h>
@@ -27,7 +27,7 @@ static inline bool db_bool(const PGresult *result, int row, int column) {
     return PQgetvalue(result, row, column)[0] == 't';
 }
 
-// Takes two results with the columns of a sweep_walk, from the start and the end of one transaction.
-static inline struct sweep_walk db_walk(const PGresult *before, const PGresult *after) {
-    return (struct sweep_walk){db_int64(after, 0, 0) - db_int64(before, 0, 0), db_int64(after, 0, 1)};
+// Takes two results with the columns of a scan_cost, from the start and the end of one transaction.
+static inline struct scan_cost db_cost(const PGresult *before, const PGresult *after) {
+    return (struct scan_cost){db_int64(after, 0, 0) - db_int64(before, 0, 0), db_int64(after, 0, 1)};
 }

@@ -6,7 +6,7 @@
 // renewals idempotent. All pointers are views, valid only during the call that passes them.
 #pragma once
 #include "common/base/error.h"
-#include "common/db/sweep.h"
+#include "common/queue/queue_scan.h"
 #include "dispatcher/lane/sink.h"
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,7 +25,7 @@ enum store_operation {
     STORE_SURVEY,         // -> dispatchers, and the shards that any session holds
     STORE_TAKE_SHARDS,    // shards -> shards that were taken
     STORE_RELEASE_SHARDS, // shards -> shards that were released
-    STORE_COUNT_LEASES,   // ids -> ids with count, owner, present: running leases of other processes
+    STORE_COUNT_LEASES,   // ids -> ids with count, owner, present, start: running leases of other processes
     STORE_CUT_LEASES,     // ids with owner -> (ends the leases of dead processes)
     STORE_PROMOTE,        // due -> ids whose due retries are ready now, more, next_due_ms, due_from
     STORE_HOLD_READY,     // inactive ids with count and seq -> ids that may have more, with the seq to continue after
@@ -42,7 +42,8 @@ struct store_item {
     union {
         int64_t owner, seq;
     };
-    bool present; // the owner has a session
+    bool present;  // the owner has a session
+    int64_t start; // while vacuum is behind: no job is below it
     const char *version;
 };
 
@@ -133,8 +134,8 @@ struct store_request {
     uint64_t shards;
     const struct store_item *items;
     size_t item_count;
-    struct sweep_range due; // due times, in milliseconds since 1970
-    bool measured;          // a promotion or a round whose answer must have a walk
+    struct scan_range due; // due times, in milliseconds since 1970
+    bool measured;         // a promotion or a round whose answer must have a walk
     struct job_round round;
 };
 
@@ -150,7 +151,7 @@ struct store_answer {
     bool more;           // the statement reached its limit of rows
     int64_t next_due_ms; // until the next retry is due; -1 if none waits
     int64_t due_from;    // where the next promotion continues
-    struct sweep_walk walk;
+    struct scan_cost cost;
     struct job_round_result round;
 };
 

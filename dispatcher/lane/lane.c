@@ -109,7 +109,7 @@ void lane_on_up(struct lane *lane) {
         lane->operations[i].due_ms = lane->operations[i].succeeded_ms = 0;
     }
     lane->may_have_due_retries = true;
-    lane->promotion.from_base_ms = 0;
+    queue_scan_recheck(&lane->retries);
     memset(lane->absences, 0, sizeof lane->absences);
 }
 
@@ -124,7 +124,7 @@ void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t n
     begin_input(lane, now_ms);
     queue_table_wake(&lane->queues, shards, lowest);
     if (shards == ALL_SHARDS) { // the operator has requeued or retried jobs, and wants to see them tried
-        lane->promotion.from_base_ms = 0;
+        queue_scan_recheck(&lane->retries);
         lane_schedule(lane, STORE_PROMOTE, 0);
         QUEUE_FOREACH (&lane->queues, queue) {
             health_probe_now(&queue->health, now_ms);

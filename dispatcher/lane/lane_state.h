@@ -59,14 +59,6 @@ struct round {
     struct backoff backoff;
 };
 
-// Where the search for due retries starts. Its positions are due times, in milliseconds since 1970.
-struct promotion {
-    struct sweep sweep;
-    int64_t from;
-    uint64_t from_base_ms; // from then on, the next request starts from the base
-    bool measured;         // the request in flight
-};
-
 struct lane {
     struct lane_options options;
     enum lane_state state;
@@ -77,7 +69,7 @@ struct lane {
     struct round round;
     struct quarantine quarantine;
     struct absence absences[MOST_ABSENCES];
-    struct promotion promotion;
+    struct queue_scan retries; // its seqs are due times, in milliseconds since 1970
     bool may_have_due_retries;
     struct buffer items; // of the request that is being built
 

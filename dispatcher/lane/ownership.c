@@ -115,7 +115,7 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
     int cuts = 0;
     for (size_t i = 0; i < answer->item_count; i++) {
         const struct store_item *leases = &answer->items[i];
-        if (owner_is_gone(lane, leases)) {
+        if (leases->count > 0 && owner_is_gone(lane, leases)) {
             lane_add_item(lane, *leases);
             cuts++;
         }
@@ -124,8 +124,12 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
             continue;
         }
         queue->foreign_leases += leases->count;
-        if (queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
+        bool taken = queue_is_in(queue, lane->shards.in[SHARD_COUNTING]);
+        if (taken && leases->count > 0) {
             pace_continue(&queue->pace, lane->now_ms, 0); // they may have been sent just now
+        }
+        if (taken && leases->start > 0) {
+            queue_start_at(queue, leases->start, lane->now_ms);
         }
     }
     if (lane_request_items(lane, STORE_CUT_LEASES)) {

@@ -6,16 +6,14 @@
 #include <sys/param.h>
 
 enum {
-    FULL_CLAIM_MS = 200,        // between claims that start from the base
-    FULL_CLAIM_SHARE = 20,      // they take at most 1/20 of the time
-    FULL_CLAIM_MOST_MS = 10000, // but one late answer must not hide jobs for minutes
-    ORDERED_ENTRIES = 300000,   // ordered claims read more than this only when vacuum is behind
-    ORDERED_REST = 4,           // the pause after such a claim, as a multiple of its duration
-    ORDERED_CHECK_MS = 600000,  // between their claims from 0, while these are expensive
-    SIMPLE_AFTER_CLAIMS = 20,   // so at most one claim in twenty leaves a retry to the next one
-    IDLE_STALE_MS = 1000,       // the time of the last success is written only once a second
-    FAILING_MS = 5000,          // a receiver that has failed for longer is probed first
-    SLOT_BYTES = 256 * 1024,    // event data for each slot, on average
+    ORDERED_ENTRIES = 300000,     // ordered claims read more than this only when vacuum is behind
+    ORDERED_REST = 4,             // the pause after such a claim, as a multiple of its duration
+    ORDERED_TOOK_MOST_MS = 10000, // one late answer must not pause a queue for minutes
+    ORDERED_CHECK_MS = 600000,    // between their claims from 0, while these are expensive
+    SIMPLE_AFTER_CLAIMS = 20,     // so at most one claim in twenty leaves a retry to the next one
+    IDLE_STALE_MS = 1000,         // the time of the last success is written only once a second
+    FAILING_MS = 5000,            // a receiver that has failed for longer is probed first
+    SLOT_BYTES = 256 * 1024,      // event data for each slot, on average
 };
 
 // ---- the table
@@ -63,7 +61,8 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
     queue_wake(queue, 0);
     queue->may_have_held = true;
-    queue->full_claim_ms = 0;
+    queue_scan_recheck(&queue->scan);
+    queue->check_ms = 0;
     queue->quiet_until_ms = now_ms + change->pause_ms;
     queue->release_ms = now_ms;
     queue->release_credit = 0;
@@ -80,8 +79,12 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
 
 void queue_wake(struct queue *queue, int64_t lowest) {
     queue->may_have_jobs = true;
-    queue->claim_from = MIN(queue->claim_from, lowest);
-    queue->lowest_arrival = MIN(queue->lowest_arrival, lowest);
+    queue_scan_hint(&queue->scan, lowest);
+}
+
+void queue_start_at(struct queue *queue, int64_t start, uint64_t now_ms) {
+    queue_scan_start_at(&queue->scan, start, now_ms);
+    queue->check_ms = now_ms + ORDERED_CHECK_MS;
 }
 
 void queue_table_wake(struct queue_table *table, uint64_t shards, int64_t lowest) {
@@ -248,18 +251,12 @@ static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now
 // An ordered claim must see every earlier job, also those in flight, so it takes no steps. From 1 means from
 // rowbell.order_start. Some claims start at 0, in case that is wrong.
 static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_ms) {
-    struct sweep *sweep = &queue->sweep;
-    bool full = now_ms >= queue->full_claim_ms;
     if (queue->version->subscription.ordered) {
-        return queue_claim(queue, slots, full ? 0 : 1, INT64_MAX);
+        return queue_claim(queue, slots, now_ms >= queue->check_ms ? 0 : 1, INT64_MAX);
     }
-    queue->claim_from = sweep_clamp(sweep, queue->claim_from);
-    if (sweep_begin(sweep, now_ms)) {
-        queue_claim(queue, slots, sweep->step.lowest, sweep->step.highest);
-    } else {
-        queue_claim(queue, slots, full ? sweep->base : queue->claim_from, INT64_MAX);
-    }
-    queue->measured = sweep->stepping || queue->claim.lowest == sweep->base;
+    struct scan_range range = queue_scan_next(&queue->scan, now_ms);
+    queue_claim(queue, slots, range.lowest, range.highest);
+    queue->scanned = true;
     return queue->claim;
 }
 
@@ -295,10 +292,10 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                                       .simple = queue->simple_after == 0 && lowest < highest, // not for one suspect
                                       .lowest = lowest,
                                       .highest = highest};
-    queue->measured = false;
+    queue->scanned = false;
     queue->found = queue->accepted = 0;
     queue->highest_found = 0;
-    queue->lowest_arrival = queue->lowest_left = INT64_MAX;
+    queue->lowest_left = INT64_MAX;
     queue->may_have_jobs = false;
     return queue->claim;
 }
@@ -314,29 +311,13 @@ void queue_claim_left(struct queue *queue, int64_t event_seq) {
     queue->may_have_jobs = true;
 }
 
-static uint64_t full_claim_pause_ms(uint64_t took_ms) {
-    return MIN(MAX(took_ms * FULL_CLAIM_SHARE, FULL_CLAIM_MS), FULL_CLAIM_MOST_MS);
-}
-
-// Decides where the next claims start.
-static void move_on(struct queue *queue, const struct sweep_walk *walk, uint64_t took_ms, uint64_t now_ms) {
-    struct sweep *sweep = &queue->sweep;
+static void move_on(struct queue *queue, const struct scan_cost *cost, uint64_t took_ms, uint64_t now_ms) {
     bool filled = queue->found >= queue->claim.slots;
     int64_t next = MIN(queue->found > 0 ? queue->highest_found + 1 : INT64_MAX, queue->lowest_left);
-    if (queue->measured && sweep->stepping) {
-        sweep_end(sweep, walk, next, now_ms);
-        queue->may_have_jobs = true;
-        return;
-    }
-    if (queue->measured) {
-        sweep_end(sweep, walk, filled ? next : queue->lowest_left, now_ms);
-        queue->full_claim_ms = now_ms + full_claim_pause_ms(took_ms);
-        queue->claim_from = sweep->base;
-    }
-    queue->claim_from = MIN(next < INT64_MAX ? next : queue->claim_from, queue->lowest_arrival);
-    queue->unchecked_below = !filled && !queue->measured;
-    queue->may_have_jobs =
-        queue->may_have_jobs || filled || sweep_due_ms(sweep) == 0 || queue->claim_from < sweep->base;
+    queue_scan_done(&queue->scan, &(struct scan_result){next, filled || queue->lowest_left < INT64_MAX, took_ms, *cost},
+                    now_ms);
+    queue->unchecked_below = !filled && queue->scan.kind == SCAN_GO_ON;
+    queue->may_have_jobs = queue->may_have_jobs || filled || queue_scan_due_ms(&queue->scan) == 0;
 }
 
 // An ordered claim cannot skip delivered rows above its start. If there are many, it pauses, so that other queues
@@ -345,20 +326,23 @@ static void move_on_ordered(struct queue *queue, int64_t entries, uint64_t took_
     bool filled = queue->found >= queue->claim.slots, full = queue->claim.lowest == 0;
     queue->slow = !full && entries > ORDERED_ENTRIES;
     if (queue->slow) {
-        queue_rest(queue, now_ms + ORDERED_REST * MIN(took_ms, FULL_CLAIM_MOST_MS));
+        queue_rest(queue, now_ms + ORDERED_REST * MIN(took_ms, ORDERED_TOOK_MOST_MS));
     }
     if (full) {
-        queue->full_claim_ms = now_ms + (entries > ORDERED_ENTRIES ? ORDERED_CHECK_MS : full_claim_pause_ms(took_ms));
+        queue->check_ms =
+            now_ms + (entries > ORDERED_ENTRIES ? ORDERED_CHECK_MS : queue_scan_pause_ms(&queue->scan, took_ms));
     }
-    queue->unchecked_below = !filled && !full && queue->full_claim_ms <= now_ms + FULL_CLAIM_MOST_MS;
+    queue->unchecked_below = !filled && !full && queue->check_ms <= now_ms + ORDERED_TOOK_MOST_MS;
     queue->may_have_jobs = queue->may_have_jobs || filled;
 }
 
-void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms) {
+void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uint64_t claimed_ms, uint64_t now_ms) {
     if (queue->claim.ordered) {
-        move_on_ordered(queue, walk->entries, now_ms - claimed_ms, now_ms);
+        move_on_ordered(queue, cost->entries, now_ms - claimed_ms, now_ms);
+    } else if (queue->scanned) {
+        move_on(queue, cost, now_ms - claimed_ms, now_ms);
     } else {
-        move_on(queue, walk, now_ms - claimed_ms, now_ms);
+        queue->may_have_jobs = true; // the claim was for one suspect
     }
     if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
         queue->simple_after--;
@@ -370,9 +354,8 @@ void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, ui
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms) {
     if (queue->claim.ordered) {
         move_on_ordered(queue, INT64_MAX, now_ms - claimed_ms, now_ms);
-    } else if (queue->measured) {
-        sweep_timed_out(&queue->sweep);
-        queue->full_claim_ms = 0;
+    } else if (queue->scanned) {
+        queue_scan_timed_out(&queue->scan);
     }
 }
 

@@ -1,11 +1,7 @@
-// queue: what the lane knows about the jobs of each subscription: how many may be claimed now, and from which seq.
+// queue: what the lane knows about the jobs of each subscription: how many may be claimed now, and from which seq
+// (common/queue/queue_scan.h).
 //
 // Each shard has one owner, so the limits kept here (slots, rate, health) are exact for the whole fleet.
-//
-// A claim from seq 0 walks over delivered rows that are not vacuumed yet. So claims start at claim_from, above the jobs
-// that were claimed before. This is only an optimization: a job that comes back lowers claim_from (NOTIFY carries the
-// lowest seq), and five times a second a claim starts from the base. That is seq 0 unless vacuum is held back
-// (common/db/sweep.h). If such a claim is slow, it is done less often, down to once in 10 s.
 #pragma once
 #include "dispatcher/lane/fair_share.h"
 #include "dispatcher/lane/health.h"
@@ -42,17 +38,15 @@ struct queue {
     uint64_t rest_until_ms;  // the same, but --once waits for it, and a change of the subscription keeps it
     bool slow;               // its latest ordered claim was in a slow round
 
-    int64_t claim_from;
-    struct sweep sweep;
-    uint64_t full_claim_ms; // from then on, the next claim starts from the base
+    struct queue_scan scan;
+    uint64_t check_ms;      // from then on, the next ordered claim starts at seq 0
     bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
-    bool measured;          // it is not ordered, and it is a step or starts from the base
+    bool scanned;           // its range came from the scan
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
-    int64_t lowest_arrival; // of the jobs that became ready since it was made
 
     struct hold_scan hold_ready, hold_retries;
     bool may_have_held;
@@ -101,7 +95,8 @@ static inline bool queue_is_served(const struct queue *queue, uint64_t shards) {
 }
 
 void queue_wake(struct queue *queue, int64_t lowest); // it may have jobs from this seq on; INT64_MAX if unknown
-bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms); // max_in_flight and rate allow one more job
+void queue_start_at(struct queue *queue, int64_t start, uint64_t now_ms); // vacuum is behind; no job is below `start`
+bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms);  // max_in_flight and rate allow one more job
 void queue_pause(struct queue *queue, uint64_t until_ms);
 void queue_rest(struct queue *queue, uint64_t until_ms);
 // True while the sink resolves its host. The queue is then paused briefly, so the look-up holds no slot.
@@ -111,7 +106,7 @@ bool queue_waits_for_name(struct queue *queue, uint64_t now_ms);
 struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest);
 void queue_claim_found(struct queue *queue, int64_t event_seq);
 void queue_claim_left(struct queue *queue, int64_t event_seq);
-void queue_claim_answered(struct queue *queue, const struct sweep_walk *walk, uint64_t claimed_ms, uint64_t now_ms);
+void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uint64_t claimed_ms, uint64_t now_ms);
 void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t now_ms);
 
 // A job: takes a slot, reports its outcome, returns the slot. The version stays valid in between.

@@ -115,7 +115,8 @@ void round_start(struct lane *lane) {
     lane->round.began_ms = lane->now_ms;
     bool measured = false;
     for (size_t i = 0; i < round.claim_count; i++) {
-        measured = measured || queue_find(&lane->queues, round.claims[i].subscription_id)->measured;
+        const struct queue *queue = queue_find(&lane->queues, round.claims[i].subscription_id);
+        measured = measured || (queue->scanned && queue->scan.measured);
     }
     lane_request(lane, (struct store_request){.operation = STORE_ROUND, .measured = measured, .round = round});
 }
@@ -192,7 +193,7 @@ static void confirm_renewals(struct lane *lane, const struct job_round_result *r
     }
 }
 
-static void accept_claims(struct lane *lane, const struct job_round_result *result, const struct sweep_walk *walk) {
+static void accept_claims(struct lane *lane, const struct job_round_result *result, const struct scan_cost *cost) {
     for (size_t i = 0; i < result->claimed_count; i++) {
         const struct claimed_job *claimed = &result->claimed[i];
         struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
@@ -210,7 +211,7 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
             int64_t ordered = result->ordered_entries;
-            struct sweep_walk own = {queue->claim.ordered ? ordered : walk->entries - ordered, walk->newest};
+            struct scan_cost own = {queue->claim.ordered ? ordered : cost->entries - ordered, cost->newest};
             queue_claim_answered(queue, &own, lane->round.began_ms, lane->now_ms);
         }
     }
@@ -225,7 +226,7 @@ void round_committed(struct lane *lane, const struct store_answer *answer) {
     confirm_ends(lane, &answer->round);
     confirm_returns(lane);
     confirm_renewals(lane, &answer->round);
-    accept_claims(lane, &answer->round, &answer->walk);
+    accept_claims(lane, &answer->round, &answer->cost);
     if (lane_takes_work(lane)) {
         round_start(lane); // the database works on the next round while these jobs are sent
     }

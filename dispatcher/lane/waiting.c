@@ -10,40 +10,18 @@ enum {
     HOLD_FIRST_ROWS = 20, // in the first step of a scan, because thousands of subscriptions may be inactive
     HOLD_ROWS = 80,       // shared by the scans that continue
     STEP_PAUSE_MS = 5,
-    ENTRIES_PER_MS = 100,  // after a promotion from the base, the next one waits 1 ms for this many entries read
     RELEASE_PAUSE_MS = 40, // released jobs are sent at once
 };
 
 void waiting_promote(struct lane *lane) {
-    struct promotion *promotion = &lane->promotion;
-    struct sweep *sweep = &promotion->sweep;
-    bool stepping = sweep_begin(sweep, lane->now_ms), from_base = lane->now_ms >= promotion->from_base_ms;
-    struct sweep_range rest = {from_base ? sweep->base : MAX(promotion->from, sweep->base), INT64_MAX};
-    promotion->measured = stepping || from_base;
-    lane_request(lane, (struct store_request){.operation = STORE_PROMOTE,
-                                              .due = stepping ? sweep->step : rest,
-                                              .measured = promotion->measured});
-}
-
-// Returns true if the next request should follow soon.
-static bool move_on(struct promotion *promotion, const struct store_answer *answer, uint64_t now_ms) {
-    struct sweep *sweep = &promotion->sweep;
-    if (promotion->measured) {
-        sweep_end(sweep, &answer->walk, answer->more ? answer->due_from : INT64_MAX, now_ms);
-    }
-    if (!sweep->stepping) {
-        promotion->from = answer->due_from;
-    }
-    if (!sweep->stepping && promotion->measured) {
-        promotion->from_base_ms =
-            now_ms + (answer->more ? POLL_MS : 0) + (uint64_t)MIN(answer->walk.entries, SWEEP_ENTRIES) / ENTRIES_PER_MS;
-    }
-    return answer->more || sweep->stepping || sweep_due_ms(sweep) == 0;
+    struct scan_range due = queue_scan_next(&lane->retries, lane->now_ms);
+    lane_request(lane,
+                 (struct store_request){.operation = STORE_PROMOTE, .due = due, .measured = lane->retries.measured});
 }
 
 void waiting_not_promoted(struct lane *lane, const struct store_answer *answer) {
-    if (lane->promotion.measured && db_error_is_timeout(answer->error)) {
-        sweep_timed_out(&lane->promotion.sweep);
+    if (db_error_is_timeout(answer->error)) {
+        queue_scan_timed_out(&lane->retries);
     }
 }
 
@@ -54,7 +32,10 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
             queue->may_have_jobs = true; // a NOTIFY brings the lowest seq
         }
     }
-    bool more = move_on(&lane->promotion, answer, lane->now_ms);
+    uint64_t took_ms = lane->now_ms - lane->operations[STORE_PROMOTE].sent_ms;
+    queue_scan_done(&lane->retries, &(struct scan_result){answer->due_from, answer->more, took_ms, answer->cost},
+                    lane->now_ms);
+    bool more = answer->more || queue_scan_due_ms(&lane->retries) == 0;
     lane->may_have_due_retries = answer->item_count > 0 || more;
     if (lane->may_have_due_retries) {
         lane_schedule(lane, STORE_PROMOTE, more ? STEP_PAUSE_MS : POLL_MS);

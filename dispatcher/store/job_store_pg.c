@@ -67,7 +67,8 @@ static void read_item(const PGresult *result, int row, struct store_answer *answ
     struct store_item item = {.subscription_id = db_int(result, row, 0),
                               .count = columns > 1 ? db_int(result, row, 1) : 0,
                               .owner = columns > 2 ? db_int64(result, row, 2) : 0,
-                              .present = columns > 3 && db_bool(result, row, 3)};
+                              .present = columns > 3 && db_bool(result, row, 3),
+                              .start = columns > 4 ? db_int64(result, row, 4) : 0};
     buffer_append(rows, &item, sizeof item);
     answer->item_count++;
 }
@@ -119,7 +120,7 @@ static const struct operation_sql {
     const struct db_statement *statement;
     enum parameter parameters[MOST_PARAMETERS];
     row_reader *read;
-    const struct db_statement *walk; // runs before and after the statement, if the request is measured
+    const struct db_statement *cost; // runs before and after the statement, if the request is measured
 } operation_table[STORE_OPERATIONS] = {
     [STORE_LOAD] = {false, &sql_subscription_changes, {IDS, VERSIONS, KINDS}, read_change, NULL},
     [STORE_SURVEY] = {false, &sql_shard_survey, {LOCK_OFFSET}, read_survey, NULL},
@@ -127,12 +128,12 @@ static const struct operation_sql {
     [STORE_RELEASE_SHARDS] = {false, &sql_shard_release, {SHARDS, LOCK_OFFSET}, read_shard, NULL},
     [STORE_COUNT_LEASES] = {true, &sql_lease_survey, {IDS, OUR_OWNER}, read_item, NULL},
     [STORE_CUT_LEASES] = {true, &sql_lease_cut, {IDS, OWNERS}, NULL, NULL},
-    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM, DUE_TO}, read_promoted, &sql_job_promote_walk},
+    [STORE_PROMOTE] = {true, &sql_job_promote, {STEP, DUE_FROM, DUE_TO}, read_promoted, &sql_job_promote_cost},
     [STORE_HOLD_READY] = {true, &sql_job_hold, {IDS, COUNTS, SEQS}, read_item, NULL},
     [STORE_HOLD_RETRIES] = {true, &sql_job_hold_waiting, {IDS, COUNTS, SEQS}, read_item, NULL},
     [STORE_FIND_HELD] = {true, &sql_held_survey, {NONE}, read_item, NULL},
     [STORE_RELEASE_HELD] = {true, &sql_job_release, {IDS, COUNTS, SEQS}, read_item, NULL},
-    [STORE_ROUND] = {.on_jobs = true, .walk = &sql_job_walk}, // round_pg.c
+    [STORE_ROUND] = {.on_jobs = true, .cost = &sql_job_cost}, // round_pg.c
 };
 
 static const char *write_parameter(struct buffer *text, enum parameter parameter, const struct job_store_pg *store,
@@ -176,7 +177,7 @@ static void read_reply(const struct call *call, const struct db_reply *reply, st
         clock_watch_sample(store->options.clock, call->sent_us, db_int64(job_mode, 0, PQnfields(job_mode) - 1));
     }
     if (call->measured) {
-        answer->walk = db_walk(reply->results[1], reply->results[reply->count - 1]);
+        answer->cost = db_cost(reply->results[1], reply->results[reply->count - 1]);
     }
     if (call->operation == STORE_ROUND) {
         answer->round = round_pg_read(&store->round, reply->results + 1 + call->measured);
@@ -212,7 +213,7 @@ static void send_request(void *arg, const struct store_request *request) {
         db_batch_add(batch, &sql_job_mode, 0, NULL);
     }
     if (request->measured) {
-        db_batch_add(batch, sql->walk, 0, NULL);
+        db_batch_add(batch, sql->cost, 0, NULL);
     }
     if (request->operation == STORE_ROUND) {
         round_pg_write(&store->round, batch, &request->round, clock_ms());
@@ -227,7 +228,7 @@ static void send_request(void *arg, const struct store_request *request) {
         db_batch_add(batch, sql->statement, count, values);
     }
     if (request->measured) {
-        db_batch_add(batch, sql->walk, 0, NULL);
+        db_batch_add(batch, sql->cost, 0, NULL);
     }
     for (int i = 0; i < count; i++) {
         buffer_free(&texts[i]);

@@ -89,8 +89,8 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
 
 // Adds a row if this end needs the part.
 static void put_end(struct round_pg *pg, enum part part, const struct job_end *end) {
-    bool only_delivered = end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error &&
-                          !end->pause_ms;
+    bool only_delivered =
+        end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error && !end->pause_ms;
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
         put_attempt(pg, part, end);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
@@ -134,9 +134,9 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
 }
 
 // Ordered claims are measured separately, so that their cost does not change the sweeps of other subscriptions.
-static void put_walk(struct db_batch *batch, enum part part) {
+static void put_cost(struct db_batch *batch, enum part part) {
     if (part == CLAIM_ORDERED) {
-        db_batch_add(batch, &sql_job_walk, 0, NULL);
+        db_batch_add(batch, &sql_job_cost, 0, NULL);
     }
 }
 
@@ -161,10 +161,10 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
         while (scalars[part][count]) {
             count++;
         }
-        put_walk(batch, part);
+        put_cost(batch, part);
         db_batch_add_columns(batch, part_table[part].statement, part_table[part].arrays, pg->columns, count,
                              scalars[part]);
-        put_walk(batch, part);
+        put_cost(batch, part);
         pg->sent |= 1u << part;
     }
 }
@@ -259,7 +259,7 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     int64_t ordered_entries = 0;
     for (enum part part = FINISH; part < PARTS; part++) {
         if (part == CLAIM_ORDERED && (pg->sent & 1u << part)) {
-            ordered_entries = db_walk(results[0], results[2]).entries;
+            ordered_entries = db_cost(results[0], results[2]).entries;
             results++;
         }
         const PGresult *result = (pg->sent & 1u << part) ? *results++ : NULL;

@@ -8,10 +8,6 @@
 //
 // A job that fails alone is set aside and retried alone (after 2 s, doubling to 1 min), while the others continue.
 // Its fifth failure poisons it and appends a `damaged` entry to the log.
-//
-// An append from seq 0 walks over jobs that vacuum cannot remove yet, so such appends get a limited share of the time.
-// The others start at the lowest seq that NOTIFY has named, or where the burst has got to. No append starts below the
-// base of the sweep; steps cover those seqs (common/db/sweep.h).
 #include "dispatcher/stream/stream_append.h"
 #include "common/base/backoff.h"
 #include "common/base/clock.h"
@@ -39,14 +35,11 @@ enum {
     POLL_MS = 200,   // after the latest append
     IDLE_MS = 10000, // after this long without an entry, it polls like the reserve
     LIST_MS = 1000,
-    MEASURE_MS = 1000,   // between two measured appends from the base
     STATEMENT_MS = 8000, // statement_timeout; the session survives it
     DEADLINE_MS = 10000,
     STOP_MS = 5000,
     UNREADY_MS = 15000,
-    BURST_ENTRIES = 100,        // after a smaller append, wait for the next NOTIFY
-    FULL_APPEND_SHARE = 10,     // appends from seq 0 take 1/10 of the time,
-    FULL_APPEND_MOST_MS = 2000, // but are at most this far apart
+    BURST_ENTRIES = 100, // after a smaller append, wait for the next NOTIFY
 };
 static const char lane[] = "sse";
 
@@ -82,14 +75,8 @@ struct stream_append {
     struct backoff system_backoff, data_backoff;
     uint64_t retry_at_ms;  // after a system fault
     uint64_t faulty_at_ms; // when the faulty are tried again
-    int64_t lowest;        // where the next append starts; INT64_MAX if no job is known
-    uint64_t full_at_ms;   // from then on, it starts at the base
-    uint64_t measure_at_ms;
-    struct sweep sweep;
-    // The latest batch.
-    struct sweep_range range;
-    bool measured;
-    uint64_t sent_ms;
+    struct queue_scan scan;
+    uint64_t sent_ms; // of the latest batch
 };
 
 static void stream_advance(struct stream_append *appender);
@@ -163,11 +150,10 @@ static bool is_data_fault(const struct error *error) {
     return !db_error_is_system(error) && !db_error_is_transient_conflict(error);
 }
 
-// A failed batch has left its jobs. Nothing says where they begin.
+// A failed batch has left its jobs, and a job that was tried alone may be anywhere.
 static void start_again(struct stream_append *appender) {
     appender->woken = true;
-    appender->lowest = 0;
-    appender->full_at_ms = appender->measure_at_ms = 0;
+    queue_scan_hint(&appender->scan, 0);
 }
 
 static void system_fault(struct stream_append *appender, const struct error *error) {
@@ -189,20 +175,20 @@ static const char *notify_channel(const struct stream_append *appender) {
     return appender->notify_requested ? CHANNEL_STREAM_NO_REDIS : NULL;
 }
 
-// The results are those of the lock and the append. A measured append has a walk before and after it.
-static void send_append(struct stream_append *appender, struct sweep_range range, bool measured,
+// The results are those of the lock and the append. A measured append has its cost read before and after it.
+static void send_append(struct stream_append *appender, struct scan_range range, bool measured,
                         const struct seq_list *except, db_done *done) {
     struct buffer seqs = {0};
     struct db_batch *batch = db_batch_begin(appender->conn);
     db_batch_add(batch, &sql_stream_lock, DB_VALUES(DB_INT(appender->id)));
     if (measured) {
-        db_batch_add(batch, &sql_job_walk, 0, NULL);
+        db_batch_add(batch, &sql_job_cost, 0, NULL);
     }
     db_batch_add(batch, &sql_stream_append,
                  DB_VALUES(DB_INT(appender->id), DB_INT(range.lowest), DB_INT(range.highest), seq_array(except, &seqs),
                            notify_channel(appender)));
     if (measured) {
-        db_batch_add(batch, &sql_job_walk, 0, NULL);
+        db_batch_add(batch, &sql_job_cost, 0, NULL);
     }
     db_batch_send(batch, DEADLINE_MS, done, appender);
     buffer_free(&seqs);
@@ -228,44 +214,39 @@ static void list_suspects(struct stream_append *appender) {
     appender->state = STATE_LISTING;
     struct buffer seqs = {0};
     db_query(appender->conn, &sql_stream_suspects,
-             DB_VALUES(DB_INT(appender->id), seq_array(&appender->faulty, &seqs), DB_INT(appender->range.lowest),
-                       DB_INT(appender->range.highest)),
+             DB_VALUES(DB_INT(appender->id), seq_array(&appender->faulty, &seqs), DB_INT(appender->scan.range.lowest),
+                       DB_INT(appender->scan.range.highest)),
              DEADLINE_MS, suspects_listed, appender);
     buffer_free(&seqs);
 }
 
 static void plan_next_batch(struct stream_append *appender, const struct db_reply *reply, const PGresult *result) {
-    struct sweep *sweep = &appender->sweep;
+    struct queue_scan *scan = &appender->scan;
     uint64_t now = clock_ms();
+    int rows = PQntuples(result);
     // With --once there may be no NOTIFY, so continue until an append from the base is empty.
     bool once = appender->options.on_drained != NULL;
-    bool burst = PQntuples(result) >= (once ? 1 : BURST_ENTRIES);
-    int64_t stopped_at = burst ? db_int64(result, PQntuples(result) - 1, 6) : INT64_MAX;
-    if (appender->measured) {
-        struct sweep_walk walk = db_walk(reply->results[1], reply->results[3]);
-        sweep_end(sweep, &walk, stopped_at, now);
+    struct scan_result done = {.next = rows > 0 ? db_int64(result, rows - 1, 6) + 1 : INT64_MAX,
+                               .more = rows >= (once ? 1 : BURST_ENTRIES),
+                               .took_ms = now - appender->sent_ms};
+    if (scan->measured) {
+        done.cost = db_cost(reply->results[1], reply->results[3]);
     }
-    appender->woken = appender->woken || burst || sweep->stepping || sweep_due_ms(sweep) == 0;
-    if (sweep->stepping) {
-        return;
+    queue_scan_done(scan, &done, now);
+    if (once) {
+        queue_scan_recheck(scan);
     }
-    appender->lowest = MIN(appender->lowest, stopped_at);
-    if (appender->measured) {
-        appender->measure_at_ms = now + MEASURE_MS;
-    }
-    if (!once && appender->sent_ms >= appender->full_at_ms) {
-        appender->full_at_ms = now + MIN((now - appender->sent_ms) * FULL_APPEND_SHARE, FULL_APPEND_MOST_MS);
-    }
+    appender->woken = appender->woken || done.more || queue_scan_due_ms(scan) == 0;
 }
 
 static void batch_done(void *arg, const struct db_reply *reply, const struct error *error) {
     struct stream_append *appender = arg;
     appender->state = STATE_IDLE;
-    if (error && appender->measured && db_error_is_timeout(error)) {
-        sweep_timed_out(&appender->sweep);
+    if (error && db_error_is_timeout(error)) {
+        queue_scan_timed_out(&appender->scan);
     }
     if (!error) {
-        const PGresult *entries = reply->results[1 + appender->measured];
+        const PGresult *entries = reply->results[1 + appender->scan.measured];
         backoff_reset(&appender->system_backoff);
         appended(appender, entries);
         plan_next_batch(appender, reply, entries);
@@ -280,16 +261,11 @@ static void batch_done(void *arg, const struct db_reply *reply, const struct err
 }
 
 static void send_batch(struct stream_append *appender, uint64_t now) {
-    struct sweep *sweep = &appender->sweep;
-    int64_t lowest = sweep_clamp(sweep, appender->lowest);
-    bool full = now >= appender->full_at_ms, stepping = sweep_begin(sweep, now);
-    appender->range = stepping ? sweep->step : (struct sweep_range){full ? sweep->base : lowest, INT64_MAX};
-    appender->measured = stepping || (full && now >= appender->measure_at_ms);
-    appender->lowest = stepping ? lowest : INT64_MAX;
+    struct scan_range range = queue_scan_next(&appender->scan, now);
     appender->woken = false;
     appender->state = STATE_APPENDING;
     appender->sent_ms = now;
-    send_append(appender, appender->range, appender->measured, &appender->faulty, batch_done);
+    send_append(appender, range, appender->scan.measured, &appender->faulty, batch_done);
 }
 
 // ---- One by one
@@ -339,7 +315,7 @@ static void try_next(struct stream_append *appender) {
     if (appender->suspect_at < appender->suspects.count && !appender->stopping) {
         int64_t seq = appender->suspects.seqs[appender->suspect_at];
         appender->state = STATE_TRYING;
-        send_append(appender, (struct sweep_range){seq, seq}, false, NULL, one_done);
+        send_append(appender, (struct scan_range){seq, seq}, false, NULL, one_done);
         return;
     }
     if (appender->faulty.count > 0) {
@@ -407,6 +383,9 @@ static void stream_listed(void *arg, const struct db_reply *reply, const struct 
     }
     const PGresult *row = reply->results[0];
     bool active = PQntuples(row) > 0;
+    if (active && !appender->listed_once) {
+        queue_scan_start_at(&appender->scan, db_int64(row, 0, 5), clock_ms());
+    }
     appender->listed_once = true;
     appender->progress_ms = clock_ms();
     appender->woken = active && (appender->woken || !appender->listed);
@@ -441,7 +420,7 @@ static void on_timer(uv_timer_t *timer) {
 
 void stream_append_wake(struct stream_append *appender, int64_t lowest) {
     appender->woken = appender->woken || (appender->listed && !appender->in_reserve);
-    appender->lowest = MIN(appender->lowest, lowest);
+    queue_scan_hint(&appender->scan, lowest);
     stream_advance(appender);
 }
 

@@ -16,7 +16,8 @@ declare
      cross join lateral (   -- the token differs if another fetch took the slot after our snapshot
        select k.ctid as at from rowbell.worker_slots k where k.ctid = free.at and k.lease_token = free.lease_token for update skip locked) l
      limit (select count(*) from (select from rowbell.jobs j
-                                   where j.subscription_id = worker_id and (j.lease_until is null or j.lease_until < clock) limit qty) ready));
+                                   where j.subscription_id = worker_id and j.event_seq >= (select rowbell.queue_start(worker_id))
+                                     and (j.lease_until is null or j.lease_until < clock) limit qty) ready));
 begin
   -- A lease may have been extended between that snapshot and the lock.
   return array(select s.ctid from rowbell.worker_slots s
@@ -58,9 +59,10 @@ begin
         from (select k.ctid as at, k.event_seq, k.lease_until is null or k.lease_until < clock as free,
                      (select e.subject from rowbell.events e where e.seq = k.event_seq) as subject
                 from rowbell.jobs k
-               where k.subscription_id = worker_id
+               where k.subscription_id = worker_id and k.event_seq >= (select rowbell.queue_start(worker_id))
                  and k.event_seq < coalesce((select e.seq from rowbell.events e
                                               where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+                                                and e.seq >= (select rowbell.queue_start(worker_id))
                                               order by e.seq limit 1), 9223372036854775807)
                order by k.event_seq limit 5000) j loop
     if job.follows_waiting or job.subject = any (subjects) then
@@ -162,6 +164,7 @@ begin
              e.occurred_at
         from (select k.ctid, k.subscription_id, k.event_seq, k.lease_until, k.lost::int, k.attempts from rowbell.jobs k
                where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
+                 and k.event_seq >= (select coalesce(heads[1], rowbell.queue_start(worker.id)))
                  and (heads is null or k.event_seq = any (heads))
                order by k.event_seq limit qty for update skip locked) j
         left join lateral (

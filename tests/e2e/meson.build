@@ -49,6 +49,7 @@ test_programs += {'worker-e2e': {
     'worker/test_kills.c',
     'worker/test_runner.c',
     'worker/test_subscriptions.c',
+    'worker/test_vacuum.c',
   ),
   'logins': 'long',
   'shares': 2,

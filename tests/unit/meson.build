@@ -26,7 +26,7 @@ test_programs += {'common-unit': {
     'common/db/test_database_clock.c',
     'common/db/test_db_error.c',
     'common/db/test_db_url.c',
-    'common/db/test_sweep.c',
+    'common/queue/test_queue_scan.c',
     'common/net/test_egress.c',
     'common/base/test_error_log.c',
     'common/http/test_http_proxy.c',

@@ -2,7 +2,7 @@
 -- of its subject is open. Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
 -- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned block
 -- their own subject only.
--- A claim starts at rowbell.order_start (schema/jobs/ordering.sql) unless its lowest seq is 0.
+-- A claim starts at rowbell.order_start (schema/jobs/queue_start.sql) unless its lowest seq is 0.
 -- Parameters and rows as job_claim.sql; locks: the rows it moves or claims; of each subscription the lowest 500 are looked at. Index: jobs_pkey, events_claim,
 -- events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
 with wanted as materialized (

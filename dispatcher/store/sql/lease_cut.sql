@@ -10,7 +10,7 @@ update rowbell.jobs j
             select k.at
               from (select c.ctid as at, c.lease_until, c.lease_token
                       from rowbell.jobs c
-                     where c.subscription_id = o.subscription_id
+                     where c.subscription_id = o.subscription_id and c.event_seq >= (select rowbell.queue_start(o.subscription_id))
                      order by c.event_seq
                      limit 200
                        for update skip locked) k

@@ -3,18 +3,22 @@
 -- a backlog of a million must not be read.
 -- Parameters: $1 int[] subscriptions, $2 bigint the process part of our own tokens (token >> 24).
 -- Rows: one for each subscription and process that has such leases: subscription, number, process part of the tokens, whether that
--- process has a session here. Locks: none. Index: jobs_pkey.
-select s.id, l.leases, l.owner,
+-- process has a session here, and where its jobs start. A subscription without leases has a row only if that is above 0.
+-- Locks: none. Index: jobs_pkey.
+select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
        exists (select from pg_locks k
                 where k.locktype = 'advisory' and k.classid = :LOCK_LEASE_OWNER and k.objid = (l.owner & 2147483647)::oid and k.objsubid = 2
-                  and k.database = (select d.oid from pg_database d where d.datname = current_database()))
-  from unnest($1::int[]) s(id)
- cross join lateral (
+                  and k.database = (select d.oid from pg_database d where d.datname = current_database())),
+       s.start
+  from (select id, case when (select rowbell.vacuum_is_behind()) then rowbell.queue_start(id) else 0 end as start
+          from unnest($1::int[]) id offset 0) s
+  left join lateral (
    select j.lease_token >> 24 as owner, count(*) as leases
      from (select k.lease_until, k.lease_token
              from rowbell.jobs k
-            where k.subscription_id = s.id
+            where k.subscription_id = s.id and k.event_seq >= s.start
             order by k.event_seq
             limit 200) j
     where j.lease_until > now() and (j.lease_token >> 24) <> $2::bigint
-    group by 1) l;
+    group by 1) l on true
+ where l.leases > 0 or s.start > 0;

@@ -28,13 +28,14 @@ START_TEST(retention_takes_what_is_done_and_nothing_else) {
              "where key = '5'",
              subscription, subscription, subscription);
     sql_run(conn, sql);
-    sql_run(conn, "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) select 1, i, "
-                  "1, now() - i * "
-                  "interval '1 d', 'delivered' from generate_series(1, 40) i;"
-                  "insert into rowbell.stream_log (stream_id, position, prev, event_seq, name, op, appended_at) select "
-                  "1, i, i - 1, i, 'p', "
-                  "'create', now() - interval '2 d' from generate_series(1, 50) i;"
-                  "update rowbell.stream_log set appended_at = now() - interval '2 d'");
+    sql_run(conn,
+            "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) select 1, i, "
+            "1, now() - i * "
+            "interval '1 d', 'delivered' from generate_series(1, 40) i;"
+            "insert into rowbell.stream_log (stream_id, position, prev, event_seq, name, op, appended_at) select "
+            "1, i, i - 1, i, 'p', "
+            "'create', now() - interval '2 d' from generate_series(1, 50) i;"
+            "update rowbell.stream_log set appended_at = now() - interval '2 d'");
     daemon_start("rowbell-dispatcher", plain);
     sql_wait(conn, WAIT_MS, "select not exists (select from rowbell.events where key = '7')");
     sql_wait(conn, WAIT_MS, "select count(*) = 1 from rowbell.stream_log"); // the newest stays, however old
@@ -158,9 +159,11 @@ static void wait_failing_since(struct daemon *daemon, const char *name, int64_t 
 // A publication of all tables has our tables, too; without a replica identity, deletes fail.
 START_TEST(a_chore_that_fails_is_in_doctor_and_metrics_until_it_succeeds) {
     PGconn *conn = fresh();
-    sql_run(conn, "alter table rowbell.attempts_stored replica identity nothing; create publication everything for all tables;"
-                  "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class)"
-                  " values (1, 1, 1, now() - interval '90 days', 'delivered')");
+    sql_run(
+        conn,
+        "alter table rowbell.attempts_stored replica identity nothing; create publication everything for all tables;"
+        "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class)"
+        " values (1, 1, 1, now() - interval '90 days', 'delivered')");
     struct daemon *first = start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) from rowbell.housekeeping");
     int64_t since = sql_int(conn, "select extract(epoch from failing_since)::bigint from rowbell.housekeeping");

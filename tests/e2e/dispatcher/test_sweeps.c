@@ -66,6 +66,34 @@ START_TEST(no_claim_reads_all_finished_rows) { // G2, G4, G5
 }
 END_TEST
 
+START_TEST(a_new_process_begins_at_the_stored_start) {
+    fixture_database();
+    PGconn *conn = fixture_connect(), *snapshot = fixture_connect();
+    fixture_need_server(conn, 15); // for the spy
+    sql_run(conn, "create table posts (id int primary key); select rowbell.publish('posts');"
+                  "select setval('rowbell.events_seq_seq', 200001)");
+    ck_assert_int_eq(webhook(conn, "w", receiver_start(), ""), 2);
+    sql_run(snapshot, "begin isolation level repeatable read; select 1");
+    for (int which = 0; which < 3; which++) {
+        add(conn, which, "generate_series(1, 100000)");
+        sql_run(conn, queues[which].finish);
+    }
+    sql_run(conn, EVENTS "select 200000, " POST ", now()");
+    sql_wait(conn, HANG_MS, "select rowbell.vacuum_is_behind()");
+    sql_run(conn, "select rowbell.raise_order_marks()");
+    sql_run(conn, "select rowbell.raise_order_marks()");
+    char sql[800];
+    snprintf(sql, sizeof sql, spy, queues[_i].application, queues[_i].index, queues[_i].table);
+    sql_run(conn, sql);
+
+    add(conn, _i, _i == 0 ? "abs(200001)" : "abs(200000)");
+    daemon_start(queues[_i].program,
+                 queues[_i].lanes ? WITH("--allow-egress", "127.0.0.1", "--lanes", queues[_i].lanes) : NULL);
+    sql_wait(conn, HANG_MS, queues[_i].is_empty);
+    ck_assert_int_le(sql_int(conn, "select entries from claims order by n limit 1"), 100);
+}
+END_TEST
+
 // A lock stands for a claim that is too slow. The relay's limit is 30 s, so only the simulation covers it.
 START_TEST(work_is_found_after_a_first_claim_that_timed_out) { // G4, G5
     PGconn *conn = fresh(), *holder = fixture_connect();
@@ -86,6 +114,7 @@ END_TEST
 
 void sweeps_tests(Suite *suite) {
     tcase_add_loop_test(suite_case(suite, "sweeps", 600), no_claim_reads_all_finished_rows, 0, 4);
+    tcase_add_loop_test(suite_case(suite, "stored_start", 600), a_new_process_begins_at_the_stored_start, 0, 3);
     tcase_add_loop_test(suite_long_case(suite, "sweep_timeouts", 600), work_is_found_after_a_first_claim_that_timed_out,
                         1, 3);
 }

@@ -1,5 +1,5 @@
 // An ordered claim never starts above a job that is ready, or that can still appear
-// (schema/jobs/ordering.sql).
+// (schema/jobs/queue_start.sql).
 #include "tests/integration/work/world.h"
 #include <stdio.h>
 

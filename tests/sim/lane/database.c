@@ -91,10 +91,10 @@ static void finish(const struct job_end *end, struct reply *reply) {
 static void claim_jobs(const struct job_claim *claim, int64_t token, struct reply *reply) {
     struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
     int slots = subscription->paused ? 0 : claim->slots;
-    reply->answer.walk.newest = SEQS - 1;
+    reply->answer.cost.newest = SEQS - 1;
     for (int64_t seq = claim->lowest; seq < SEQS && seq <= claim->highest && slots > 0; seq++) {
         struct row *row = &subscription->rows[seq];
-        reply->answer.walk.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
+        reply->answer.cost.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
         if (row->state != ROW_READY || is_leased(row)) {
             continue;
         }
@@ -259,7 +259,7 @@ void database_execute(struct session *session, const struct store_request *reque
     default:
         answer->due_from = (int64_t)sim_now();
         int64_t span_ms = MIN(request->due.highest, answer->due_from) - request->due.lowest;
-        answer->walk = (struct sweep_walk){database.vacuum_is_held ? 20 * MAX(span_ms, 0) : 0, answer->due_from};
+        answer->cost = (struct scan_cost){database.vacuum_is_held ? 20 * MAX(span_ms, 0) : 0, answer->due_from};
         for (int i = 0; i < SUBSCRIPTIONS; i++) {
             visit_rows(session, &database.subscriptions[i], request, ret_reply);
         }

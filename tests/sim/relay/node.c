@@ -131,8 +131,8 @@ static bool may_skip(const struct node *node, const struct event *event) {
 
 // Below the base it may also leave an event to a step that is still to come.
 static bool awaits_step(const struct node *node, int64_t seq) {
-    const struct sweep *sweep = &node->relay.water.sweep;
-    return seq < sweep->base &&
+    const struct sweep *sweep = &node->relay.water.scan.sweep;
+    return seq < node->relay.water.scan.base &&
            ((sweep->wanted && sweep->wanted_from <= seq) || (sweep->under_way && sweep->step.lowest <= seq));
 }
 
@@ -141,7 +141,7 @@ static void claim_batch(struct node *node) {
     struct low_water_claim *claim = &operation->pass.claim;
     outbox_snapshot(operation->xid, &claim->snapshot);
     node->owes_pass = false;
-    const struct sweep *sweep = &node->relay.water.sweep;
+    const struct queue_scan *scan = &node->relay.water.scan;
     int64_t start = outbox_window_start(operation->window), end = MIN(outbox.last_seq, operation->window->highest);
     for (int64_t seq = outbox.first_open; seq <= end && operation->claimed_count < NODE_BATCH_SIZE; seq++) {
         if (outbox.events[seq].state != EVENT_WAITING) {
@@ -149,8 +149,8 @@ static void claim_batch(struct node *node) {
         }
         if (seq > start) {
             claim_event(node, seq);
-        } else if (seq < sweep->base) {
-            operation->left_to_steps[seq] = !sweep->stepping;
+        } else if (seq < scan->base) {
+            operation->left_to_steps[seq] = scan->kind != SCAN_STEP;
         } else {
             sim_require(may_skip(node, &outbox.events[seq]), "G2: a claim of relay %d skips event %" PRId64, node->id,
                         seq);
@@ -162,9 +162,9 @@ static void claim_batch(struct node *node) {
     }
     claim->full = operation->claimed_count == NODE_BATCH_SIZE;
     claim->duration_ms = node->sweeps_are_slow && end - start > 5 ? 9 : 0.1;
-    claim->walk =
-        (struct sweep_walk){node->sweeps_are_slow ? MAX(end - start, 0) * node->entries_per_seq : 0, outbox.last_seq};
-    if (claim->walk.entries > 10 * SWEEP_ENTRIES && node->relay.water.measuring && sim_chance(0.5)) {
+    claim->cost =
+        (struct scan_cost){node->sweeps_are_slow ? MAX(end - start, 0) * node->entries_per_seq : 0, outbox.last_seq};
+    if (claim->cost.entries > 10 * SCAN_ENTRIES && node->relay.water.scan.measured && sim_chance(0.5)) {
         operation->error = &timed_out;
     }
     end_claim(node);

@@ -15,7 +15,7 @@ static void add_tests(Suite *suite) {
     db_error_tests(suite);
     db_url_tests(suite);
     database_clock_tests(suite);
-    sweep_tests(suite);
+    queue_scan_tests(suite);
     seal_tests(suite);
     http_proxy_tests(suite);
     http_target_tests(suite);

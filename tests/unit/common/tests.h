@@ -15,7 +15,7 @@ void stream_message_tests(Suite *suite);
 void db_error_tests(Suite *suite);
 void db_url_tests(Suite *suite);
 void database_clock_tests(Suite *suite);
-void sweep_tests(Suite *suite);
+void queue_scan_tests(Suite *suite);
 void seal_tests(Suite *suite);
 void http_proxy_tests(Suite *suite);
 void http_target_tests(Suite *suite);

@@ -156,11 +156,11 @@ END_TEST
 START_TEST(the_gauges_see_a_backlog_below_the_base) {
     low_water_init(&water, 60000);
     top_at(10000);
-    low_water_on_timeout(&water);
-    water_claim((struct low_water_claim){.walk.newest = 9000}, "100:100:", 10001);
+    queue_scan_timed_out(&water.scan);
+    water_claim((struct low_water_claim){.cost.newest = 9000}, "100:100:", 10001);
     ck_assert_int_eq(low_water_pending(&water).top, 9000);
     ck_assert(water.needed); // or a writer that ends below the base would not be noticed
-    water_claim((struct low_water_claim){.full = true, .highest = 5, .walk.newest = 9000}, "100:100:", 10002);
+    water_claim((struct low_water_claim){.full = true, .highest = 5, .cost.newest = 9000}, "100:100:", 10002);
     ck_assert_int_eq(low_water_pending(&water).top, 5);
 }
 END_TEST

@@ -604,7 +604,7 @@ START_TEST(once_ends_when_drained) {
     start(true);
     pass_ends(200, NULL);
     ck_assert(!fake.drained);
-    relay.water.sweeping = false; // a pass with a window may have left events below it
+    relay.water.scan.kind = SCAN_GO_ON; // a pass with a window may have left events below it
     pass_ends(0, NULL);
     ck_assert(!fake.drained);
     pass_ends(0, NULL);

@@ -107,17 +107,18 @@ START_TEST(field_15_delivered_rows_cost_the_claim_no_block) {
     // Delivered long ago: events and attempts are there, the jobs went as they do, by being deleted; others wait behind
     // them.
     char sql[1200];
-    snprintf(sql, sizeof sql,
-             "delete from rowbell.jobs;"
-             "insert into rowbell.events (type_id, subject, op, key, fanned_out_at, fanout) select (select id from "
-             "rowbell.event_types where type = 'posts.create'), 'posts/' || i, 'create', i, now(), '{%d}' from "
-             "generate_series(1, 300000) i;"
-             "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, status, class) select %d, "
-             "seq, 1, "
-             "now(), 200, 'delivered' from rowbell.events;"
-             "insert into rowbell.jobs (subscription_id, event_seq) select %d, seq from rowbell.events;"
-             "delete from rowbell.jobs",
-             subscription, subscription, subscription);
+    snprintf(
+        sql, sizeof sql,
+        "delete from rowbell.jobs;"
+        "insert into rowbell.events (type_id, subject, op, key, fanned_out_at, fanout) select (select id from "
+        "rowbell.event_types where type = 'posts.create'), 'posts/' || i, 'create', i, now(), '{%d}' from "
+        "generate_series(1, 300000) i;"
+        "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, status, class) select %d, "
+        "seq, 1, "
+        "now(), 200, 'delivered' from rowbell.events;"
+        "insert into rowbell.jobs (subscription_id, event_seq) select %d, seq from rowbell.events;"
+        "delete from rowbell.jobs",
+        subscription, subscription, subscription);
     sql_run(conn, sql);
     queue_vacuumed(conn, subscription, READY);
     for (int taken = 0; taken < STATISTICS; taken++) {

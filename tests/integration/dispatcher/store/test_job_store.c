@@ -429,6 +429,39 @@ START_TEST(each_end_logs_its_own_attempt) {
 }
 END_TEST
 
+#define ATTEMPTS                                                                                                       \
+    "select string_agg(concat_ws(' ', event_seq, status, first_byte_ms, total_ms), ',' order by event_seq) from rowbell.attempts"
+
+START_TEST(successes_share_a_row_and_keep_their_own_values) {
+    struct bench *bench = open_bench();
+    sql_run(bench->conn, _i ? "update rowbell.installation set batch_attempts = false" : "select");
+    queue(bench, "a", 4);
+    claim(bench, "a", 4, 22);
+    struct job_end ends[4];
+    const struct job_end *pointers[4];
+    for (int i = 0; i < 4; i++) {
+        ends[i] = end_of(ref(bench, i, 22), JOB_DELIVERED, CLASS_DELIVERED);
+        ends[i].started_ms = ends[0].started_ms;
+        ends[i].outcome.status = i == 2 ? 204 : 200;
+        ends[i].outcome.dns_ms = 0.001 * i;
+        ends[i].outcome.first_byte_ms = i == 1 ? -1 : 10 + i;
+        ends[i].outcome.total_ms = 20 + i;
+        pointers[i] = &ends[i];
+    }
+    run(bench, (struct job_round){.ends = pointers, .end_count = 4});
+    ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.attempts_stored"), _i ? 4 : 2);
+    ck_assert_str_eq(sql_text(bench->conn, ATTEMPTS), "1 200 10 20,2 200 21,3 204 12 22,4 200 13 23");
+
+    // The view can be changed like the table that it was.
+    sql_run(bench->conn, "delete from rowbell.attempts where event_seq = 2;"
+                         "update rowbell.attempts set status = 201 where event_seq = 1");
+    ck_assert_str_eq(sql_text(bench->conn, ATTEMPTS), "1 201 10 20,3 204 12 22,4 200 13 23");
+    sql_run(bench->conn, "delete from rowbell.attempts");
+    ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.attempts_stored"), 0);
+    close_bench(bench);
+}
+END_TEST
+
 START_TEST(a_round_is_all_or_nothing) {
     struct bench *bench = open_bench();
     queue(bench, "a", 4);
@@ -647,6 +680,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
     tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
+    tcase_add_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);
     tcase_add_test(rounds, a_round_is_all_or_nothing);
     tcase_add_test(rounds, renewal_return_and_loss);
     tcase_add_test(rounds, due_jobs_return_and_inactive_ones_are_held);

@@ -6,7 +6,7 @@
 #include <string.h>
 
 static int prepared, forgotten;
-static const struct sweep_walk cheap = {.newest = 1000};
+static const struct scan_cost cheap = {.newest = 1000};
 
 static bool prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     prepared++;
@@ -402,12 +402,15 @@ START_TEST(a_job_that_was_left_gets_a_general_claim) {
     add(&table, 1, "active", "{}");
     struct queue *queue = queue_find(&table, 1);
     ck_assert(!queue_claim(queue, 1, 5, 5).simple);
-    ck_assert(queue_claim(queue, 2, 0, INT64_MAX).simple);
+    struct job_claim claim;
+    queue_wake(queue, 0);
+    ck_assert_uint_eq(queue_table_choose(&table, UINT64_MAX, 1000, 2, 1000, &claim, 1), 1);
+    ck_assert(claim.simple);
     queue_claim_left(queue, 5);
     queue_claim_found(queue, 6);
     queue_claim_answered(queue, &cheap, 1000, 1000);
     ck_assert(queue->may_have_jobs);
-    ck_assert_int_eq(queue->claim_from, 5);
+    ck_assert_int_eq(queue->scan.from, 5);
     for (int i = 0; i < 20; i++) {
         ck_assert(!queue_claim(queue, 2, 5, INT64_MAX).simple);
         queue_claim_answered(queue, &cheap, 1000, 1000);
@@ -420,7 +423,7 @@ END_TEST
 static struct job_claim claim_and_answer(struct queue_table *table, int64_t entries, uint64_t now_ms) {
     struct job_claim claim;
     ck_assert_uint_eq(queue_table_choose(table, UINT64_MAX, 1000, 1000, now_ms, &claim, 1), 1);
-    queue_claim_answered(table->by_id, &(struct sweep_walk){entries, 1000}, now_ms, now_ms);
+    queue_claim_answered(table->by_id, &(struct scan_cost){entries, 1000}, now_ms, now_ms);
     return claim;
 }
 
@@ -428,10 +431,10 @@ START_TEST(jobs_below_the_base_are_claimed_in_steps_without_a_pause) {
     struct queue_table table;
     queue_table_init(&table, &sink);
     add(&table, 1, "active", "{}");
-    ck_assert_int_eq(claim_and_answer(&table, SWEEP_ENTRIES + 1, 1000).lowest, 0);
+    ck_assert_int_eq(claim_and_answer(&table, SCAN_ENTRIES + 1, 1000).lowest, 0);
     queue_wake(table.by_id, 0);
     for (int64_t next = 0; next <= 1000;) {
-        struct job_claim step = claim_and_answer(&table, SWEEP_ENTRIES, 1000);
+        struct job_claim step = claim_and_answer(&table, SCAN_ENTRIES, 1000);
         ck_assert_int_eq(step.lowest, next);
         next = step.highest + 1;
         ck_assert_int_eq(claim_and_answer(&table, 0, 1000).lowest, 1001);
@@ -482,7 +485,7 @@ START_TEST(a_slow_ordered_claim_pauses_and_is_then_claimed_alone) { // G7
             if (slow && _i == 1) {
                 queue_claim_timed_out(queue, began_ms, now_ms);
             } else {
-                queue_claim_answered(queue, &(struct sweep_walk){slow ? 1000000 : 0, 1000000}, began_ms, now_ms);
+                queue_claim_answered(queue, &(struct scan_cost){slow ? 1000000 : 0, 1000000}, began_ms, now_ms);
             }
         }
     }
