@@ -215,11 +215,44 @@ START_TEST(the_resume_at_a_rate_holds_the_whole_backlog_first) {
 }
 END_TEST
 
+#define FINDINGS "select coalesce(string_agg(problem, ', '), '') from rowbell.doctor() where problem ~ 'grow|attempts'"
+
+START_TEST(status_and_doctor_forecast_the_size_from_rate_and_retention) {
+    PGconn *conn = fresh();
+    sql_run(conn, "select rowbell.sample_growth('attempts_stored', 1)");
+    sql_run(conn, "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, peer)"
+                  "  select 1, i, 1, now(), 'delivered', '192.0.2.1:443' from generate_series(1, 60000) i");
+    sql_wait(conn, HANG_MS, "select pg_stat_get_tuples_inserted('rowbell.attempts_stored'::regclass) >= 60000");
+    ck_assert_str_eq(sql_text(conn, FINDINGS), "");
+    sql_run(conn,
+            "update rowbell.growth set first_at = now() - interval '10 min', sampled_at = now() - interval '10 min'");
+    start(WITH("--keep-attempts", "20d"));
+    sql_wait(conn, HANG_MS, "select expected_bytes > 0 from rowbell.growth where name = 'attempts_stored'");
+
+    // What ten minutes brought, 2,880 times.
+    int64_t expected = 2880 * sql_int(conn, "select pg_total_relation_size('rowbell.attempts_stored')");
+    const char *out, *err;
+    ck_assert_int_eq(program_run("rowbell", WITH("status", "--json"), &out, &err), 0);
+    int64_t forecast = strtoll(strstr(out, "\"expected_bytes\":") + strlen("\"expected_bytes\":"), NULL, 10);
+    ck_assert_int_lt(llabs(forecast - expected), expected / 8);
+    ck_assert_str_eq(sql_text(conn, FINDINGS), "will grow");
+
+    sql_run(conn,
+            "create view mine as select * from rowbell.attempts_stored; create view fine as table rowbell.attempts");
+    ck_assert_str_eq(
+        sql_text(conn, "select string_agg(subject, '') from rowbell.doctor() where problem = 'attempts are missed'"),
+        "public.mine");
+    sql_run(conn, "update rowbell.installation set batch_attempts = false");
+    ck_assert_str_eq(sql_text(conn, FINDINGS), "attempts are not batched, will grow");
+}
+END_TEST
+
 void housekeeping_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "housekeeping", 60);
     tcase_add_test(tcase, the_resume_at_a_rate_holds_the_whole_backlog_first);
     tcase_add_test(tcase, many_paused_jobs_are_held_in_steps);
     tcase_add_test(tcase, retention_takes_what_is_done_and_nothing_else);
+    tcase_add_test(tcase, status_and_doctor_forecast_the_size_from_rate_and_retention);
     tcase_add_test(tcase, what_nobody_would_notice_is_noticed);
     tcase_add_test(tcase, what_an_older_relay_set_aside_is_retried_and_can_be_requeued);
     tcase_add_test(tcase, the_look_for_events_of_older_relays_is_bounded);
