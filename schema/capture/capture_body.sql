@@ -1,15 +1,17 @@
 -- Writes the bodies of the capture functions. capture_body, at the end, puts the parts together.
+-- The parts that read the catalog are in PL/pgSQL, which keeps its plans: doctor writes every body of every table.
 
 -- True if statements on a table preserve lastval(). Without an explicit option, they do if a column takes values from a sequence.
 -- The default is read as a tree, because its text depends on the session's settings.
 create or replace function rowbell.keeps_lastval(relation oid, told boolean) returns boolean
-language sql stable
-begin atomic
-  select coalesce(told, exists (
-    select from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
-     where a.attrelid = relation and not a.attisdropped
-       and (a.attidentity <> '' or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0)));
-end;
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+    select coalesce(told, exists (
+      select from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
+       where a.attrelid = relation and not a.attisdropped
+         and (a.attidentity <> '' or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0))));
+end $$;
 
 -- The alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes it when a captured column is
 -- missing, so it gives the remedy.
@@ -19,19 +21,23 @@ return '"rowbell.publish must be called again: ' || which || '"';
 
 -- The id of a table's event type for create, update or delete.
 create or replace function rowbell.capture_type_id(p rowbell.published, event_op text) returns int
-language sql stable
-return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
+end $$;
 
 -- A condition that is true if a row's key may be unfit (rowbell.key_fits). It estimates without escaping: a byte becomes one %XX, or up
 -- to three if the encoding is not UTF-8. NULL if no key can be unfit.
 create or replace function rowbell.capture_unfit_sql(p rowbell.published, alias text) returns text
-language sql stable
-return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
-                      (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
-                      string_agg(part || $sql$ in ('.', '..')$sql$, ' or '))
-          from pg_attribute a cross join rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)) as part
-         where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
-        having count(*) > 0);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
+                        (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
+                        string_agg(part || $sql$ in ('.', '..')$sql$, ' or '))
+            from pg_attribute a cross join rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)) as part
+           where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
+          having count(*) > 0);
+end $$;
 
 -- The watched columns of a row as one value. The key and the scope need not be among them: their change is a change of address.
 create or replace function rowbell.capture_image_sql(p rowbell.published, alias text) returns text
@@ -84,14 +90,16 @@ end $$;
 
 -- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not unfit.
 create or replace function rowbell.capture_stays_sql(p rowbell.published, old_row text, new_row text) returns text
-language sql stable
-return (select concat_ws(' and ',
-                 format('row(%s)::record *= row(%s)::record',
-                        string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
-                        string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
-                 'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
-                 'not ' || rowbell.capture_unfit_sql(p, new_row))
-          from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select concat_ws(' and ',
+                   format('row(%s)::record *= row(%s)::record',
+                          string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
+                          string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
+                   'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
+                   'not ' || rowbell.capture_unfit_sql(p, new_row))
+            from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
+end $$;
 
 -- An event for each row that an UPDATE changed.
 --
@@ -188,7 +196,7 @@ return concat(
 
 -- The body of the function for one of rowbell.capture_kinds().
 create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
   event_op  constant text := case op when 'insert' then 'create' else op end;
   by_row    constant text := $sql$current_setting('rowbell.capture', true) is distinct from 'collection'$sql$;
@@ -205,14 +213,13 @@ begin
   end if;
   select c.relname, n.nspname into class from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
 
-  -- The published table is recognized by its OID and name. A partition, a child, or a renamed or restored table needs a lookup.
-  -- The OID also keeps functions from a dump without data from writing events, whose type ids would mean other types.
+  -- The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
   -- OLD is null here. Returning it needs no plan, unlike the constant.
   return format($body$
 declare
   kept bigint;%s
 begin
-  if tg_relid = rowbell.oid_if_named(%s, %L, %L) or rowbell.capture_covers(%s, tg_relid) then%s
+  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L or rowbell.capture_covers(%s, tg_relid) then%s
   end if;
   if found then%s
   end if;
@@ -220,7 +227,7 @@ begin
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
          when rowbell.capture_unfit_sql(p, rowbell.capture_alias()) is not null then E'\n  unfit boolean;' end,
-    p.relation::oid, class.relname, class.nspname, p.id,
+    p.id, rowbell.capture_type_id(p, 'create'), class.relname, class.nspname, p.id,
     case when rows_sql is null then whole_sql else format($sql$
     if %s then%s
     else%s

@@ -21,8 +21,20 @@ begin
   return exists (select from rowbell.published_tables() p where p.id = published_id and p.relation = any (above));
 end $$;
 
--- The OID if that relation has this name, else NULL. After a restore, the OID may belong to another table. It is declared immutable so
--- that the planner computes it once for each trigger and session. That is safe, because a trigger never moves to another table.
+-- False for the functions of a dump without data: their type ids would mean other types here. A snapshot that is too old to see the
+-- types is also too old to see the functions. It is declared immutable so that the planner computes it once for each trigger and
+-- session. That is safe, because a false result only leads to capture_covers, and publish replaces the functions.
+create or replace function rowbell.capture_is_ours(published_id int, type_id int) returns boolean
+language plpgsql immutable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+#variable_conflict use_variable
+begin
+  if exists (select from rowbell.event_types t where t.id = type_id and t.published_id = published_id) then
+    return true;
+  end if;
+  return not exists (select from pg_proc f where f.proname = format('capture_%s_insert', published_id)::name and f.pronamespace = 'rowbell'::regnamespace);
+end $$;
+
+-- The OID if that relation has this name, else NULL. The capture functions of schema 24 call it while an upgrade commits.
 create or replace function rowbell.oid_if_named(relation oid, table_name text, schema_name text) returns oid
 language sql immutable
 return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names = array[schema_name, table_name]

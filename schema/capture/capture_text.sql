@@ -8,7 +8,7 @@
 
 -- True for types whose values need no escaping, no pinned setting and no length check.
 create or replace function rowbell.capture_plain_type(type oid) returns boolean
-language sql immutable strict
+language sql immutable
 return type in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype, 'oid'::regtype, 'bool'::regtype);
 
 -- True of types whose text depends on no setting.
@@ -34,46 +34,53 @@ set lc_monetary = 'C' set quote_all_identifiers = off set search_path = pg_catal
 -- The SQL expression that renders a column reference as text. escape names a function to apply, or is NULL. Plain types need no
 -- escaping. Types that are not built in are rendered with the settings that capture_create pins.
 create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null) returns text
-language sql stable
-return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
-                 then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")', reference, (a).atttypid,
-                             case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end || format('(%s::text)', reference),
-                             coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
-                 else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', coalesce(escape, ''), reference) end
-          from pg_type t where t.oid = (a).atttypid);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
+                   then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")', reference, (a).atttypid,
+                               case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end || format('(%s::text)', reference),
+                               coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
+                   else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', coalesce(escape, ''), reference) end
+            from pg_type t where t.oid = (a).atttypid);
+end $$;
 
 -- The SQL expression for a row's key. A missing column stays in it, so that the statement fails: a part of a key is another row's address.
 create or replace function rowbell.capture_key_sql(relation oid, key name[], alias text) returns text
-language sql stable
-return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference), ' || ''/'' || ' order by k.i)
-          from unnest(key) with ordinality as k(attname, i) cross join format('%s.%I', alias, k.attname) as r(reference)
-          left join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference), ' || ''/'' || ' order by k.i)
+            from unnest(key) with ordinality as k(attname, i) cross join format('%s.%I', alias, k.attname) as r(reference)
+            left join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
+end $$;
 
 -- The SQL expression for a row's scope. In a scope of several columns, a missing value is an empty part, which no grant can name. So a NULL
 -- or a dropped column never gives a row a wider scope.
 create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
-language sql stable
-begin atomic
-  with parts as (
-    select c.i, case when (p).scope_lost and (p).subscope is null then 'chr(31)'   -- two empty parts; NULL would mean no scope
-                     when c.attname is null or c.i = 1 and (p).scope_lost then 'null::text'
-                     when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
-                     else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
-      from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
-      left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
-  select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s;
-end;
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+    with parts as (
+      select c.i, case when (p).scope_lost and (p).subscope is null then 'chr(31)'   -- two empty parts; NULL would mean no scope
+                       when c.attname is null or c.i = 1 and (p).scope_lost then 'null::text'
+                       when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
+                       else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
+        from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
+        left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
+    select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s);
+end $$;
 
 -- A condition that is true if a row is soft-deleted: the column is neither NULL nor false. Both forms stay right if the column
 -- becomes a flag or stops being one. IS NOT NULL would test each field of a composite.
 create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
-language sql stable
-return case when (p).soft_delete is null then 'false'
-            else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
-                             from pg_attribute a join pg_type t on t.oid = a.atttypid
-                            where a.attrelid = (p).relation and a.attname = (p).soft_delete and t.typcategory = 'B'),
-                          format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
-                                 'else %1$s.%2$I is distinct from null end)', alias, (p).soft_delete, 'bool'::regtype::oid)) end;
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when (p).soft_delete is null then 'false'
+              else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
+                               from pg_attribute a join pg_type t on t.oid = a.atttypid
+                              where a.attrelid = (p).relation and a.attname = (p).soft_delete and t.typcategory = 'B'),
+                            format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
+                                   'else %1$s.%2$I is distinct from null end)', alias, (p).soft_delete, 'bool'::regtype::oid)) end;
+end $$;
 
 -- True if the soft-delete column marks every row as deleted.
 create or replace function rowbell.capture_all_gone(p rowbell.published) returns boolean

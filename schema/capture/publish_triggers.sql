@@ -7,7 +7,8 @@ begin atomic
   with recursive tree as (
     select root as relation
     union select i.inhrelid from pg_inherits i join tree t on i.inhparent = t.relation where not i.inhdetachpending)
-  select t.relation from tree t join pg_class c on c.oid = t.relation where c.relkind in ('r', 'p') and c.relpersistence <> 't';
+  select t.relation from tree t   -- a join would read all of pg_class
+   where (select c.relkind in ('r', 'p') and c.relpersistence <> 't' from pg_class c where c.oid = t.relation);
 end;
 
 -- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right form. If a
@@ -16,10 +17,11 @@ end;
 -- change of the whole collection. A disabled trigger counts as missing, except while DDL is followed: that must not undo DISABLE TRIGGER.
 create or replace function rowbell.publish_triggers(published_id int, root oid, capture text, lastval boolean)
 returns table (target regclass, name name, is_there boolean, ddl text)
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
+language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set jit = off as $$
+begin
+  return query
   with recursive over_foreign as (
-    select i.inhparent as oid from pg_inherits i join pg_class c on c.oid = i.inhrelid where c.relkind = 'f'
+    select i.inhparent as oid from pg_inherits i join pg_foreign_table f on f.ftrelid = i.inhrelid
     union select i.inhparent from over_foreign o join pg_inherits i on i.inhrelid = o.oid),
   targets as (
     select r as oid, exists (select from pg_inherits i where i.inhparent = r) as has_children, capture = 'collection' or r in (select o.oid from over_foreign o) as blind
@@ -48,7 +50,7 @@ begin atomic
                          ('~rowbell_truncate_tree', 'before truncate', 'truncate', 34, false, false, true))
               as v(name, event, op, type, has_old, has_new, only_parents)
            where v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) w on t.has_children or not w.only_parents;
-end;
+end $$;
 
 -- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of owner. The second
 -- test reads the current catalog: only an owner has the grant option, or a role that got it from an owner.

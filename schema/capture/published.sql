@@ -56,12 +56,15 @@ end;
 create or replace function rowbell.published_of(relation oid) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  p rowbell.published;
+  p   rowbell.published;
+  ids constant int[] := array(select o.id from rowbell.published o   -- finding a publication's table is slow, so only these are tried
+                               where o.relation_oid = published_of.relation
+                                  or o.relation_name = (select c.relname from pg_class c where c.oid = published_of.relation));
 begin
-  select t.* into p from rowbell.published_tables() t where t.relation = published_of.relation;
+  select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation = published_of.relation;
   if not found then
     select t.* into p from rowbell.published_tables() t cross join lateral rowbell.published_candidates(t) c
-     where t.relation is null and c.relation = published_of.relation order by c.known desc, t.id limit 1;
+     where t.id = any (ids) and t.relation is null and c.relation = published_of.relation order by c.known desc, t.id limit 1;
     if found then
       p.relation := published_of.relation;
     end if;
