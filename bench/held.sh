@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Latency after an open writer has held vacuum back for millions of events, divided by the latency before.
 # [--events N] that are finished under the snapshot (5000000); [--seconds N] of each measurement (30); [--rate N] events a second (100).
-# Latency is from the write to the start of a webhook, of an ordered webhook, and of the stream's append. The finished rows are
-# inserted and deleted by SQL while the processes run, because delivering them would take hours.
+# Latency is from the write to the start of a webhook, of an ordered webhook, of the stream's append, and of the job of a worker that
+# polls every 10 ms. The finished rows are inserted and deleted by SQL while the processes run, because delivering them would take hours.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 events=5000000 seconds=30 rate=100 batch=50000
@@ -18,16 +18,20 @@ done
 bench_start autovacuum=off # it could remove nothing, and would only take a core
 sql "create table posts (id serial primary key); select rowbell.publish('posts');
      select rowbell.add_webhook('w', 'https://example.com/', '{posts.*}');
-     select rowbell.add_webhook('ordered', 'https://example.com/', '{posts.*}', null, '{\"ordered\": true}')" >/dev/null
+     select rowbell.add_webhook('ordered', 'https://example.com/', '{posts.*}', null, '{\"ordered\": true}');
+     select rowbell.add_worker('worker', '{posts.*}')" >/dev/null
 start_fleet() {
     "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level error &
     fleet=("$!")
     "$build_directory/dispatcher/rowbell-dispatcher" --database-url "$database_url" --sink discard --allow-discard --log-level error &
     fleet+=("$!") background+=("${fleet[@]}")
 }
+printf '%s\n' "select rowbell.worker_complete(array(select token from rowbell.worker_fetch('worker', 100)));" '\sleep 10 ms' >"$run/worker.sql"
+pgbench -n -M prepared -f "$run/worker.sql" -T 100000 "$database_url" >"$run/worker.log" 2>&1 &
+background+=("$!")
 
 # measure LABEL: sets p99 to that of each consumer, in ms. An event that has not arrived a second later counts as 1,000 s.
-consumers=(webhook ordered stream)
+consumers=(webhook ordered stream worker)
 measure() {
     local from row
     from=$(sql 'select last_value from rowbell.events_seq_seq')
@@ -39,11 +43,12 @@ measure() {
           from rowbell.events e
           left join rowbell.attempts w on w.event_seq = e.seq and w.subscription_id = 2
           left join rowbell.attempts o on o.event_seq = e.seq and o.subscription_id = 3
+          left join rowbell.attempts k on k.event_seq = e.seq and k.subscription_id = 4
           left join rowbell.stream_log l on l.event_seq = e.seq,
-               unnest(array[w.started_at, o.started_at, l.appended_at]) with ordinality c(at, consumer)
+               unnest(array[w.started_at, o.started_at, l.appended_at, k.started_at]) with ordinality c(at, consumer)
          where e.seq > $from and e.op is not null group by c.consumer order by c.consumer" | xargs)"
     printf '%-28s%s\n' "$1" "$(printf ' %11.1f %9.1f %9.1f' "${row[@]}")"
-    p99=("${row[1]}" "${row[4]}" "${row[7]}")
+    p99=("${row[1]}" "${row[4]}" "${row[7]}" "${row[10]}")
 }
 
 printf '%-28s%s\n' ms "$(printf ' %7s p50       p99       max' "${consumers[@]}")"
@@ -57,8 +62,8 @@ for ((made = 0; made < events; made += batch)); do
     sql "insert into rowbell.events (type_id) select 0 from generate_series(1, $batch);
          insert into rowbell.jobs select s.id, generate_series($from + 1, $from + $batch) from rowbell.subscriptions s;
          set enable_seqscan = off; delete from rowbell.events where seq > $from;
-         delete from rowbell.jobs where subscription_id in (1, 2, 3) and event_seq > $from;
-         insert into rowbell.events (type_id, fanned_out_at) values (0, now())" # the order mark needs an event that stays
+         delete from rowbell.jobs where subscription_id in (1, 2, 3, 4) and event_seq > $from;
+         insert into rowbell.events (type_id, fanned_out_at) values (0, now())" # the stored start needs an event that stays
 done
 sql checkpoint
 measure "after $events events"

@@ -3,6 +3,7 @@
 // fill ends with VACUUM ANALYZE, as for Rowbell. Without it (--statistics no), graphile-worker is much slower.
 // Each at its fastest documented settings: graphile-worker with a local queue and completion in batches, pg-boss with batches
 // of 500 and no polling wait. With --urls the task POSTs a signed body with undici, else it does nothing.
+// serve (graphile only, for ordinary.sh): works with its default settings and 8 jobs at a time, until SIGTERM.
 // For worker.sh, QUEUE can be rowbell, and --batch 1 makes every queue fetch and complete single jobs in four loops.
 import { createHmac, randomBytes } from "node:crypto";
 import { readFileSync } from "node:fs";
@@ -78,6 +79,18 @@ const queues = {
     },
   },
   graphile: {
+    async serve() {
+      const { run, Logger } = await import("graphile-worker");
+      const runner = await run({
+        connectionString: url,
+        concurrency: 8,
+        noHandleSignals: true,
+        logger: new Logger(() => () => {}),
+        taskList: { task: (payload) => request(payload.n) },
+      });
+      await new Promise((resolve) => process.on("SIGTERM", resolve));
+      await runner.stop();
+    },
     async fill() {
       const { default: pg } = await import("pg");
       const { runMigrations } = await import("graphile-worker");

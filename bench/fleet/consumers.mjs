@@ -34,13 +34,16 @@ export class Arrivals {
     }
 }
 
-// Resolves to a listening server that answers each webhook with 204.
-export async function startReceiver(arrivals) {
+// Resolves to a listening server that answers each webhook with 204, after a random time of up to twice answerMs.
+export async function startReceiver(arrivals, answerMs = 0) {
     const server = createServer({ noDelay: true }, (socket) => {
         const read = arrivals.reader();
+        const answer = () => socket.write('HTTP/1.1 204 No Content\r\n\r\n');
         socket.on('error', () => socket.destroy());
         socket.on('data', (bytes) => {
-            if (read(bytes.toString('latin1')) > 0) socket.write('HTTP/1.1 204 No Content\r\n\r\n');
+            if (read(bytes.toString('latin1')) === 0) return;
+            if (answerMs > 0) setTimeout(answer, 2 * answerMs * Math.random());
+            else answer();
         });
     });
     await once(server.listen(0, '127.0.0.1'), 'listening');

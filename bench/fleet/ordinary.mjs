@@ -5,29 +5,33 @@ import { percentile, printTable, sum } from '../report/table.mjs';
 import { Installation, positive } from './installation.mjs';
 
 const WARM_UP_MS = 4000;
+const GRAPHILE_MOST_RATE = 200; // it cannot keep up with 1,000 on two cores
+const WEBHOOKS = 3;
 const IDLE_AFTER_MS = 12_000; // processes poll less often after ten quiet seconds
 const STATE = `
-    select (select count(*) from posts)::float8 as rows, sum(pg_total_relation_size(oid))::float8 as kept
-      from pg_class where relnamespace = 'rowbell'::regnamespace and relkind = 'r'`;
+    select (select count(*) from posts)::float8 as rows, sum(pg_total_relation_size(oid))::float8 as kept,
+           sum(pg_total_relation_size(oid)) filter (where starts_with(relname, 'attempts'))::float8 as attempts
+      from pg_class where relnamespace::regnamespace::text in ('rowbell', 'graphile_worker') and relkind = 'r'`;
 
 /** @param {Installation} installation */
 async function totals(installation) {
     const { seconds, walBytes, parts } = await installation.counters();
-    const [{ rows, kept }] = await installation.query(STATE);
+    const [{ rows, kept, attempts }] = await installation.query(STATE);
     const cpu = sum(Object.entries(parts).map(([part, used]) => (part.startsWith('PostgreSQL') ? used : 0)));
-    return { seconds, walBytes, rows, kept, cpu };
+    return { seconds, walBytes, rows, kept, attempts, cpu };
 }
 
 /**
- * Without replicas, the table is not published.
+ * @param {'none' | 'rowbell' | 'graphile'} system
  * @param {number} replicas
  * @param {number} rate
- * @param {number} seconds
  */
-async function measure(replicas, rate, seconds) {
+async function measure(system, replicas, rate) {
     const installation = new Installation();
-    await installation.start({ replicas, streamsPerTenant: Math.min(replicas, 1) });
-    if (replicas === 0) await installation.query(`select rowbell.unpublish('posts')`);
+    const ours = system === 'rowbell';
+    await installation.start({ replicas: ours ? replicas : 0, streamsPerTenant: ours ? 1 : 0, answerMs });
+    if (!ours) await installation.query(`select rowbell.unpublish('posts')`);
+    if (system === 'graphile') await installation.startGraphile(replicas);
     if (rate > 0) installation.startWriters({ writers: 4, rowsPerCommit: 1, commitsPerSecond: rate });
     await sleep(rate > 0 ? WARM_UP_MS : IDLE_AFTER_MS);
     installation.webhooks.takeLatenciesMs();
@@ -36,10 +40,10 @@ async function measure(replicas, rate, seconds) {
     const last = await totals(installation);
     const latencies = installation.webhooks.takeLatenciesMs();
     await installation.stop();
-    /** @param {'cpu' | 'walBytes' | 'kept'} what */
+    /** @param {'cpu' | 'walBytes' | 'kept' | 'attempts'} what */
     const perRow = (what) => (last[what] - first[what]) / (last.rows - first.rows);
     const cores = (last.cpu - first.cpu) / (last.seconds - first.seconds);
-    return { cores, cpu: perRow('cpu'), wal: perRow('walBytes'), kept: perRow('kept'), latencies };
+    return { cores, cpu: perRow('cpu'), wal: perRow('walBytes'), kept: perRow('kept'), attempt: perRow('attempts') / WEBHOOKS, latencies };
 }
 
 const { values } = parseArgs({
@@ -47,25 +51,33 @@ const { values } = parseArgs({
         rates: { type: 'string', default: '0,20,200,1000' },
         replicas: { type: 'string', default: '2' },
         seconds: { type: 'string', default: '15' },
+        'answer-ms': { type: 'string' },
+        alone: { type: 'boolean', default: false },
     },
 });
 const seconds = positive('seconds', values.seconds);
+const answerMs = values['answer-ms'] === undefined ? 0 : positive('answer-ms', values['answer-ms']);
+const replicaCounts = values.replicas.split(',').map((text) => positive('replicas', text));
 const rows = [];
+const graphileRows = [];
 for (const rate of values.rates.split(',').map((text) => (text === '0' ? 0 : positive('rates', text)))) {
     console.error(`measuring ${rate} commits/s`);
-    const bare = rate > 0 ? await measure(0, rate, seconds) : undefined;
-    for (const replicas of values.replicas.split(',').map((text) => positive('replicas', text))) {
-        const run = await measure(replicas, rate, seconds);
-        rows.push({
-            'commits/s': rate,
-            replicas,
-            'PostgreSQL cores': run.cores,
-            'CPU against bare': bare && run.cpu / bare.cpu,
-            'webhook p50 ms': percentile(run.latencies, 0.5),
-            'webhook p99 ms': percentile(run.latencies, 0.99),
-            'WAL against bare': bare && run.wal / bare.wal,
-            'bytes kept': bare && run.kept,
-        });
+    const bare = rate > 0 ? await measure('none', 0, rate) : undefined;
+    /** @param {Awaited<ReturnType<typeof measure>>} run */
+    const columns = (run) => ({
+        'PostgreSQL cores': run.cores,
+        'CPU against bare': bare && run.cpu / bare.cpu,
+        'webhook p50 ms': percentile(run.latencies, 0.5),
+        'webhook p99 ms': percentile(run.latencies, 0.99),
+        'WAL against bare': bare && run.wal / bare.wal,
+    });
+    for (const replicas of replicaCounts) {
+        const run = await measure('rowbell', replicas, rate);
+        rows.push({ 'commits/s': rate, replicas, ...columns(run), 'bytes kept': bare && run.kept, 'of a delivery': bare && run.attempt });
+    }
+    if (!values.alone && rate <= GRAPHILE_MOST_RATE) {
+        graphileRows.push({ 'without a stream': `graphile ${rate}`, ...columns(await measure('graphile', replicaCounts[0], rate)) });
     }
 }
 printTable(rows);
+if (graphileRows.length > 0) printTable(graphileRows);
