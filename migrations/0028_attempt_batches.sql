@@ -2,19 +2,16 @@
 -- compatible_from: 6
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
-alter table rowbell.attempts rename to attempts_stored;
-alter table rowbell.attempts_stored
-  add column batch_offsets smallint[], add column batch_first_byte_ms real[], add column batch_total_ms real[];
-
--- The name belongs to a view now, with the same grants.
-create view rowbell.attempts as
-  select subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms, status, class, peer,
-         response_head, alone, error, code
-    from rowbell.attempts_stored;
+-- The name passes to a view, with the same grants.
 do $$
 declare
   granted record;
 begin
+  if to_regclass('rowbell.attempts_stored') is not null then
+    return;
+  end if;
+  alter table rowbell.attempts rename to attempts_stored;
+  create view rowbell.attempts as table rowbell.attempts_stored;
   for granted in
       select a.*, l.columns
         from pg_class c
@@ -29,11 +26,16 @@ begin
   end loop;
 end $$;
 
+alter table rowbell.attempts_stored
+  add column if not exists batch_offsets smallint[],
+  add column if not exists batch_first_byte_ms real[],
+  add column if not exists batch_total_ms real[];
+
 -- An existing installation decides for itself: its own views follow the table, and its own queries may rely on the index.
-alter table rowbell.installation add column batch_attempts boolean not null default true;
+alter table rowbell.installation add column if not exists batch_attempts boolean not null default true;
 update rowbell.installation set batch_attempts = false where current_setting('rowbell.upgraded_from')::int > 0;
 
-create table rowbell.growth (
+create table if not exists rowbell.growth (
   name            text primary key,
   keep_ms         bigint not null,
   first_at        timestamptz not null,

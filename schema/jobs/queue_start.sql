@@ -82,6 +82,28 @@ begin
   return h;
 end $$;
 
+-- Prepares the starts that exist only while vacuum is behind, or removes them. The stream's is the first to come and the last to go,
+-- so that one look tells whether any is left.
+create or replace function rowbell.queue_starts_follow(behind boolean) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  stream constant int := (select t.subscription_id from rowbell.streams t where t.id = 1);
+  sample constant bigint := (select h.order_sample from rowbell.subscription_state h where h.subscription_id = stream);
+  others int[];
+begin
+  if behind and sample is null and stream is not null then
+    insert into rowbell.subscription_state (subscription_id) values (stream) on conflict do nothing;
+  elsif not behind and sample > 0 then
+    others := array(select h.subscription_id from rowbell.subscription_state h
+                     where h.order_sample > 0 and h.subscription_id <> stream
+                       and (select not s.ordered or s.kind = 'worker' from rowbell.subscriptions s where s.id = h.subscription_id));
+    update rowbell.subscription_state h
+       set order_mark = 0, order_top = 0, order_sample = 0, order_parked = '{}', order_writers = '{}', order_floors = '{}'
+     where h.ctid = any (array(select k.ctid from rowbell.subscription_state k
+                                where k.subscription_id = any (coalesce(nullif(others, '{}'), array[stream])) for no key update skip locked));
+  end if;
+end $$;
+
 -- Raises the marks of at most `most` subscriptions after after_id, and takes their next samples. Returns the last id examined
 -- (NULL at the end). It needs READ COMMITTED: the update must see what the previous holder of the lock committed.
 create or replace function rowbell.raise_order_marks(after_id int default 0, most int default 100) returns int
@@ -95,17 +117,8 @@ declare
   deadline   constant timestamptz := clock_timestamp() + interval '1 s';
   target     int;
 begin
-  if after_id = 0 and behind then
-    insert into rowbell.subscription_state (subscription_id)
-      select t.subscription_id from rowbell.streams t
-       where not exists (select from rowbell.subscription_state h where h.subscription_id = t.subscription_id) on conflict do nothing;
-  elsif after_id = 0 then
-    update rowbell.subscription_state h
-       set order_mark = 0, order_top = 0, order_sample = 0, order_parked = '{}', order_writers = '{}', order_floors = '{}'
-     where h.ctid = any (array(
-             select k.ctid from rowbell.subscription_state k
-              where k.order_sample > 0 and (select not s.ordered or s.kind = 'worker' from rowbell.subscriptions s where s.id = k.subscription_id)
-                for no key update skip locked));
+  if after_id = 0 then
+    perform rowbell.queue_starts_follow(behind);
   end if;
   foreach target in array ids loop
     perform from rowbell.subscription_state h

@@ -141,7 +141,7 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     PGconn *conn = fixture_connect(), *holder = fixture_connect(), *writer = fixture_connect();
     static const char *const write = "insert into rowbell.attempts (subscription_id, event_seq, attempt, started_at, "
                                      "class) values (1, 1, 1, now(), 'lost')";
-    sql_run(conn, "delete from rowbell.migrations where name = '0013_publications'"); // which alters attempts
+    sql_run(conn, "delete from rowbell.migrations where name = '0028_attempt_batches'"); // which alters attempts
     sql_run(holder, "begin");
     sql_run(holder, write);
     sql_run(writer, "set lock_timeout = '1s'; set statement_timeout = '60s'");
@@ -156,7 +156,7 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     daemon_wait_log(migrate, "trying again for a minute", 1000);
     sql_run(holder, "commit");
     ck_assert_int_eq(daemon_wait_exit(migrate, 60000), 0);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.migrations where version = 13"), 1);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.migrations where version = 28"), 1);
 }
 END_TEST
 

@@ -49,7 +49,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], 4, 1000000$$),
   ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,
                                        times('waiting'), times(1), times('timeout'), null, null, null, times(0), null$$),
-  ('dispatcher_job_finish_delivered', 60, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null'),
+  ('dispatcher_job_finish_delivered', 41, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null'),
   ('dispatcher_job_hold', 200, 500, $$'{4}', '{100}', array[unit(2)]$$),
   ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
   ('dispatcher_job_mode', 1, 0, ''),
@@ -103,7 +103,8 @@ create view cases (statement, work, reads, arguments) as values
   -- A parked job has moved, and dead rows follow it.
   ($$select rowbell.order_start(jsonb_populate_record(h, jsonb_build_object('order_mark', 1, 'order_parked', '{1}', 'subscription_id', 5)))
        from rowbell.subscription_state h where subscription_id = 3$$, 1, 10, ''),
-  ('dispatcher_raise_order_marks', 2, 300 + subscriptions(), '0'),
+  -- While vacuum is behind, a step raises the starts of 100 subscriptions.
+  ('dispatcher_raise_order_marks', 2, 300 + subscriptions() + 1500 * rowbell.vacuum_is_behind()::int, '0'),
   ('dispatcher_release_stream_jobs', 2000, 2500, ''),
   -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
   ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),

@@ -54,7 +54,7 @@ const migrateLine = ({ roles, release }) => `migrate${!roles ? ' --no-roles' : r
 // { table: rows }, of Rowbell and of the application.
 async function readRows(shop) {
   const tables = await shop.values('postgres', `select format('%I.%I', schemaname, tablename) from pg_tables
-                                                 where schemaname in ('rowbell', 'public')`);
+                                                 where schemaname in ('rowbell', 'public') union select 'rowbell.attempts'`);
   const lists = tables.map(table => `select '${table}', to_jsonb(array(select to_jsonb(t) from ${table} t order by 1))`);
   return Object.fromEntries((await shop.sql('postgres', lists.join(' union all '))).map(Object.values));
 }
@@ -188,6 +188,16 @@ test('each release upgrades with its data and its programs', async t => {
       });
     }
   }
+});
+
+test('views and grants on attempts keep working', async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.sql('postgres', `create view mine as table rowbell.attempts; grant select (class, event_seq) on rowbell.attempts to app`);
+  await shop.rowbell('admin', migrateLine(shop));
+  await assertAllDelivered(shop);
+  const count = (login, relation) => shop.values(login, `select count(event_seq)::int from ${relation} where class = 'delivered'`);
+  assert.deepEqual(await count('postgres', 'mine'), await count('app', 'rowbell.attempts'));
+  await assert.rejects(shop.sql('app', 'select response_head from rowbell.attempts'), /permission denied/);
 });
 
 // Rows, functions and roles: all that a migration changes.

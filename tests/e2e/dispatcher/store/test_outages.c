@@ -132,9 +132,11 @@ struct fleet {
     struct daemon *daemons[3];
 };
 
-static bool ready_is(const struct fleet *fleet, int status) {
+// The gateway stays ready without the database, because it can still answer its clients.
+static bool ready_is(const struct fleet *fleet, int of_others) {
     for (int i = 0; i < 3; i++) {
         const char *body;
+        int status = i == 2 ? 200 : of_others;
         if (http_get(fleet->ready_urls[i], &body) != status) {
             return false;
         }
@@ -147,7 +149,7 @@ static bool ready_is(const struct fleet *fleet, int status) {
 static bool all_ready(void *fleet) {
     return ready_is(fleet, 200);
 }
-static bool none_ready(void *fleet) {
+static bool only_the_gateway_is_ready(void *fleet) {
     return ready_is(fleet, 503);
 }
 static bool has_passed(void *at_ms) {
@@ -210,7 +212,7 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
     if (_i == BACKEND_KILLED) { // PostgreSQL restarts by itself, at once
         daemon_wait_log(fleet.daemons[0], "database_lost", HANG_MS);
     } else {
-        wait_for(none_ready, &fleet, HANG_MS, "none is ready");
+        wait_for(only_the_gateway_is_ready, &fleet, HANG_MS, "only the gateway is ready");
         wait_for(has_passed, &until_ms, HANG_MS, "it is away for long enough");
     }
     if (_i == STOPPED || _i == KILLED) {
