@@ -1,5 +1,6 @@
 #include "dispatcher/store/round_pg.h"
 #include "common/db/db_row.h"
+#include "common/webhook/webhook_settings.h"
 #include "dispatcher/sql.h"
 #include "dispatcher/store/event_id.h"
 #include <string.h>
@@ -177,17 +178,6 @@ static void read_ref(struct buffer *refs, const PGresult *result, int row) {
     buffer_append(refs, &ref, sizeof ref);
 }
 
-// The data of a row change is its address. Its type is "TABLE.OP".
-static void write_address(struct buffer *text, const char *type, const char *op, const char *key) {
-    buffer_text(text, "{\"table\":");
-    buffer_json_string(text, type, strlen(type) - strlen(op) - 1);
-    buffer_text(text, ",\"key\":");
-    buffer_json_string(text, key, strlen(key));
-    buffer_text(text, ",\"op\":\"");
-    buffer_text(text, op);
-    buffer_text(text, "\"}");
-}
-
 // A job whose event exists adds three strings to pg->texts: id, time, and data for the case that the row has none.
 static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
     enum {
@@ -231,7 +221,7 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
     buffer_append(&pg->texts, id, sizeof id);
     buffer_append(&pg->texts, time, sizeof time);
     if (op) {
-        write_address(&pg->texts, job.type, op, PQgetvalue(result, row, KEY));
+        webhook_address_write(&pg->texts, job.type, op, PQgetvalue(result, row, KEY));
     } else {
         buffer_text(&pg->texts, "{}");
     }
