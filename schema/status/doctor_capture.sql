@@ -69,7 +69,7 @@ begin
   select 'captured as it was', p.relation::text,
          'a captured column was renamed or has another type, or the table has another name, or a dump was restored', rowbell.publish_command(p)
     from rowbell.published_tables() p
-   where p.relation is not null and not rowbell.capture_is_current(p)
+   where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
      and not exists (select from rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t where t.target = p.relation and not t.is_there)
   union all

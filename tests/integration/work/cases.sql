@@ -104,7 +104,7 @@ create view cases (statement, work, reads, arguments) as values
   ($$select rowbell.order_start(jsonb_populate_record(h, jsonb_build_object('order_mark', 1, 'order_parked', '{1}', 'subscription_id', 5)))
        from rowbell.subscription_state h where subscription_id = 3$$, 1, 10, ''),
   -- While vacuum is behind, a step raises the starts of 100 subscriptions.
-  ('dispatcher_raise_order_marks', 2, 300 + subscriptions() + 1500 * rowbell.vacuum_is_behind()::int, '0'),
+  ('dispatcher_raise_order_marks', 2, 300 + subscriptions() + 15 * 100, '0'),
   ('dispatcher_release_stream_jobs', 2000, 2500, ''),
   -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
   ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),
