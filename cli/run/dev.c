@@ -25,12 +25,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { CHILDREN = 3, MAX_ARGUMENTS = 40, USUAL_PORT = 8080 };
+enum { CHILDREN = 3, USUAL_PORT = 8080 };
 
 static const char *const names[] = {"relay", "dispatcher", "gateway"};
 
 struct child {
-    const char *arguments[MAX_ARGUMENTS];
+    char **arguments;
     int argument_count;
     char path[PATH_MAX];
     pid_t pid; // 0: not running
@@ -58,9 +58,8 @@ static bool find_program(const char *name, char ret_path[PATH_MAX], struct error
 
 static bool add_argument(void *arg, const char *value) {
     struct child *child = arg;
-    if (child->argument_count < MAX_ARGUMENTS - 2) {
-        child->arguments[child->argument_count++] = memory_copy_text(value);
-    }
+    child->arguments = memory_resize(child->arguments, (size_t)child->argument_count + 1, sizeof *child->arguments);
+    child->arguments[child->argument_count++] = memory_copy_text(value);
     return true;
 }
 
@@ -126,9 +125,10 @@ static bool child_start(struct child *child, const char *name, const sigset_t *s
     }
     sigprocmask(SIG_UNBLOCK, signals, NULL);
     setenv("NOTIFY_SOCKET", notify_socket, 1);
-    char *argv[MAX_ARGUMENTS + 1] = {child->path};
+    char **argv = memory_alloc(((size_t)child->argument_count + 2) * sizeof *argv);
+    argv[0] = child->path;
     for (int i = 0; i < child->argument_count; i++) {
-        argv[i + 1] = (char *)child->arguments[i];
+        argv[i + 1] = child->arguments[i];
     }
     execv(child->path, argv);
     fprintf(stderr, "%s: %s\n", child->path, strerror(errno));
@@ -308,8 +308,9 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
     uv_loop_close(&loop);
     for (int i = 0; i < CHILDREN; i++) {
         for (int k = 0; k < children[i].argument_count; k++) {
-            free((char *)children[i].arguments[k]);
+            free(children[i].arguments[k]);
         }
+        free(children[i].arguments);
     }
     return ok;
 }

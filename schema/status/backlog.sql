@@ -1,5 +1,6 @@
 -- The backlog as status, doctor and the gauges report it. These functions read at most `most` rows of each state, however large the
--- tables are. Counts are exact until a state has that many rows, and lower bounds from then on.
+-- tables are. Counts are exact until a state has that many rows, and lower bounds from then on. While vacuum is behind, they
+-- begin at the stored starts, or the housekeeper could not raise those for seconds.
 
 -- One row. oldest_due_seconds: the age of the first pending event, or NULL.
 create or replace function rowbell.event_backlog(most int)
@@ -11,7 +12,8 @@ begin atomic
     from (select count(*) as events, min(few.occurred_at) as oldest
             from (select e.occurred_at from rowbell.events e
                    where e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
-                   limit most) few) p,   -- without ORDER BY, only events_claim can serve this, and it is in order
+                     and e.seq >= (select rowbell.events_start())
+                   order by e.seq limit most) few) p,
          (select count(few.retry_at) as retrying, count(*) - count(few.retry_at) as poisoned
             from (select s.retry_at from rowbell.events_set_aside s order by s.event_seq limit most) few) a;
 end;
@@ -29,7 +31,13 @@ begin atomic
     select f.subscription_id, f.state, f.class, count(*) as jobs, min(f.untried) as first_untried, min(f.run_at) as first_run_at
       from ((select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
                     null::timestamptz as run_at
-               from rowbell.jobs j order by j.subscription_id, j.event_seq limit most)
+               from rowbell.jobs j where not (select rowbell.vacuum_is_behind()) order by j.subscription_id, j.event_seq limit most)
+            union all
+            (select s.id, 'ready', null, case when j.attempts = 0 then j.event_seq end, null
+               from (select k.id, rowbell.queue_start(k.id) as start from rowbell.subscriptions k order by k.id offset 0) s
+              cross join lateral (select k.event_seq, k.attempts from rowbell.jobs k
+                                   where k.subscription_id = s.id and k.event_seq >= s.start order by k.event_seq limit most) j
+              where (select rowbell.vacuum_is_behind()) limit most)
             union all
             (select w.subscription_id, w.state, w.last_class, null, w.run_at
                from rowbell.jobs_waiting w where w.state = 'waiting' order by w.run_at limit most)
@@ -48,7 +56,8 @@ begin atomic
      cross join lateral (
        (select j.subscription_id, 'ready' as state, null as class, case when j.attempts = 0 then j.event_seq end as untried,
                null::timestamptz as run_at
-          from rowbell.jobs j where j.subscription_id = s.id order by j.event_seq limit (select jobs from share))
+          from rowbell.jobs j where j.subscription_id = s.id and j.event_seq >= (select rowbell.queue_start(s.id))
+         order by j.event_seq limit (select jobs from share))
        union all
        -- A range instead of =, so that jobs_waiting_event cannot supply the order.
        (select w.subscription_id, w.state, w.last_class, null, w.run_at

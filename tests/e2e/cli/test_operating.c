@@ -172,6 +172,19 @@ START_TEST(test_settings_of_the_database_do_not_end_a_command) {
 }
 END_TEST
 
+START_TEST(dev_passes_on_a_long_list) {
+    set_up();
+    char origins[800] = "https://a.example";
+    for (int i = 0; i < 30; i++) {
+        snprintf(origins + strlen(origins), sizeof origins - strlen(origins), ",https://a%d.example", i);
+    }
+    struct daemon *daemon = daemon_start("rowbell", WITH("dev", "--listen", "127.0.0.1:0", "--cors-origin", origins));
+    daemon_wait_log(daemon, "Rowbell is ready", HANG_MS); // the gateway needs the flags that follow the list
+    daemon_signal(daemon, SIGINT);
+    ck_assert_int_eq(daemon_wait_exit(daemon, HANG_MS), 0);
+}
+END_TEST
+
 START_TEST(dev_avoids_a_busy_port_and_says_when_it_is_ready) {
     set_up();
     struct sockaddr_in usual = {
@@ -251,6 +264,7 @@ void operating_tests(Suite *suite) {
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_watch);
     tcase_add_test(tcase, test_doctor);
+    tcase_add_test(tcase, dev_passes_on_a_long_list);
     tcase_add_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
     tcase_add_test(tcase, a_long_command_shows_progress_only_on_a_terminal);
     tcase_add_test(tcase, test_dev_runs_all_and_stops_all);
