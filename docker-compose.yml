@@ -166,6 +166,9 @@ services:
       <<: *environment
       # Webhooks go to public addresses only, unless a network is named here: 10.1.0.0/16.
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-}
+      ROWBELL_PROXY: ${ROWBELL_PROXY:-}
+      ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
+      ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
     volumes:
       - secrets-dispatcher:/secrets:ro
     networks: [database, redis, egress]
@@ -225,6 +228,9 @@ services:
     command: rowbell console --listen 0.0.0.0:8070 --token-file /secrets/token ${CONSOLE_FLAGS:-}
     environment:
       ROWBELL_ALLOW_EGRESS: ${ROWBELL_ALLOW_EGRESS:-} # for "Send a test"
+      ROWBELL_PROXY: ${ROWBELL_PROXY:-}
+      ROWBELL_PROXY_BYPASS: ${ROWBELL_PROXY_BYPASS:-}
+      ROWBELL_PROXY_RESOLVES: ${ROWBELL_PROXY_RESOLVES:-}
     ports:
       - "127.0.0.1:${ROWBELL_CONSOLE_PORT:-8070}:8070"
     volumes:

@@ -303,8 +303,23 @@ uint64_t db_target_timeout_ms(const struct db_target *target) {
 
 // ---- failures
 
+// libpq names only the address if it was given one.
+static struct error with_name(const struct db_target *target, const struct error *error) {
+    static const char lead[] = "connection to server at ";
+    const char *name = host_now(target)->name;
+    struct error named = *error;
+    size_t length = strlen(lead) + strlen(target->address) + 2;
+    if (is_name(name) && *target->address && strncmp(error->text, lead, strlen(lead)) == 0 &&
+        strlen(error->text) > length && error->text[length - 1] == '"') {
+        error_set(&named, error->code, "%s\"%s\" (%s)%s", lead, name, target->address, error->text + length);
+        memcpy(named.sqlstate, error->sqlstate, sizeof named.sqlstate);
+    }
+    return named;
+}
+
 // The error lists the reasons of all places, as far as they fit. What a server itself said comes first.
-void db_target_failed(struct db_target *target, const struct error *error) {
+void db_target_failed(struct db_target *target, const struct error *failure) {
+    const struct error named = with_name(target, failure), *error = &named;
     target->ended = error->code == ERROR_AUTH || error->code == ERROR_USAGE;
     if (target->ended || target->error.code == ERROR_NONE) {
         target->error = *error;

@@ -31,7 +31,7 @@ void db_target_found(struct db_target *target, const struct resolver_answer *ans
 PGconn *db_target_start(struct db_target *target);
 uint64_t db_target_timeout_ms(const struct db_target *target); // for one handshake; 0: the user wants no limit
 // As in libpq, a refused login or a bad parameter ends the round.
-void db_target_failed(struct db_target *target, const struct error *error);
+void db_target_failed(struct db_target *target, const struct error *failure);
 void db_target_silent(struct db_target *target, uint64_t waited_ms);
 const struct error *db_target_error(const struct db_target *target); // never holds the password
 // A connection string for the place that was tried last; a view. It may hold the password.

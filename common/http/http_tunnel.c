@@ -208,7 +208,11 @@ static void answered(struct http_tunnel *tunnel, const char *head) {
     } else {
         note(tunnel, NULL, "does not answer in HTTP: is --proxy an HTTP proxy?");
     }
-    go_on(tunnel);
+    if (tunnel->result.failure == HTTP_PROXY) {
+        finish(tunnel); // the failure of another address would hide this answer
+    } else {
+        go_on(tunnel);
+    }
 }
 
 static void on_line_ready(struct socket_watch *socket, int events, bool failed) {
@@ -248,6 +252,11 @@ static void on_probe_timer(uv_timer_t *timer) {
 
 static void on_timer(uv_timer_t *timer) {
     struct http_tunnel *tunnel = timer->data;
+    uint64_t now = clock_ms();
+    if (tunnel->heard && tunnel->destination + 1 >= tunnel->destinations.count && now < tunnel->due_ms) {
+        uv_timer_start(timer, on_timer, tunnel->due_ms - now, 0); // the time for other proxies is not needed
+        return;
+    }
     if (tunnel->wait) {
         note(tunnel, NULL, "cannot be reached: the name servers did not answer in time");
     } else if (tunnel->heard && tunnel->line->sent > 0) {

@@ -60,7 +60,7 @@ static void on_written(void *arg, struct attempt_outcome overall) {
         if (document->state != DOCUMENT_RETRY || overall.verdict == VERDICT_DELIVERED) {
             outcome.verdict = ends[document->state].verdict;
             outcome.class = ends[document->state].class;
-            outcome.pause_endpoint = false;
+            outcome.pause_endpoint = outcome.unsent = false;
         }
         outcome.error = document->problem;
         finish(batch, &document->items, outcome);

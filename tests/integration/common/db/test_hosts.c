@@ -228,6 +228,7 @@ START_TEST(a_parameter_is_obeyed_or_refused) {
         expect_error(_i, url_with("host=127.0.0.1 port=%s %s", PQport(pg), cases[i].parameters), cases[i].code,
                      cases[i].text);
     }
+    expect_error(_i, "postgres://a@localhost:1/x", ERROR_CONNECT, "at \"localhost\" (127.0.0.1), port 1 failed");
     expect_error(_i, "postgres://a:hun@ter2@127.0.0.1:1/x", ERROR_USAGE, "malformed");
     expect_server(_i, url_with("host=127.0.0.1 port=%s connect_timeout=30s replication=off", PQport(pg)),
                   atoi(PQport(pg)));

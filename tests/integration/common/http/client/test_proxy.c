@@ -22,11 +22,12 @@ static void proxy_set(const char *login_and_host, int port, const char *bypass, 
     ck_assert(http_proxy_init(&proxy, url, &(struct config_list){&bypass, 1}, resolves, NULL));
 }
 
-// The first address of both names refuses connections.
+// Of the addresses of a name, all but 127.0.0.1 refuse connections.
 static void start_proxied(const char *ca_file) {
     dns = dns_server_start();
     dns_server_set(dns, "hook.test", DNS_ANSWER, "127.0.0.2 127.0.0.1", 60);
     dns_server_set(dns, "proxy.test", DNS_ANSWER, "127.0.0.77 127.0.0.1", 60);
+    dns_server_set(dns, "half.test", DNS_ANSWER, "127.0.0.1 127.0.0.77", 60);
     dns_server_set(dns, "inner.test", DNS_ANSWER, "127.0.0.9", 60);
     ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
     start_with(allowed, 1, (struct http_client_options){.proxy = &proxy, .ca_file = ca_file});
@@ -134,7 +135,7 @@ START_TEST(refusals_of_tinyproxy_are_told_apart) {
     snprintf(config, sizeof config, "BasicAuth me hunter2\nConnectPort %d", closed);
     struct tinyproxy tiny = tinyproxy_start(0, config);
     start_proxied(NULL);
-    static const char *const logins[] = {"127.0.0.1", "me:hunter3@127.0.0.1"};
+    static const char *const logins[] = {"127.0.0.1", "me:hunter3@half.test"};
     for (size_t i = 0; i < 2; i++) {
         proxy_set(logins[i], tiny.port, "", false);
         struct result result = post_to(url_to("127.0.0.1", "/"));
@@ -198,7 +199,7 @@ static int black_hole(void) {
 // _i: the deadline of the call ends first.
 START_TEST(a_silent_destination_is_told_from_a_silent_proxy) {
     struct tinyproxy tiny = tinyproxy_start(0, "");
-    proxy_set("127.0.0.1", tiny.port, "", false);
+    proxy_set("half.test", tiny.port, "", false);
     start_proxied(NULL);
     struct http_call call = usual;
     call.url = url_at("http://127.0.0.1", black_hole());
@@ -211,6 +212,7 @@ START_TEST(a_silent_destination_is_told_from_a_silent_proxy) {
         result = post(call);
     } while (result.outcome.failure == HTTP_PROXY);
     ck_assert(result.outcome.failure == HTTP_CONNECT || (_i && result.outcome.failure == HTTP_TIMEOUT));
+    ck_assert_double_ge(result.outcome.total_ms, *limit_ms * 0.9);
     kill(tiny.pid, SIGSTOP);
     ck_assert_int_eq(waitpid(tiny.pid, NULL, WUNTRACED), tiny.pid);
     CHECK_FAILURE(post(call), HTTP_PROXY);
