@@ -33,8 +33,10 @@ void fixture_close(void); // teardown: kills daemons, closes connections, drops 
 // A test that cannot run here ends with one of these, never with a plain return: it then counts as skipped.
 _Noreturn void fixture_skip(const char *why);
 void fixture_need_server(const PGconn *conn, int major); // skips the test on an older PostgreSQL
-void fixture_skip_part(const char *why);                 // the test goes on without one of its checks
-bool fixture_has_icu(PGconn *conn);                      // some builds of PostgreSQL lack it
+// Brings the stored starts up to date, as if no other test wrote in this cluster.
+void fixture_raise_starts(PGconn *conn);
+void fixture_skip_part(const char *why); // the test goes on without one of its checks
+bool fixture_has_icu(PGconn *conn);      // some builds of PostgreSQL lack it
 // Moves the test to a network that has only its own loopback, so that it may name any address. The database is out of
 // reach there. Call it before anything starts a thread. Skips the test where namespaces are not permitted.
 void fixture_own_network(void);

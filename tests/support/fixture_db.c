@@ -310,3 +310,12 @@ void sql_wait(PGconn *conn, unsigned deadline_ms, const char *sql) {
         support_pause_after(checks);
     }
 }
+
+// The first call takes a sample, and the second uses it. Snapshots also list the writers of other databases, and a
+// start falls when one of those ends.
+void fixture_raise_starts(PGconn *conn) {
+    sql_run(conn, "select rowbell.raise_order_marks()");
+    sql_run(conn, "select rowbell.raise_order_marks()");
+    sql_run(conn, "update rowbell.subscription_state set order_writers = '{}', order_floors = '{}',"
+                  "  order_mark = least(order_top, order_parked[1])");
+}

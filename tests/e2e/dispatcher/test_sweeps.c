@@ -80,8 +80,7 @@ START_TEST(a_new_process_begins_at_the_stored_start) {
     }
     sql_run(conn, EVENTS "select 200000, " POST ", now()");
     sql_wait(conn, HANG_MS, "select rowbell.vacuum_is_behind()");
-    sql_run(conn, "select rowbell.raise_order_marks()");
-    sql_run(conn, "select rowbell.raise_order_marks()");
+    fixture_raise_starts(conn);
     char sql[800];
     snprintf(sql, sizeof sql, spy, queues[_i].application, queues[_i].index, queues[_i].table);
     sql_run(conn, sql);

@@ -5,12 +5,6 @@
 
 static const char *const options[] = {"{}", "{\"ordered\": true}", "{\"max_in_flight\": 5}"};
 
-// The first call takes a sample, and the second uses it.
-static void raise_starts(void) {
-    sql_run(admin, "select rowbell.raise_order_marks()");
-    sql_run(admin, "select rowbell.raise_order_marks()");
-}
-
 START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
     set_up(options[_i]);
     add_events(2, "n");
@@ -23,7 +17,7 @@ START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
                    "select setval('rowbell.events_seq_seq', 60000)");
     sql_wait(admin, HANG_MS, "select rowbell.vacuum_is_behind()");
     add_events(1, "'new'");
-    raise_starts();
+    fixture_raise_starts(admin);
 
     sql_run(one, "begin");
     int64_t before = sql_int(one, ENTRIES);
@@ -35,18 +29,18 @@ START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
     sql_run(admin, "select rowbell.jobs_make_ready(array(select ctid from rowbell.jobs_waiting))");
     EXPECT(one, "1", "select rowbell.event_seq(id) from rowbell.worker_fetch('w')");
     sql_run(admin, "delete from rowbell.jobs");
-    raise_starts();
+    fixture_raise_starts(admin);
     ck_assert_int_gt(sql_int(admin, "select rowbell.queue_start(2)"), 60000);
     sql_run(one, "select rowbell.replay('w', '2000-01-01', again => true)");
     sql_run(admin, "select rowbell.jobs_make_ready(array(select ctid from rowbell.jobs_waiting))");
     EXPECT(one, "3", "select count(*) from rowbell.worker_fetch('w', 5)");
 
     sql_run(admin, "delete from rowbell.jobs");
-    raise_starts();
+    fixture_raise_starts(admin);
     sql_run(snapshot, "commit");
     sql_run(admin, "vacuum rowbell.jobs");
     sql_wait(admin, HANG_MS, "select not rowbell.vacuum_is_behind()");
-    raise_starts();
+    fixture_raise_starts(admin);
     EXPECT(admin, "0 0", "select rowbell.queue_start(2) || ' ' || rowbell.events_start()");
 }
 END_TEST
