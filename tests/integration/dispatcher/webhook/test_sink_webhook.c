@@ -340,8 +340,9 @@ START_TEST(answers_are_classified) {
     ck_assert_int_eq(result.outcome.disable_subscription, answers[_i].disables);
     ck_assert_int_eq(result.outcome.pause_endpoint, answers[_i].pauses);
     if (answers[_i].verdict != VERDICT_DELIVERED) {
-        char text[64];
-        snprintf(text, sizeof text, "the receiver answered %d", answers[_i].status);
+        char text[80];
+        snprintf(text, sizeof text, "the receiver answered %d%s", answers[_i].status,
+                 answers[_i].status == 302 ? ", a redirect to http://127.0.0.1/" : "");
         ck_assert_str_eq(result.error, text);
     }
     stop();
