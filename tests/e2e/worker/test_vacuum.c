@@ -5,6 +5,12 @@
 
 static const char *const options[] = {"{}", "{\"ordered\": true}", "{\"max_in_flight\": 5}"};
 
+// One vacuum may not be enough: an automatic ANALYZE holds a snapshot too.
+static bool vacuum_catches_up(void *conn) {
+    sql_run(conn, "vacuum rowbell.jobs");
+    return sql_int(conn, "select rowbell.vacuum_is_behind()::int") == 0;
+}
+
 START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
     set_up(options[_i]);
     add_events(2, "n");
@@ -38,8 +44,7 @@ START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
     sql_run(admin, "delete from rowbell.jobs");
     fixture_raise_starts(admin);
     sql_run(snapshot, "commit");
-    sql_run(admin, "vacuum rowbell.jobs");
-    sql_wait(admin, HANG_MS, "select not rowbell.vacuum_is_behind()");
+    wait_for(vacuum_catches_up, admin, HANG_MS, "vacuum has caught up");
     fixture_raise_starts(admin);
     EXPECT(admin, "0 0", "select rowbell.queue_start(2) || ' ' || rowbell.events_start()");
 }
