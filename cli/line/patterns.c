@@ -31,7 +31,7 @@ static bool matches(const char *pattern, size_t length, const char *type) {
 // The length of the first item: the longest run of parts that names a known type, or else one part.
 static size_t item_length(const char *list, const PGresult *types) {
     size_t found = strcspn(list, ",");
-    for (size_t end = found; list[end] == ',' && end < PATTERN_MOST_BYTES;) {
+    for (size_t end = found; end < PATTERN_MOST_BYTES && list[end] == ',';) {
         end += 1 + strcspn(list + end + 1, ",");
         size_t length = end;
         const char *pattern = typed_trim(list, &length);
