@@ -9,6 +9,7 @@
 #include "tests/support/tls_server.h"
 #include <openssl/pem.h>
 #include <sched.h>
+#include <signal.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -227,7 +228,12 @@ START_TEST(a_private_authority_can_be_the_only_one) {
 
     int index = add_index(conn, public_url);
     queue(conn, index, 1);
-    expect_run("rowbell-dispatcher", WITH("--once", "--lanes", "index", "--ca-file", private.ca_file, only), 0, "");
+    // The server is no engine and leaves its requests unanswered, so --once could retry them for minutes.
+    struct daemon *indexer =
+        daemon_start("rowbell-dispatcher", WITH("--lanes", "index", "--ca-file", private.ca_file, only));
+    sql_wait(conn, HANG_MS, text("select count(*) from rowbell.attempts where subscription_id = %d", index));
+    daemon_signal(indexer, SIGKILL);
+    daemon_wait_exit(indexer, HANG_MS);
     ck_assert_str_eq(
         sql_text(
             conn,
