@@ -145,6 +145,8 @@ cli_dependency = declare_dependency(
     'line/list.c',
     'migrate/migrate.c',
     'migrate/migration_plan.c',
+    'migrate/migration_script.c',
+    'migrate/migration_sql.c',
     'line/output.c',
     'line/parameters.c',
     'line/progress.c',

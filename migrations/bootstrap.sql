@@ -7,11 +7,13 @@ declare
 begin
   if to_regnamespace('rowbell') is null then
     create schema rowbell;   -- never IF NOT EXISTS: what somebody else makes meanwhile is not ours
-    if roles then
+  end if;
+  perform set_config('rowbell.migrating_role', current_setting('role'), true);
+  if roles then
+    -- The new schema, or an empty one that this login made before.
+    if exists (select from pg_namespace n where n.nspname = 'rowbell' and pg_get_userbyid(n.nspowner) = current_user) then
       alter schema rowbell owner to rowbell_owner;
     end if;
-  end if;
-  if roles then
     set local role rowbell_owner;
   end if;
   if to_regclass('rowbell.migrations') is null then

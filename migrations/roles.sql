@@ -37,5 +37,6 @@ begin
 exception when insufficient_privilege then
   raise exception '%', case when command like 'grant rowbell_owner to %' then 'this login cannot become rowbell_owner: ' || sqlerrm else sqlerrm end
     using hint = format('%shave an administrator run this statement, then migrate again: %s',
-                        case when to_regnamespace('rowbell') is null then 'use rowbell migrate --no-roles, or ' end, command);
+                        case when not exists (select from pg_class c where c.relnamespace = to_regnamespace('rowbell'))
+                             then 'use rowbell migrate --no-roles, or ' end, command);
 end $$;

@@ -63,6 +63,9 @@ update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
   from rowbell.published_tables() p join pg_class c on c.oid = p.relation
  where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
 
+-- Earlier versions kept no note of the types for a dump without data.
+select rowbell.structure_note();
+
 -- Each table gets the capture functions that today's generator writes.
 do $$
 begin

@@ -73,7 +73,7 @@ begin
   end if;
 
   -- Roles belong to the cluster, so the migrating login grants this one, and not the schema's owner.
-  reset role;
+  perform set_config('role', current_setting('rowbell.migrating_role'), true);
   for grantee in select distinct unnest(to_trust) loop
     begin
       execute format('grant rowbell_trusted to %I', grantee);

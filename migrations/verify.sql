@@ -16,8 +16,11 @@ trusted as (
    where r.oid = me.oid or r.rolsuper or pg_has_role(r.oid, me.oid, 'member') or r.rolname = any (s.named)
       or (not me.rolsuper and r.oid = (select d.datdba from pg_database d where d.datname = current_database()))),
 home as (
-  select n.oid, n.nspowner as owner, pg_get_userbyid(n.nspowner) as owner_name, n.nspacl
+  select n.oid, n.nspowner as owner, pg_get_userbyid(n.nspowner) as owner_name, n.nspacl,
+         not exists (select from pg_depend d where d.refclassid = 'pg_namespace'::regclass and d.refobjid = n.oid and d.deptype = 'n') as is_empty
     from pg_namespace n where n.nspname = 'rowbell'),
+-- An empty schema of this login, as a framework's schema file makes it, counts as none: bootstrap.sql adopts it.
+installed as (select h.* from home h cross join me where not (h.is_empty and h.owner = me.oid and h.owner_name <> 'rowbell_owner')),
 ours as (
   select r.* from pg_roles r cross join settings s
    where s.roles and r.rolname in ('rowbell_owner', 'rowbell_app', 'rowbell_record', 'rowbell_publish', 'rowbell_subscribe', 'rowbell_index', 'rowbell_trusted',
@@ -82,13 +85,14 @@ problems as (
                 -- Since PostgreSQL 16 there is one membership for each grantor.
                 case when current_setting('server_version_num')::int >= 160000 then format(' granted by %s', m.grantor::regrole) else '' end)
     from ours o join pg_auth_members m on m.roleid = o.oid
-   where not exists (select from home) and (m.admin_option or o.rolname = 'rowbell_owner') and m.member not in (select t.oid from trusted t)
+   where not exists (select from installed) and (m.admin_option or o.rolname = 'rowbell_owner') and m.member not in (select t.oid from trusted t)
   union all
   select 4, 'schema rowbell', format('it belongs to %I, and not to rowbell_owner', h.owner_name),
          case when exists (select from pg_class c where c.relnamespace = h.oid and c.relname = 'migrations')
               then 'it was migrated without roles: give --no-roles again'
+              when h.is_empty then format('it is empty: connect as %I, or drop schema rowbell', h.owner_name)
               else 'if this database was migrated with --no-roles, give --no-roles again; else look at what is in it, and drop schema rowbell cascade' end
-    from home h cross join settings s where s.roles and h.owner_name <> 'rowbell_owner'
+    from installed h cross join settings s where s.roles and h.owner_name <> 'rowbell_owner'
   union all
   select 4, 'schema rowbell',
          case when h.owner_name = 'rowbell_owner' then 'it belongs to rowbell_owner: it was made with roles'

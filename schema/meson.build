@@ -28,6 +28,7 @@ function_files = files(
   'capture/publish.sql',
   'capture/unpublish.sql',
   'capture/follow_ddl.sql',
+  'base/structure.sql',
   'subscriptions/conditions.sql',
   'subscriptions/seal.sql',
   'subscriptions/settings.sql',

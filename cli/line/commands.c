@@ -7,6 +7,7 @@ static const struct command_option migrate_options[] = {
     FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
     FLAG("verbose", NULL, "list each file that was applied, besides the summary"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
+    FLAG("sql", NULL, "write it as one statement that any driver can run, for a framework's migration"),
     FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
     FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
     FLAG("yes", NULL, "confirm --uninstall"),

@@ -1,4 +1,4 @@
-// migrate: updates a database to this program's schema. --print writes the same statements instead of running them.
+// migrate: updates a database to this program's schema. --print and --sql write the same statements as a script.
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
 // then runs the files in the order of migrations/meson.build. A failure changes nothing; a lock timeout is retried. No
@@ -8,102 +8,25 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
 #include "cli/line/progress.h"
 #include "cli/migrate/migration_plan.h"
+#include "cli/migrate/migration_script.h"
+#include "cli/migrate/migration_sql.h"
 #include "cli/migrations.h"
 #include "cli/sql.h"
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
 #include "common/db/db_row.h"
-#include "common/rules/locks.h"
 #include <poll.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-// A file, and its row in rowbell.migrations. Names and digests come from this program's own files.
-static void step_sql(const struct migration_step *step, struct buffer *sql) {
-    buffer_append(sql, step->file->bytes, step->file->length);
-    if (step->kind == MIGRATION_TABLES) {
-        buffer_format(sql,
-                      "insert into rowbell.migrations (name, version, compatible_from, checksum)\n"
-                      "  values ('%s', %d, %d, '%s');\n",
-                      step->name, step->version, step->compatible_from, step->file->sha256);
-    } else if (step->kind == MIGRATION_FUNCTIONS || step->kind == MIGRATION_GRANTS) {
-        buffer_format(sql,
-                      "insert into rowbell.migrations (name, checksum) values ('%s', '%s')\n"
-                      "  on conflict (name) do update set checksum = excluded.checksum, applied_at = now();\n",
-                      step->name, step->file->sha256);
-    }
-}
-
-// Settings that our files depend on and that a database or role may have changed. The search path is set before any
-// statement resolves a name.
-static const char settings[] = "set local search_path = pg_catalog, pg_temp;\n"
-                               "set local timezone = 'UTC';\n"
-                               "set local datestyle = 'ISO';\n"
-                               "set local client_min_messages = warning;\n"
-                               "set local statement_timeout = 0;\n"
-                               "set local exit_on_error = off;\n"
-                               "set local idle_in_transaction_session_timeout = 0;\n"
-                               "do $$ begin\n" // it is of 17, and an error before
-                               "  if current_setting('server_version_num')::int >= 170000 then\n"
-                               "    perform set_config('transaction_timeout', '0', true);\n"
-                               "  end if;\n"
-                               "end $$;\n"
-                               "set local standard_conforming_strings = on;\n"
-                               "set local transform_null_equals = off;\n"
-                               "set local quote_all_identifiers = off;\n"
-                               "set local check_function_bodies = on;\n"
-                               "set local default_table_access_method = heap;\n"
-                               "set local row_security = on;\n"
-                               "set local plpgsql.extra_errors = none;\n"
-                               "set local plpgsql.extra_warnings = none;\n";
-
-// While we wait for a table lock, other sessions queue behind us, including the application's writers. The timeout is
-// shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them. It also leaves time for our work: a
-// session in the queue waits for both.
-static const char lock_timeout[] = "set local lock_timeout = '400ms';\n";
 enum { BUSY_MOST_MS = 60000, BUSY_PAUSE_MS = 1000 };
 
 enum { OWNERS_VERSION = 11 }; // see migrations/upgrade_owners.sql
-
-// `value` may be NULL.
-static void append_setting(struct buffer *sql, const char *name, const char *value) {
-    buffer_format(sql, "set local rowbell.%s = '", name);
-    for (const char *c = value ? value : ""; *c != 0; c++) {
-        if (*c == '\'') {
-            buffer_char(sql, '\'');
-        }
-        buffer_char(sql, *c);
-    }
-    buffer_text(sql, "';\n");
-}
-
-// The flags that verify.sql and the checks read.
-static void append_mode(struct buffer *sql, const struct cli *cli, bool roles) {
-    append_setting(sql, "no_roles", roles ? "off" : "on");
-    struct buffer trusted = {0};
-    append_setting(sql, "trusted", parameter_list(cli, "trust", &trusted));
-    buffer_free(&trusted);
-    append_setting(sql, "owner", option_value(cli, "owner"));
-}
-
-static const char after_bootstrap[] = "lock table rowbell.migrations in share row exclusive mode;\n";
-
-// True if the step runs its file, or deletes the record of a removed function file.
-static bool step_runs(const struct migration_plan *plan, const struct migration_step *step, bool roles) {
-    if (step->kind == MIGRATION_ROLES) {
-        return roles;
-    }
-    return !migration_step_is_recorded(step) || migration_plan_runs(plan, step, roles) ||
-           // Restores revoked rights, even if the file was applied before.
-           (step->kind == MIGRATION_GRANTS && roles) ||
-           (step->state == MIGRATION_UNKNOWN && step->kind == MIGRATION_FUNCTIONS && plan->functions_pending);
-}
 
 static int line_at(const char *text, size_t offset) {
     int line = 1;
@@ -117,7 +40,7 @@ static int line_at(const char *text, size_t offset) {
 static bool run_step(struct cli *cli, const struct migration_step *step, struct error *ret_error) {
     struct buffer sql = {0};
     if (step->file) {
-        step_sql(step, &sql);
+        migration_sql_step(&sql, step);
     } else {
         buffer_format(&sql, "delete from rowbell.migrations where name = '%s'", step->name);
     }
@@ -218,7 +141,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
 
 static bool verify(struct cli *cli, bool roles, struct error *ret_error) {
     struct buffer sql = {0};
-    append_mode(&sql, cli, roles);
+    migration_sql_mode(&sql, cli, roles);
     PGresult *problems = NULL;
     bool ok =
         cli_script(cli, buffer_cstr(&sql), ret_error) && cli_query(cli, &sql_verify, 0, NULL, &problems, ret_error);
@@ -258,16 +181,18 @@ static bool take_lock(struct cli *cli, struct error *ret_error) {
     }
     bool taken = db_bool(result, 0, 0);
     PQclear(result);
-    return (taken || wait_for_lock(cli, ret_error)) && cli_script(cli, lock_timeout, ret_error);
+    return (taken || wait_for_lock(cli, ret_error)) && cli_script(cli, migration_sql_lock_timeout, ret_error);
 }
 
 static bool begin(struct cli *cli, bool changes, struct error *ret_error) {
     // READ COMMITTED: after waiting for the lock, we must see the other migration's changes.
-    return cli_script(cli,
-                      changes ? "begin isolation level read committed read write"
-                              : "begin isolation level repeatable read read only",
-                      ret_error) &&
-           cli_script(cli, settings, ret_error) && (!changes || take_lock(cli, ret_error));
+    struct buffer sql = {0};
+    buffer_text(&sql, changes ? "begin isolation level read committed read write;\n"
+                              : "begin isolation level repeatable read read only;\n");
+    migration_sql_settings(&sql);
+    bool ok = cli_script(cli, buffer_cstr(&sql), ret_error) && (!changes || take_lock(cli, ret_error));
+    buffer_free(&sql);
+    return ok;
 }
 
 static void print_status(const struct migration_plan *plan, bool json) {
@@ -351,10 +276,10 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     for (size_t i = 0; i < plan->count; i++) {
         const struct migration_step *step = &plan->steps[i];
         progress_show("step %zu of %zu: %s", i + 1, plan->count, step->name);
-        if (step_runs(plan, step, roles) && !run_step(cli, step, ret_error)) {
+        if (migration_plan_executes(plan, step, roles) && !run_step(cli, step, ret_error)) {
             return false;
         }
-        if (step->kind == MIGRATION_BOOTSTRAP && !cli_script(cli, after_bootstrap, ret_error)) {
+        if (step->kind == MIGRATION_BOOTSTRAP && !cli_script(cli, migration_sql_after_bootstrap, ret_error)) {
             return false;
         }
     }
@@ -368,68 +293,6 @@ static bool apply(struct cli *cli, const struct migration_plan *plan, bool roles
     }
     PQclear(raised);
     return ok;
-}
-
-// The script's form of migration_plan_check: it stops if the database has a newer or a changed migration.
-static void append_plan_check(struct buffer *sql, const struct migration_plan *plan) {
-    buffer_text(sql, "do $$\ndeclare\n  other text;\nbegin\n"
-                     "  select max(name) into other from rowbell.migrations\n"
-                     "   where version is not null and checksum <> all ('{");
-    const char *comma = "";
-    for (size_t i = 0; i < plan->count; i++) {
-        if (plan->steps[i].kind == MIGRATION_TABLES) {
-            buffer_format(sql, "%s\n     %s", comma, plan->steps[i].file->sha256);
-            comma = ",";
-        }
-    }
-    buffer_text(sql, "}');\n  if other is not null then\n"
-                     "    raise exception 'rowbell: this script does not know migration % of this database: print it "
-                     "again with the rowbell that applied it, or a newer one', other;\n"
-                     "  end if;\nend $$;\n");
-}
-
-// A psql conditional skips a migration that is already applied.
-static void print_sql(const struct cli *cli, const struct migration_plan *plan, bool roles) {
-    printf("-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
-           "\\set ON_ERROR_STOP on\n"
-           "begin isolation level read committed read write;\n"
-           "%sselect pg_advisory_xact_lock(%lld) as locked \\gset\n%s",
-           plan->version, settings, (long long)LOCK_MIGRATION, lock_timeout);
-    struct buffer sql = {0};
-    append_mode(&sql, cli, roles);
-    buffer_format(
-        &sql,
-        "do $verify$\ndeclare\n  problems text;\nbegin\n"
-        "  select string_agg(format('%%s: %%s: %%s', v.place, v.problem, v.remedy), e'\\n') into problems from (\n"
-        "%s) as v;\n"
-        "  if problems is not null then\n"
-        "    raise exception e'rowbell: nothing of the schema was read or changed:\\n%%', problems;\n"
-        "  end if;\nend $verify$;\n",
-        sql_verify.sql);
-    for (size_t i = 0; i < plan->count; i++) {
-        const struct migration_step *step = &plan->steps[i];
-        if (!step_runs(plan, step, roles)) {
-            continue;
-        }
-        if (step->kind == MIGRATION_TABLES) {
-            buffer_format(&sql,
-                          "select not exists (select from rowbell.migrations where name = '%s') as pending \\gset\n"
-                          "\\if :pending\n",
-                          step->name);
-        }
-        step_sql(step, &sql);
-        if (step->kind == MIGRATION_TABLES) {
-            buffer_text(&sql, "\\endif\n");
-        }
-        if (step->kind == MIGRATION_BOOTSTRAP) {
-            buffer_text(&sql, after_bootstrap);
-            append_plan_check(&sql, plan);
-        }
-    }
-    buffer_format(&sql, "%s;\n", sql_migration_note.sql);
-    fputs(buffer_cstr(&sql), stdout);
-    printf("%s;\ncommit;\n", sql_raise_sequences.sql);
-    buffer_free(&sql);
 }
 
 // Readers and writers wait while the triggers are dropped. The statement timeout limits that wait for all tables
@@ -540,18 +403,31 @@ static bool with_database(struct cli *cli, bool roles, struct error *ret_error) 
 
 bool run_migrate(struct cli *cli, struct error *ret_error) {
     bool roles = !option_given(cli, "no-roles");
+    bool script = option_given(cli, "print") || option_given(cli, "sql");
     if (option_given(cli, "print") + option_given(cli, "status") + option_given(cli, "dry-run") > 1) {
         return error_set(ret_error, ERROR_USAGE, "--print, --status and --dry-run exclude each other: give one");
     }
     if (option_given(cli, "uninstall") && (option_given(cli, "print") || option_given(cli, "status"))) {
         return error_set(ret_error, ERROR_USAGE, "--uninstall cannot be used with --print or --status");
     }
-    if (!option_given(cli, "print")) {
+    if (option_given(cli, "sql") && (option_given(cli, "print") || option_given(cli, "status") ||
+                                     option_given(cli, "dry-run") || option_given(cli, "uninstall"))) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "--sql cannot be used with --print, --status, --dry-run or --uninstall");
+    }
+    if (!script) {
         return with_database(cli, roles, ret_error);
     }
     struct migration_plan plan;
+    struct buffer sql = {0};
     migration_plan_init(&plan, migrations, migrations_count, NULL, 0);
-    print_sql(cli, &plan, roles);
+    if (option_given(cli, "sql")) {
+        migration_script_plain(&sql, cli, &plan, roles);
+    } else {
+        migration_script_psql(&sql, cli, &plan, roles);
+    }
+    fputs(buffer_cstr(&sql), stdout);
+    buffer_free(&sql);
     migration_plan_close(&plan);
     return true;
 }

@@ -152,3 +152,13 @@ bool migration_plan_runs(const struct migration_plan *plan, const struct migrati
     }
     return step->state == MIGRATION_PENDING;
 }
+
+bool migration_plan_executes(const struct migration_plan *plan, const struct migration_step *step, bool roles) {
+    if (step->kind == MIGRATION_ROLES) {
+        return roles;
+    }
+    return !migration_step_is_recorded(step) || migration_plan_runs(plan, step, roles) ||
+           // Restores revoked rights, even if the file was applied before.
+           (step->kind == MIGRATION_GRANTS && roles) ||
+           (step->state == MIGRATION_UNKNOWN && step->kind == MIGRATION_FUNCTIONS && plan->functions_pending);
+}

@@ -1,6 +1,7 @@
--- Recreates the initial rows of an installation after a schema-only dump (structure.sql) was loaded.
+-- Recreates the initial rows of an installation after a schema-only dump was loaded, and the types that it names (see structure.sql).
 do $$
 declare
+  note   constant jsonb := obj_description(to_regprocedure('rowbell.structure_note()'), 'pg_proc');
   stream int;
 begin
   if exists (select from rowbell.installation) then
@@ -10,6 +11,18 @@ begin
     select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), c.system_identifier from pg_control_system() c;
   insert into rowbell.caller_key default values;
   insert into rowbell.stream_keys default values;
+  insert into rowbell.publish_defaults (webhook) select (note ->> 'webhook_default')::boolean where note ->> 'webhook_default' is not null
+    on conflict do nothing;
+  -- The types of tables belong to no publication (-1) until publish takes them over. A type that was declared meanwhile may have the id.
+  insert into rowbell.event_types (id, type, description, webhook, published_id) overriding system value
+    select t.id, t.type, t.description, t.webhook, case when t.of_table then -1 end
+      from jsonb_to_recordset(note -> 'types') as t (id int, type text, description text, webhook boolean, of_table boolean)
+    on conflict do nothing;
+  perform setval('rowbell.event_types_id_seq', max(t.id)) from rowbell.event_types t;
+  insert into rowbell.event_types (type, description, webhook, published_id)
+    select t.type, t.description, t.webhook, case when t.of_table then -1 end
+      from jsonb_to_recordset(note -> 'types') as t (type text, description text, webhook boolean, of_table boolean)
+    on conflict (type) do nothing;
   insert into rowbell.event_types (type, description, webhook) values
     -- generated from common/rules/event_types.def
     ('rowbell.index.rebuild', 'An index is built anew from a whole table', false),
@@ -19,6 +32,7 @@ begin
     ('rowbell.backlog', 'Work waits for longer than it should', true)
     -- end
     on conflict (type) do nothing;
+  perform setval('rowbell.event_types_id_seq', max(t.id)) from rowbell.event_types t;   -- each conflict took a number
   insert into rowbell.subscriptions (name, kind, types) values ('stream', 'sse', '{*}') returning id into stream;
   insert into rowbell.streams (id, name, subscription_id, timeline, system_identifier)
     select 1, 'default', stream, i.timeline, i.system_identifier from rowbell.installation i;
@@ -27,4 +41,7 @@ begin
   -- Existing triggers still call capture functions with these ids.
   perform setval(pg_get_serial_sequence('rowbell.published', 'id'), max(substring(f.proname, '^capture_([0-9]{1,9})_')::int))
      from pg_proc f where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_[0-9]{1,9}_' having count(*) > 0;
+  raise warning 'the schema rowbell was loaded from a dump without data. It lacks the subscriptions, the settings in rowbell.installation and %. '
+                'Tables are not captured until you publish them again: rowbell doctor prints the commands',
+    case when note is null then 'all declared types' else 'the types of roles that may not publish' end;
 end $$;

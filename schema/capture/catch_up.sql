@@ -111,7 +111,7 @@ declare
   is_followed constant boolean := rowbell.is_following();
 begin
   if was.name is distinct from p.name then   -- event types outlive their publication
-    return exists (select from rowbell.event_types t where t.type = p.name || '.update');
+    return exists (select from rowbell.event_types t where t.type = p.name || '.update' and t.published_id <> -1);   -- -1: see seed.sql
   end if;
   -- published_parts_tell reports new partitions. follow_ddl enables no trigger, and has called it already.
   return was.scope_lost and not p.scope_lost or rowbell.shape_rewritten(was, rowbell.published_shape(was)) or exists (

@@ -18,9 +18,10 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id;
   if p.id is null then
-    insert into rowbell.published (name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
-                                   subscope)
-      values (p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
+    insert into rowbell.published (id, name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
+                                   subscope) overriding system value
+      values (coalesce(rowbell.structure_published_id(p.relation), nextval('rowbell.published_id_seq')),
+              p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
               p.subscope)
       returning id into p.id;
   else
@@ -29,8 +30,10 @@ begin
            capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost
      where o.id = p.id;
   end if;
-  insert into rowbell.event_types (type, published_id, description, webhook, owner)
-    select p.name || '.' || op, p.id, format('A row of %s: %s', p.relation, op), p.webhook,
+  -- An existing type takes no number: later ones, which dumps contain, must not depend on how often a table was published.
+  insert into rowbell.event_types (id, type, published_id, description, webhook, owner) overriding system value
+    select coalesce((select t.id from rowbell.event_types t where t.type = p.name || '.' || op), nextval('rowbell.event_types_id_seq')),
+           p.name || '.' || op, p.id, format('A row of %s: %s', p.relation, op), p.webhook,
            (select pg_get_userbyid(c.relowner) from pg_class c where c.oid = p.relation)
       from unnest(array['create', 'update', 'delete']) as op
     on conflict on constraint event_types_type_key do update set published_id = excluded.published_id, webhook = excluded.webhook, owner = excluded.owner

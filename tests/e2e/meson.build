@@ -180,6 +180,18 @@ test_programs += {'restore-e2e': {
   'shares': 2,
 }}
 
+test_programs += {'fresh-e2e': {
+  'sources': files(
+    'migrations/fresh/main.c',
+    'migrations/fresh/test_empty_schema.c',
+    'migrations/fresh/test_plain_sql.c',
+    'migrations/fresh/test_structure.c',
+    'migrations/restore/world.c',
+  ),
+  'suites': ['apply', 'migrate'],
+  'shares': 2,
+}}
+
 test_programs += {'scopes-e2e': {
   'sources': files('migrations/test_scopes.c'),
   'suites': ['capture'],

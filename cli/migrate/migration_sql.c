@@ -1,0 +1,85 @@
+#include "cli/migrate/migration_sql.h"
+#include "cli/line/arguments.h"
+#include "cli/line/parameters.h"
+
+// While we wait for a table lock, other sessions queue behind us, including the application's writers. The timeout is
+// shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them. It also leaves time for our work: a
+// session in the queue waits for both.
+const char migration_sql_lock_timeout[] = "set local lock_timeout = '400ms';\n";
+
+const char migration_sql_after_bootstrap[] = "lock table rowbell.migrations in share row exclusive mode;\n";
+
+// The search path is set before any statement resolves a name.
+static const struct {
+    const char *name, *value;
+} settings[] = {
+    {"search_path", "pg_catalog, pg_temp"},
+    {"timezone", "'UTC'"},
+    {"datestyle", "'ISO'"},
+    {"client_min_messages", "warning"},
+    {"statement_timeout", "0"},
+    {"exit_on_error", "off"},
+    {"idle_in_transaction_session_timeout", "0"},
+    {"standard_conforming_strings", "on"},
+    {"transform_null_equals", "off"},
+    {"quote_all_identifiers", "off"},
+    {"check_function_bodies", "on"},
+    {"default_table_access_method", "heap"},
+    {"row_security", "on"},
+    {"plpgsql.extra_errors", "none"},
+    {"plpgsql.extra_warnings", "none"},
+};
+
+void migration_sql_settings(struct buffer *sql) {
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+        buffer_format(sql, "set local %s = %s;\n", settings[i].name, settings[i].value);
+    }
+    buffer_text(sql, "do $$ begin\n" // it is of 17, and an error before
+                     "  if current_setting('server_version_num')::int >= 170000 then\n"
+                     "    perform set_config('transaction_timeout', '0', true);\n"
+                     "  end if;\n"
+                     "end $$;\n");
+}
+
+void migration_sql_setting_names(struct buffer *sql) {
+    buffer_text(sql, "role,lock_timeout,transaction_timeout");
+    for (size_t i = 0; i < sizeof settings / sizeof *settings; i++) {
+        buffer_format(sql, ",%s", settings[i].name);
+    }
+}
+
+// `value` may be NULL.
+static void append_setting(struct buffer *sql, const char *name, const char *value) {
+    buffer_format(sql, "set local rowbell.%s = '", name);
+    for (const char *c = value ? value : ""; *c != 0; c++) {
+        if (*c == '\'') {
+            buffer_char(sql, '\'');
+        }
+        buffer_char(sql, *c);
+    }
+    buffer_text(sql, "';\n");
+}
+
+void migration_sql_mode(struct buffer *sql, const struct cli *cli, bool roles) {
+    append_setting(sql, "no_roles", roles ? "off" : "on");
+    struct buffer trusted = {0};
+    append_setting(sql, "trusted", parameter_list(cli, "trust", &trusted));
+    buffer_free(&trusted);
+    append_setting(sql, "owner", option_value(cli, "owner"));
+}
+
+// Names and digests come from this program's own files.
+void migration_sql_step(struct buffer *sql, const struct migration_step *step) {
+    buffer_append(sql, step->file->bytes, step->file->length);
+    if (step->kind == MIGRATION_TABLES) {
+        buffer_format(sql,
+                      "insert into rowbell.migrations (name, version, compatible_from, checksum)\n"
+                      "  values ('%s', %d, %d, '%s');\n",
+                      step->name, step->version, step->compatible_from, step->file->sha256);
+    } else if (step->kind == MIGRATION_FUNCTIONS || step->kind == MIGRATION_GRANTS) {
+        buffer_format(sql,
+                      "insert into rowbell.migrations (name, checksum) values ('%s', '%s')\n"
+                      "  on conflict (name) do update set checksum = excluded.checksum, applied_at = now();\n",
+                      step->name, step->file->sha256);
+    }
+}
