@@ -3,7 +3,6 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/base/config_parse.h"
 #include "common/base/memory.h"
@@ -109,45 +108,93 @@ static bool has_no_gap(void *arg, const char *list) {
     return true;
 }
 
-// Runs `statement` with the flags of publish, and with --unset if the command has it. A flag that is absent is NULL.
-static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
-    bool allowed = option_given(cli, "webhook"), forbidden = option_given(cli, "no-webhook");
-    if (allowed && forbidden) {
-        return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
+enum option_type { OPTION_TEXT, OPTION_LIST, OPTION_BOOLEAN };
+
+static const struct publish_flag {
+    const char *key, *flag;
+    enum option_type type;
+} publish_flags[] = {
+#define PUBLISH_OPTION(key, type, flag, ...) {#key, flag, OPTION_##type},
+#define PUBLISH_STORED(...)
+#include "common/rules/publish_options.def"
+    {0}};
+
+static bool add_item(void *arg, const char *item) {
+    json_object_array_add(arg, json_object_new_string(item));
+    return true;
+}
+
+static json_object *read_list(const struct cli *cli, const char *flag) {
+    json_object *list = json_object_new_array();
+    option_each(cli, flag, ',', add_item, list);
+    return list;
+}
+
+static bool read_flag(const struct cli *cli, const struct publish_flag *row, json_object *options,
+                      struct error *ret_error) {
+    const char *value = option_value(cli, row->flag);
+    bool is_true = true;
+    if (row->type == OPTION_BOOLEAN && value && !config_parse_boolean(value, &is_true, ret_error)) {
+        return error_wrap(ret_error, "--%s", row->flag);
     }
-    const char *lastval = option_value(cli, "lastval");
-    bool keeps_lastval = false;
-    if (lastval && !config_parse_boolean(lastval, &keeps_lastval, ret_error)) {
-        return error_wrap(ret_error, "--lastval");
+    json_object_object_add(options, row->key,
+                           row->type == OPTION_BOOLEAN ? json_object_new_boolean(is_true)
+                           : row->type == OPTION_LIST  ? read_list(cli, row->flag)
+                                                       : json_object_new_string(value));
+    return true;
+}
+
+// The database names an unknown key, and lists the known ones.
+static bool unset_flag(void *arg, const char *flag) {
+    const char *key = strcmp(flag, "no-webhook") == 0 ? "webhook" : flag;
+    for (const struct publish_flag *row = publish_flags; row->key; row++) {
+        key = strcmp(flag, row->flag) == 0 ? row->key : key;
+    }
+    json_object_object_add(arg, key, NULL);
+    return true;
+}
+
+// Adds the given flags to `options`, under the keys of publish_options.def.
+static bool read_options(const struct cli *cli, json_object *options, struct error *ret_error) {
+    bool changes = option_find(cli, "unset") != NULL;
+    if (option_given(cli, "webhook") && option_given(cli, "no-webhook")) {
+        return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
     }
     if (!option_each(cli, "scope", 0, has_no_gap, ret_error)) {
         return false;
     }
-    struct relation relation = {0};
-    struct buffer scope = {0}, watch = {0}, key = {0}, unset = {0};
-    PGresult *published = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error);
-    if (!ok) {
-        goto done;
+    if (changes) {
+        option_each(cli, "unset", ',', unset_flag, options);
     }
-    bool unsets = option_find(cli, "unset") != NULL;
-    const char *values[] = {
-        relation.oid,
-        parameter_array(cli, "scope", ',', &scope),
-        option_value(cli, "soft-delete"),
-        parameter_array(cli, "watch", ',', &watch),
-        parameter_array(cli, "key", ',', &key),
-        option_value(cli, "name"),
-        allowed     ? "true"
-        : forbidden ? "false"
-                    : NULL,
-        option_value(cli, "capture"),
-        !lastval        ? NULL
-        : keeps_lastval ? "true"
-                        : "false",
-        unsets ? parameter_array(cli, "unset", ',', &unset) : NULL,
-    };
-    ok = cli_query(cli, statement, unsets ? 10 : 9, values, NULL, ret_error);
+    for (const struct publish_flag *row = publish_flags; row->key; row++) {
+        if (option_given(cli, row->flag) && !read_flag(cli, row, options, ret_error)) {
+            return false;
+        }
+    }
+    if (option_given(cli, "no-webhook")) {
+        json_object_object_add(options, "webhook", json_object_new_boolean(false));
+    }
+    if (option_given(cli, "scope")) {
+        json_object *columns = read_list(cli, "scope");
+        json_object_object_add(options, "scope", json_object_get(json_object_array_get_idx(columns, 0)));
+        json_object_array_del_idx(columns, 0, 1);
+        // Publishing again keeps a subscope that is left out.
+        if (changes || json_object_array_length(columns) > 0) {
+            json_object_object_add(options, "subscope", json_object_get(columns));
+        }
+        json_object_put(columns);
+    }
+    return true;
+}
+
+// Runs `statement` with the table and its options.
+static bool publish(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
+    struct relation relation = {0};
+    json_object *options = json_object_new_object();
+    PGresult *published = NULL;
+    bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
+              relation_find(cli, &relation, ret_error) &&
+              cli_query(cli, statement, DB_VALUES(relation.oid, json_object_to_json_string(options)), NULL, ret_error);
     if (!ok) {
         goto done;
     }
@@ -162,10 +209,7 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
 done:
     PQclear(published);
     PQclear(relation.row);
-    buffer_free(&scope);
-    buffer_free(&watch);
-    buffer_free(&key);
-    buffer_free(&unset);
+    json_object_put(options);
     return ok;
 }
 

@@ -27,6 +27,7 @@ table_migrations = [
   '0026_index_warnings.sql',
   '0027_table_changes.sql',
   '0028_attempt_batches.sql',
+  '0029_shared_names.sql',
 ]
 add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
 

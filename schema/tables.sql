@@ -34,7 +34,7 @@ create table rowbell.event_types (
   description  text not null default '',                -- For people.
   webhook      boolean not null,                        -- Whether its events may be sent to webhooks.
   owner        name not null default current_user,      -- The role that declared it, or the owner of its table.
-  published_id int                                      -- The table of a row change; NULL for a domain event.
+  published_id int                                      -- The table of a row change; 0 if tables share its name; NULL for a domain event.
 );
 create index event_types_owner on rowbell.event_types (owner) where published_id is null;
 create index event_types_published on rowbell.event_types (published_id) where published_id is not null;
@@ -42,7 +42,7 @@ create index event_types_published on rowbell.event_types (published_id) where p
 -- The published tables and their options, from which the capture functions are generated. Read it through rowbell.published_tables().
 create table rowbell.published (
   relation        regclass check (relation is null),    -- Stored as NULL; rowbell.published_tables() fills it in.
-  name            text not null unique,                 -- The name in events and types.
+  name            text not null,                        -- The name in events and types.
   key             name[] not null,                      -- The columns that identify a row. Empty: each event names the whole table.
   scope           name,                                 -- The column with the tenant; NULL if there is none.
   soft_delete     name,                                 -- The column that is neither NULL nor false in a deleted row.
@@ -65,9 +65,14 @@ create table rowbell.published (
   shape           jsonb,                                -- The columns and storage of the table at the last look, to notice a rewrite.
   former_names    text[] not null default '{}',         -- The names that the table has had since its owner last published it, to notice a
                                                         -- swap.
-  scope_lost      boolean not null default false        -- Whether follow_ddl captures the table without its dropped scope column, for no
+  scope_lost      boolean not null default false,       -- Whether follow_ddl captures the table without its dropped scope column, for no
                                                         -- tenant.
+  tenant          name                                  -- With schema_scope, the scope: the schema in which it was published. Such tables
+                                                        -- can share a name.
 );
+create unique index published_name on rowbell.published (name, coalesce(tenant, ''));
+create index published_relation_name on rowbell.published (relation_name, relation_schema);
+create index published_relation_oid on rowbell.published (relation_oid);
 
 -- The outbox. Capture and rowbell.record insert into it in the application's transaction; relays mark the rows.
 create table rowbell.events (

@@ -18,24 +18,22 @@ static const struct command_option migrate_options[] = {
     {0},
 };
 
-#define PUBLISH_OPTIONS                                                                                                \
-    FLAG("scope", "COLUMN,COLUMN", "the columns that decide who may see the row's changes; the tenant first"),         \
-        FLAG("soft-delete", "COLUMN", "the column that is neither null nor false in a deleted row"),                   \
-        FLAG("watch", "A,B", "capture only updates that change one of these columns"),                                 \
-        FLAG("key", "A,B", "unique columns that identify a row, instead of the primary key"),                          \
-        FLAG("name", "NAME", "the name to use in events, instead of the table's name"),                                \
-        FLAG("no-webhook", NULL, "never send its events to webhooks"),                                                 \
-        FLAG("webhook", NULL, "allow webhooks, even if the installation's default forbids them"),                      \
-        FLAG("capture", "rows|collection", "one event per row, or one per statement at a constant cost"),              \
-        FLAG("lastval", "true|false", "preserve lastval(); the default is true if a column uses a sequence")
+#define PUBLISH_FLAG(key, type, name, argument, help) FLAG(name, argument, help),
+#define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "never send its events to webhooks")
 
 static const struct command_option publish_options[] = {
-    PUBLISH_OPTIONS,
+#define PUBLISH_OPTION PUBLISH_FLAG
+#define PUBLISH_STORED(...)
+#include "common/rules/publish_options.def"
+    NO_WEBHOOK_OPTION,
     {0},
 };
 
 static const struct command_option published_set_options[] = {
-    PUBLISH_OPTIONS,
+#define PUBLISH_OPTION PUBLISH_FLAG
+#define PUBLISH_STORED(...)
+#include "common/rules/publish_options.def"
+    NO_WEBHOOK_OPTION,
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, watch, soft-delete, ..."),
     {0},
 };

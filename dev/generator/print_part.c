@@ -240,6 +240,17 @@ static void types_sql(struct buffer *text, const void *rows) {
     }
 }
 
+static void publish_options_sql(struct buffer *text, const void *rows) {
+    (void)rows;
+    const char *separator = "", *const TEXT = "string", *const LIST = "array", *const BOOLEAN = "boolean";
+#define PUBLISH_STORED(key, type)                                                                                      \
+    buffer_format(text, "%s  '%s', '%s'", separator, #key, type);                                                      \
+    separator = ",\n";
+#define PUBLISH_OPTION(key, type, ...) PUBLISH_STORED(key, type)
+#include "common/rules/publish_options.def"
+    buffer_char(text, '\n');
+}
+
 // The help of the program, or of one command. A command's help loses the flags that every command has.
 static void add_help(struct buffer *text, const struct command *command) {
     char *help = NULL;
@@ -288,6 +299,7 @@ static const struct part {
     {"generated from common/rules/settings.h", retry_sql, NULL},
     {"generated from common/rules/settings.def and common/webhook", settings_sql, setting_rows},
     {"generated from common/rules/event_types.def", types_sql, event_types},
+    {"generated from common/rules/publish_options.def", publish_options_sql, NULL},
     {"generated from common/rules/kinds.def: events", kind_events_sql, NULL},
     {"generated from common/rules/kinds.def: secret", kind_secret_sql, NULL},
     {"generated from common/rules/kinds.def", kinds_javascript, NULL},

@@ -22,7 +22,7 @@ examined as materialized (
             from matched m
             join claimed c on c.type_id = m.type_id and coalesce(c.scope, '') = m.scope
            cross join lateral (select v.subject, v.op, coalesce(pg_column_size(v.data), 0) as bytes, coalesce(v.data, jsonb_build_object(
-                         'table', case when v.key is null then v.subject else left(v.subject, -1 - length(v.key)) end,
+                         'table', (select left(t.type, -1 - length(v.op)) from rowbell.event_types t where t.id = v.type_id),
                          'key', coalesce(v.key, ''), 'op', v.op)) as data
                                  from rowbell.events v where v.ctid = c.row_id) e
            where not m.all_simple) l

@@ -17,6 +17,7 @@ grant execute on function rowbell.record, rowbell.declare_type, rowbell.receipt_
 -- publish needs this grant, and works only for the owner of a table.
 grant execute on function rowbell.publish, rowbell.unpublish to rowbell_publish;
 grant execute on function rowbell.set_webhook_default to rowbell_operator;
+grant execute on function rowbell.published_options, rowbell.published_settings, rowbell.published_columns, rowbell.primary_key to rowbell_operator;
 -- These change only the caller's own subscriptions.
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,

@@ -29,7 +29,7 @@ begin
       ('event_types', 'description', 'For people.'),
       ('event_types', 'webhook', 'Whether its events may be sent to webhooks.'),
       ('event_types', 'owner', 'The role that declared it, or the owner of its table.'),
-      ('event_types', 'published_id', 'The table of a row change; NULL for a domain event.'),
+      ('event_types', 'published_id', 'The table of a row change; 0 if tables share its name; NULL for a domain event.'),
 
       ('published', null, 'The published tables and their options, from which the capture functions are generated. '
        'Read it through rowbell.published_tables().'),
@@ -52,6 +52,7 @@ begin
       ('published', 'shape', 'The columns and storage of the table at the last look, to notice a rewrite.'),
       ('published', 'former_names', 'The names that the table has had since its owner last published it, to notice a swap.'),
       ('published', 'scope_lost', 'Whether follow_ddl captures the table without its dropped scope column, for no tenant.'),
+      ('published', 'tenant', 'With schema_scope, the scope: the schema in which it was published. Such tables can share a name.'),
       ('published', 'subscope', 'The columns of the scope after the first. A NULL element is a dropped column.'),
 
       ('events', null, 'The outbox. Capture and rowbell.record insert into it in the application''s transaction; relays mark the rows.'),

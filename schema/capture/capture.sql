@@ -12,6 +12,18 @@ create or replace function rowbell.capture_functions(published_id bigint) return
 language sql immutable
 return (select string_agg(format('rowbell.%I()', 'capture_' || published_id || '_' || op), ', ') from unnest(rowbell.capture_kinds()) as op);
 
+-- Notes on the functions how their table was published. A dump without data has the note.
+create or replace function rowbell.capture_comment(p rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  command constant text := rowbell.publish_command(p);
+  op      text;
+begin
+  foreach op in array rowbell.capture_kinds() loop
+    execute format('comment on function rowbell.%I() is %L', 'capture_' || p.id || '_' || op, command);
+  end loop;
+end $$;
+
 -- Creates or replaces the capture functions of a published table. Settings that change how a value is rendered are pinned
 -- where the key or the scope has a type that they change. The search_path that they pin is read as `pg_catalog, pg_temp`:
 -- pg_catalog comes first where it is not named, and naming it costs each statement a look-up.
@@ -33,6 +45,6 @@ begin
     execute format('create or replace function rowbell.%I() returns trigger language plpgsql %s as %L', name,
                    case when op <> 'lastval' then 'security definer set search_path = pg_temp' || pinned end, rowbell.capture_body(p, op));
     execute format('revoke all on function rowbell.%I() from public', name);
-    execute format('comment on function rowbell.%I() is %L', name, rowbell.publish_command(p));   -- a dump without data has it
   end loop;
+  perform rowbell.capture_comment(p);
 end $$;

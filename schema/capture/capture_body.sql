@@ -23,7 +23,7 @@ return '"rowbell.publish must be called again: ' || which || '"';
 create or replace function rowbell.capture_type_id(p rowbell.published, event_op text) returns int
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select t.id from rowbell.event_types t where t.published_id = (p).id and t.type = (p).name || '.' || event_op);
+  return (select t.id from rowbell.event_types t where t.published_id in ((p).id, 0) and t.type = (p).name || '.' || event_op);
 end $$;
 
 -- A condition that is true if a row's key may be unfit (rowbell.key_fits). It estimates without escaping: a byte becomes one %XX, or up
@@ -74,7 +74,8 @@ declare
     with sides as (%s)
     insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(p, side));
   rows_sql  constant text := format($sql$
-    select %s, s.scope, s.key, %L, %L || s.key from sides s where not s.gone$sql$, rowbell.capture_type_id(p, event_op), event_op, p.name || '/');
+    select %s, s.scope, s.key, %L, %L || s.key from sides s where not s.gone$sql$,
+    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p) || '/');
 begin
   if unfit_sql is null or event_op = 'update' then
     return sides || rows_sql || ';';
@@ -85,7 +86,8 @@ begin
     union all
     select distinct %s, s.scope, null, %L, %L from sides s where not s.gone and not rowbell.key_fits(s.key);
     else%4$s;
-    end if;$sql$, side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op, p.name);
+    end if;$sql$, side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op,
+    rowbell.published_subject(p));
 end $$;
 
 -- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not unfit.
@@ -122,7 +124,7 @@ begin
       return old;
     end if;$sql$,
     rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
-    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), p.name,
+    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), rowbell.published_subject(p),
     rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
     rowbell.capture_unfit_sql(p, new_row) is not null);
 end $$;
@@ -139,7 +141,7 @@ begin
       from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
      where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone;
     close old_rows;
-    close new_rows;$sql$, rowbell.capture_cursors_sql(p), rowbell.capture_type_id(p, 'update'), p.name);
+    close new_rows;$sql$, rowbell.capture_cursors_sql(p), rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p));
   end if;
   return format($sql$
     with sides as (%s)
@@ -147,10 +149,10 @@ begin
     select distinct %s, s.scope, null, %L, %L from sides s where not s.gone;$sql$,
     concat_ws(' union all ', case when event_op <> 'create' then rowbell.capture_side_sql(p, 'old') end,
                              case when event_op <> 'delete' then rowbell.capture_side_sql(p, 'new') end),
-    rowbell.capture_type_id(p, event_op), event_op, p.name);
+    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p));
 end $$;
 
--- One event for the whole collection, in every scope. For a table that is captured as a collection, this handles every kind of
+-- One event for the whole collection, in each of its scopes. For a table that is captured as a collection, this handles every kind of
 -- statement (see publish_triggers).
 create or replace function rowbell.capture_truncate_sql(p rowbell.published) returns text
 language sql stable
@@ -162,7 +164,7 @@ return format($sql$
     select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
            case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L;$sql$,
   (p).id, rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
-  case when (p).scope is not null then '*' end, (p).name);
+  rowbell.published_whole_scope(p), rowbell.published_subject(p));
 
 -- The body of the function that saves lastval(). It runs with the writer's rights, so every name is qualified. The next trigger
 -- function recognizes the saved value by the id.

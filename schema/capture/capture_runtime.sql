@@ -28,7 +28,9 @@ create or replace function rowbell.capture_is_ours(published_id int, type_id int
 language plpgsql immutable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
 #variable_conflict use_variable
 begin
-  if exists (select from rowbell.event_types t where t.id = type_id and t.published_id = published_id) then
+  if exists (select from rowbell.event_types t where t.id = type_id and t.published_id = published_id)
+     or exists (select from rowbell.published p join rowbell.event_types t on t.type = p.name || '.create'
+                 where p.id = published_id and p.tenant is not null and t.id = type_id) then
     return true;
   end if;
   return not exists (select from pg_proc f where f.proname = format('capture_%s_insert', published_id)::name and f.pronamespace = 'rowbell'::regnamespace);

@@ -58,6 +58,9 @@ end $$;
 create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
+  if p.tenant is not null then
+    return format('%L::text', rowbell.published_whole_scope(p));
+  end if;
   return (
     with parts as (
       select c.i, case when (p).scope_lost and (p).subscope is null then 'chr(31)'   -- two empty parts; NULL would mean no scope

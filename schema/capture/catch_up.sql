@@ -110,8 +110,9 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   is_followed constant boolean := rowbell.is_following();
 begin
-  if was.name is distinct from p.name then   -- event types outlive their publication
-    return exists (select from rowbell.event_types t where t.type = p.name || '.update' and t.published_id <> -1);   -- -1: see seed.sql
+  if (was.name, was.tenant) is distinct from (p.name, p.tenant) then   -- event types outlive their publication
+    return exists (select from rowbell.event_types t where t.type = p.name || '.update' and t.published_id <> -1)   -- -1: see seed.sql
+       and (p.tenant is null or exists (select from rowbell.publish_relations(p.relation) r where rowbell.may_have_had_rows(r)));
   end if;
   -- published_parts_tell reports new partitions. follow_ddl enables no trigger, and has called it already.
   return was.scope_lost and not p.scope_lost or rowbell.shape_rewritten(was, rowbell.published_shape(was)) or exists (

@@ -6,39 +6,54 @@ create or replace function rowbell.published_now_as(caller name, arguments jsonb
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   changed constant text[] := rowbell.call_texts(arguments, 'relations');
+  above   constant oid[] := array(
+    with recursive above as (
+      select r::oid as relation from unnest(changed) as r
+      union select i.inhparent from pg_inherits i join above a on i.inhrelid = a.relation)
+    select a.relation from above a);
+  -- Finding a publication's table is slow, so only these are tried. After a restore, the numbers of its parts mean nothing.
+  ids     constant int[] := array(
+    select o.id from rowbell.published o where o.relation_oid = any (above)
+    union
+    select o.id from pg_class c join pg_namespace n on n.oid = c.relnamespace
+      join rowbell.published o on o.relation_name = c.relname and o.relation_schema = n.nspname where c.oid = any (above)
+    union
+    select o.id from rowbell.published o
+     where o.parts <> '{}' and (o.parts ?| changed or (select true from pg_trigger g where g.tgrelid = o.relation_oid and g.tgfoid = o.function_oid limit 1) is null));
   answer  jsonb := '[]'::jsonb;
   gone    text[];
   p       rowbell.published;
 begin
   for p in
-      with recursive above as (
-        select r::oid as relation from unnest(changed) as r
-        union select i.inhparent from pg_inherits i join above a on i.inhrelid = a.relation)
       select t.* from rowbell.published_tables() t
-       where t.relation in (select a.relation from above a) or t.relation is not null and (t.parts ?| changed or t.function_oid is null) loop
+       where t.id = any (ids) and (t.relation = any (above) or t.relation is not null and (t.parts ?| changed or t.function_oid is null)) loop
     gone := array(select d.part from rowbell.published_parts_changed(p) d join pg_class c on c.oid = d.part where d.op = 'delete' and p.function_oid is not null);
     perform rowbell.published_parts_tell(p);
     perform rowbell.published_catch_up(p);
     continue when not rowbell.owns(caller, p.relation);
-    answer := answer || jsonb_build_array(rowbell.published_options(p) || jsonb_build_object('relation', p.relation::oid::bigint::text, 'gone', gone));
+    answer := answer || jsonb_build_array(rowbell.published_settings(p) || jsonb_build_object('relation', p.relation::oid::bigint::text, 'gone', gone));
   end loop;
   return answer;
 end $$;
 
-create or replace function rowbell.published_now(relations oid[])
-returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
-               subscope name[])
+create or replace function rowbell.published_now_json(relations oid[]) returns setof jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_column
 declare
   found_now jsonb;
 begin
   insert into rowbell.calls as c (name, arguments) values ('published_now', jsonb_build_object('relations', relations::bigint[]::text[]))
     returning c.result into found_now;
-  return query select * from jsonb_to_recordset(found_now) as r(relation oid, name text, key name[], scope name, soft_delete name,
-                                                                watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
-                                                                subscope name[]);
+  return query select * from jsonb_array_elements(found_now);
 end $$;
+
+-- The same as columns.
+create or replace function rowbell.published_now(relations oid[])
+returns table (relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean, capture text, lastval boolean, lost name[], gone oid[],
+               subscope name[])
+language sql set search_path = pg_catalog, pg_temp as $$
+  select r.* from rowbell.published_now_json(relations) as n
+   cross join jsonb_to_record(n) as r(relation oid, name text, key name[], scope name, soft_delete name, watch name[], webhook boolean,
+                                      capture text, lastval boolean, lost name[], gone oid[], subscope name[]) $$;
 
 -- Follows the application's migrations: renamed tables and columns, dropped columns, attached and detached partitions. It never fails
 -- the application's command; a failure becomes a warning.
@@ -50,17 +65,18 @@ declare
   target record;
 begin
   -- Keep waits short, because other sessions wait for the command's locks.
-  if (select s.setting::int not between 1 and 1000 from pg_settings s where s.name = 'lock_timeout') then
+  if was::interval not between '1 ms' and '1 s' then
     perform set_config('lock_timeout', '1s', true);
   end if;
   perform set_config('rowbell.following', 'on', true);   -- see publish_triggers
-  for p in select n.* from rowbell.published_now(relations) n loop
+  for p in select r.*, n - '{relation,lost,gone}'::text[] as options
+             from rowbell.published_now_json(relations) n cross join jsonb_to_record(n) as r (relation oid, scope name, lost name[], gone oid[]) loop
     if exists (select from rowbell.publish_relations(p.relation) r join pg_trigger g on g.tgrelid = r
                 where g.tgrelid = any (relations) and starts_with(g.tgname, '~rowbell') and g.tgenabled in ('D', 'R')) then
       raise warning 'rowbell: changes of table % are not captured while its triggers are disabled', p.relation::regclass;
     end if;
     begin
-      perform rowbell.publish(p.relation, p.scope, p.soft_delete, p.watch, p.key, p.name, p.webhook, p.capture, p.lastval, p.subscope);
+      perform rowbell.publish_table(p.relation, p.options);
       if p.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', p.relation::regclass, array_to_string(p.lost, ', ')
           || case when p.scope is null then '. If that was its scope, no tenant gets its changes until you choose another' else '' end;

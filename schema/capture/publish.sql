@@ -12,32 +12,33 @@ begin atomic
                        and f.prosrc = rowbell.capture_body(p, op);
 end;
 
--- Stores a publication and its event types, and returns its id. It replaces one of the same name whose table is gone.
-create or replace function rowbell.publish_store(p rowbell.published) returns int
+-- Stores a publication and its event types, and returns its id. It replaces those that it excludes, whose tables are gone.
+create or replace function rowbell.publish_store(p rowbell.published, types_owner name) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id;
+  delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id and (o.tenant <> p.tenant) is not true;
   if p.id is null then
     insert into rowbell.published (id, name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
-                                   subscope) overriding system value
+                                   subscope, tenant) overriding system value
       values (coalesce(rowbell.structure_published_id(p.relation), nextval('rowbell.published_id_seq')),
               p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
-              p.subscope)
+              p.subscope, p.tenant)
       returning id into p.id;
   else
     update rowbell.published o
        set name = p.name, key = p.key, scope = p.scope, soft_delete = p.soft_delete, watch = p.watch, webhook = p.webhook, attnums = p.attnums,
-           capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost
+           capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost, tenant = p.tenant
      where o.id = p.id;
   end if;
   -- An existing type takes no number: later ones, which dumps contain, must not depend on how often a table was published.
   insert into rowbell.event_types (id, type, published_id, description, webhook, owner) overriding system value
     select coalesce((select t.id from rowbell.event_types t where t.type = p.name || '.' || op), nextval('rowbell.event_types_id_seq')),
-           p.name || '.' || op, p.id, format('A row of %s: %s', p.relation, op), p.webhook,
-           (select pg_get_userbyid(c.relowner) from pg_class c where c.oid = p.relation)
+           p.name || '.' || op, case when p.tenant is null then p.id else 0 end,
+           format('A row of %s: %s', case when p.tenant is null then p.relation::text else p.name end, op), p.webhook, types_owner
       from unnest(array['create', 'update', 'delete']) as op
     on conflict on constraint event_types_type_key do update set published_id = excluded.published_id, webhook = excluded.webhook, owner = excluded.owner
-      where (event_types.published_id, event_types.webhook) is distinct from (excluded.published_id, excluded.webhook);
+      where (event_types.published_id, event_types.webhook) is distinct from (excluded.published_id, excluded.webhook)
+         or excluded.published_id = 0 and event_types.owner <> excluded.owner;
   return p.id;
 end $$;
 
@@ -53,6 +54,7 @@ declare
   subscribers int[];
   missed      boolean;
   heir        regclass;
+  types_owner name;
 begin
   if arguments ->> 'step' in ('lend', 'return') then
     perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
@@ -71,11 +73,18 @@ begin
   was := rowbell.published_of(class.oid);
   earlier := case when was.id is null then rowbell.published_abandoned(coalesce(arguments ->> 'name', class.relname), class.oid) else was end;
   p := rowbell.publish_wanted(class, rowbell.publish_keep_access(earlier, arguments));
+  if p.tenant <> was.tenant and rowbell.is_following() then
+    raise warning 'rowbell: table % keeps the scope %, until it is published again', p.relation, quote_literal(was.tenant);
+    p.tenant := was.tenant;
+  end if;
+  if p.tenant is not null and arguments ->> 'webhook' is null and earlier.webhook is not false then
+    p.webhook := coalesce((select o.webhook from rowbell.published o where o.name = p.name and o.tenant is not null limit 1), p.webhook);
+  end if;
   perform rowbell.publish_check_options(p);
   perform rowbell.publish_check_columns(p);
   perform rowbell.publish_check_key(p);
   -- follow_ddl must let writes go on without a dropped scope column, and must not widen access.
-  if p.scope is null and was.scope is not null and arguments ->> 'scope' is null then
+  if p.scope is null and p.tenant is null and was.scope is not null and arguments ->> 'scope' is null then
     p.scope := was.scope;
     p.scope_lost := true;
   end if;
@@ -93,17 +102,23 @@ begin
   end if;
 
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
-  perform rowbell.publish_check_name(p);
+  types_owner := rowbell.publish_check_name(caller, was, p);
+  perform rowbell.publish_tell_indexes(p);
   subscribers := rowbell.published_subscribers(earlier);
-  p.id := rowbell.publish_store(p);
+  p.id := rowbell.publish_store(p, types_owner);
+  perform rowbell.publish_share_webhook(p);
   perform rowbell.capture_create(p);
   perform rowbell.publish_walk(was, p);
   if earlier.id is not null then
     perform rowbell.publish_tell_losses(caller, earlier, p, arguments, subscribers);
   end if;
+  if was.tenant <> p.tenant then   -- its rows have left that scope
+    perform rowbell.published_tell(was, 'delete');
+  end if;
   if was.id is not null then
     was.name := p.name;
     was.scope := p.scope;
+    was.tenant := p.tenant;
     perform rowbell.published_parts_tell(was);
   end if;
   perform rowbell.published_catch_up(p, missed);
@@ -118,26 +133,13 @@ begin
 end $$;
 
 -- PUBLIC
--- Captures every change of `relation` from now on. Calling it again replaces the options (see republish.sql). Options:
---   scope        column whose value says who may see the row's address; NULL: as it is, *: none
---   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)
---   soft_delete  column that is neither NULL nor false in a deleted row
---   watch        only updates that change one of these columns count; NULL: every column
---   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
---   name         `table` on the wire; NULL: the table's name without its schema
---   webhook      whether its events may be sent to webhooks; NULL: rowbell.webhook_default()
---   capture      rows: an event for each row; collection: one for each statement, at a constant cost
---   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
--- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
-create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
-  watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default 'rows',
-  lastval boolean default null, subscope name[] default null)
-returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- publish, with the options as one JSON object (common/rules/publish_options.def). Returns false if nothing had to change.
+create or replace function rowbell.publish_table(relation regclass, options jsonb default '{}') returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  arguments constant jsonb := jsonb_build_object('relation', relation::oid::bigint::text, 'scope', scope::text, 'soft_delete', soft_delete::text,
-                                                 'watch', watch::text[], 'key', key::text[], 'name', name, 'webhook', webhook,
-                                                 'capture', coalesce(capture, 'rows'), 'lastval', lastval, 'subscope', subscope::text[]);
+  arguments jsonb;
+  lastval   boolean;
   lock_timeout constant text := current_setting('lock_timeout');
   published jsonb;
   missing   text[];
@@ -146,10 +148,13 @@ begin
   if relation is null then
     raise exception 'rowbell.publish: relation is NULL' using errcode = 'null_value_not_allowed';
   end if;
+  perform rowbell.publish_check_json('rowbell.publish_table', options);
+  arguments := options || jsonb_build_object('relation', relation::oid::bigint::text, 'capture', coalesce(options ->> 'capture', 'rows'));
+  lastval := (options ->> 'lastval')::boolean;
   insert into rowbell.calls (name, arguments) values ('publish', arguments || '{"step": "look"}') returning result into published;
   missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t where not t.is_there);
   if not (published ->> 'changed')::boolean and missing = '{}' then
-    return;
+    return false;
   end if;
   -- Lock all tables that need new triggers first, in the weakest sufficient mode, so that later steps rarely wait.
   perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t
@@ -171,14 +176,43 @@ begin
     end if;
   end if;
   perform set_config('lock_timeout', lock_timeout, true);   -- the setting would outlive the function
+  return true;
+end $$;
+
+-- PUBLIC
+-- Captures every change of `relation` from now on. Calling it again replaces the options (see republish.sql). Options:
+--   scope        column whose value says who may see the row's address; NULL: as it is, *: none
+--   subscope     up to 3 more columns that divide the scope for streams, such as a team (docs/rows.md)
+--   soft_delete  column that is neither NULL nor false in a deleted row
+--   watch        only updates that change one of these columns count; NULL: every column
+--   key          unique, NOT NULL columns that address a row; NULL: the primary key, or none
+--   name         `table` on the wire; NULL: the table's name without its schema
+--   webhook      whether its events may be sent to webhooks; NULL: rowbell.webhook_default()
+--   capture      rows: an event for each row; collection: one for each statement, at a constant cost
+--   lastval      whether statements on it preserve lastval(); NULL: if a column takes values from a sequence
+-- Readers never wait. Writers wait while triggers are created (see rowbell.lock_gently). If nothing changes, no lock is taken.
+create or replace function rowbell.publish(relation regclass, scope name default null, soft_delete name default null,
+  watch name[] default null, key name[] default null, name text default null, webhook boolean default null, capture text default 'rows',
+  lastval boolean default null, subscope name[] default null)
+returns void language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.publish_table(relation, jsonb_build_object(
+    'scope', scope::text, 'soft_delete', soft_delete::text, 'watch', watch::text[], 'key', key::text[], 'name', name, 'webhook', webhook,
+    'capture', capture, 'lastval', lastval, 'subscope', subscope::text[]));
 end $$;
 
 -- The command that publishes a table again with its options and current column names. Dropped columns are omitted, except the scope:
 -- without it, addresses would reach other subscribers, so a person must decide.
 create or replace function rowbell.publish_command(p rowbell.published) returns text
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  select format('select rowbell.publish(%L', coalesce((p).relation::text, format('%I.%I', (p).relation_schema, (p).relation_name)))
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  target constant text := coalesce(p.relation::text, format('%I.%I', p.relation_schema, p.relation_name));
+begin
+  if p.tenant is not null then   -- publish has no such argument
+    return format('select rowbell.publish_table(%L, %L)', target,
+                  rowbell.published_options(p) || jsonb_build_object('name', p.name, 'webhook', p.webhook));
+  end if;
+  return format('select rowbell.publish(%L', target)
          || coalesce(', scope => ' || quote_literal(coalesce(min(c.now::text) filter (where c.was = (p).scope), (p).scope::text)), '')
          || coalesce(', subscope => ' || quote_literal((
               select array_agg(coalesce(n.now, s.was) order by s.i)
@@ -191,4 +225,4 @@ begin atomic
          || format(', name => %L', (p).name) || case when (p).webhook and rowbell.webhook_default() then '' else ', webhook => ' || (p).webhook end
          || case when (p).capture = 'rows' then '' else format(', capture => %L', (p).capture) end || coalesce(', lastval => ' || (p).lastval, '') || ')'
     from rowbell.published_columns(p) c;
-end;
+end $$;

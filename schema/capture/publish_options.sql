@@ -1,5 +1,52 @@
 -- Reads and checks the options of rowbell.publish. Each check raises an error for the first fault that it finds.
 
+-- The JSON type of each option.
+create or replace function rowbell.publish_option_types() returns jsonb
+language sql immutable
+return jsonb_build_object(
+  -- generated from common/rules/publish_options.def
+  'scope', 'string',
+  'subscope', 'array',
+  'schema_scope', 'boolean',
+  'soft_delete', 'string',
+  'watch', 'array',
+  'key', 'array',
+  'name', 'string',
+  'webhook', 'boolean',
+  'capture', 'string',
+  'lastval', 'boolean'
+  -- end
+);
+
+-- Checks the keys and JSON types of options. `what` names the function in the message.
+create or replace function rowbell.publish_check_json(what text, options jsonb) returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  types constant jsonb := rowbell.publish_option_types();
+  fault text;
+begin
+  if jsonb_typeof(options) is distinct from 'object' then
+    raise exception '%: the options must be a JSON object', what using errcode = 'invalid_parameter_value';
+  end if;
+  select case when types ? c.key then format('%s must be a JSON %s, or null', c.key, types ->> c.key)
+              else format('there is no option %L: options are %s', c.key, (select string_agg(k, ', ' order by k) from jsonb_object_keys(types) k)) end
+    into fault from jsonb_each(options) c
+   where not types ? c.key or jsonb_typeof(c.value) not in ('null', types ->> c.key) limit 1;
+  if found then
+    raise exception '%: %', what, fault using errcode = 'invalid_parameter_value';
+  end if;
+end $$;
+
+-- The columns of a table's primary key. Empty if it has none.
+create or replace function rowbell.primary_key(relation oid) returns name[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select coalesce(array_agg(a.attname order by k.i), '{}')
+            from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
+            join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
+           where i.indrelid = relation and i.indisprimary and k.i <= i.indnkeyatts);
+end $$;
+
 -- The publication that the arguments of a call ask for, with its defaults. It has no id yet.
 create or replace function rowbell.publish_wanted(class pg_class, arguments jsonb) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -21,14 +68,12 @@ begin
   p.key := rowbell.call_texts(arguments, 'key');
   p.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
   if p.key is null then
-    select coalesce(array_agg(a.attname order by k.i), '{}') into p.key
-      from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
-      join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
-     where i.indrelid = p.relation and i.indisprimary and k.i <= i.indnkeyatts;
+    p.key := rowbell.primary_key(p.relation);
   end if;
   p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
                           where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch)), '{}');
   p.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
+  p.tenant := case when arguments -> 'schema_scope' = 'true' then p.relation_schema end;
   p.relation_name := class.relname;
   p.relation_oid := class.oid;
   p.parts := rowbell.published_parts(class.oid);
@@ -63,6 +108,11 @@ begin
   end if;
   if p.capture = 'collection' and (p.watch is not null or p.soft_delete is not null) then
     raise warning 'rowbell.publish: table % is captured as a collection, so watch and soft_delete have no effect on its events', p.relation;
+  end if;
+  if p.tenant is not null and (p.scope is not null or p.subscope is not null) then
+    raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', p.relation using errcode = 'invalid_parameter_value';
+  elsif p.tenant = '*' then
+    raise exception 'rowbell.publish: the schema of table % cannot be a scope: * means every tenant', p.relation using errcode = 'invalid_parameter_value';
   end if;
   if cardinality(p.subscope) > 3 then
     raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
@@ -124,23 +174,5 @@ begin
   if exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key) and not a.attnotnull) then
     raise exception 'rowbell.publish: a key column of table % may be NULL', p.relation
       using errcode = 'not_null_violation', hint = 'Set the key columns NOT NULL.';
-  end if;
-end $$;
-
--- The caller must hold the publication lock.
-create or replace function rowbell.publish_check_name(p rowbell.published) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  taken regclass;
-begin
-  select o.relation into taken from rowbell.published_tables() o where o.name = p.name and o.id is distinct from p.id and o.relation is not null;
-  if found then
-    raise exception 'rowbell.publish: the name % is taken by table %', quote_literal(p.name), taken
-      using errcode = 'duplicate_object', hint = 'Pass another name => ''...''.';
-  end if;
-  if exists (select from rowbell.event_types t
-              where t.type = any (array[p.name || '.create', p.name || '.update', p.name || '.delete']) and t.published_id is null) then
-    raise exception 'rowbell.publish: a domain event with the name %.create, .update or .delete is declared', p.name
-      using errcode = 'duplicate_object', hint = 'Pass another name => ''...''.';
   end if;
 end $$;

@@ -69,8 +69,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   most    constant double precision := case mode when 'access exclusive' then 0.1 else 0.4 end;
   theirs  constant text := current_setting('lock_timeout');
-  give_up constant timestamptz :=
-    clock_timestamp() + (select coalesce(nullif(s.setting::int, 0), 10000) from pg_settings s where s.name = 'lock_timeout') * interval '1 ms';
+  give_up constant timestamptz := clock_timestamp() + coalesce(nullif(theirs::interval, '0'), '10 s');
   turn     double precision := 0.1;
   turn_end timestamptz;
   relation oid;

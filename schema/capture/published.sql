@@ -36,7 +36,7 @@ language sql stable
 begin atomic
   select f.relation::regclass, t.name, t.key, t.scope, t.soft_delete, t.watch, case when f.known then t.attnums else '{}' end, t.webhook, t.id,
          t.relation_schema, t.relation_name, case when f.known then t.relation_oid end, case when f.known then t.function_oid end, t.parts, t.capture, t.lastval,
-         t.subscope, t.shape, t.former_names, t.scope_lost
+         t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant
     from rowbell.published t
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;
@@ -59,7 +59,10 @@ declare
   p   rowbell.published;
   ids constant int[] := array(select o.id from rowbell.published o   -- finding a publication's table is slow, so only these are tried
                                where o.relation_oid = published_of.relation
-                                  or o.relation_name = (select c.relname from pg_class c where c.oid = published_of.relation));
+                              union
+                              select o.id from pg_class c join pg_namespace n on n.oid = c.relnamespace
+                                join rowbell.published o on o.relation_name = c.relname and o.relation_schema = n.nspname
+                               where c.oid = published_of.relation);
 begin
   select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation = published_of.relation;
   if not found then
@@ -110,13 +113,14 @@ begin atomic
      and not exists (select from present n where case when (p).function_oid is null then t.value = n.value else t.key = n.key end);
 end;
 
--- Sends one event for the whole collection, in every scope, like a TRUNCATE.
+-- Sends one event for the whole collection, in each of its scopes, like a TRUNCATE.
 create or replace function rowbell.published_tell(p rowbell.published, event_op text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform pg_current_xact_id();   -- before the event takes its seq: the low-water mark depends on this order
   insert into rowbell.events (type_id, scope, key, op, subject)
-    select t.id, case when p.scope is not null then '*' end, null, event_op, p.name from rowbell.event_types t where t.type = p.name || '.' || event_op;
+    select t.id, rowbell.published_whole_scope(p), null, event_op, rowbell.published_subject(p) from rowbell.event_types t
+     where t.type = p.name || '.' || event_op;
   if found and rowbell.relays_sleep() then
     perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';
   end if;

@@ -1,8 +1,8 @@
 -- Publishing a table that is published already. publish replaces all options, but access widens only if the caller says so, and what
 -- it drops is named. set_published changes some options and keeps the rest.
 
--- The options of a publication, with the current names of its columns. `lost` lists dropped columns; in subscope, they are null.
-create or replace function rowbell.published_options(p rowbell.published) returns jsonb
+-- All options of a publication, with the current names of its columns. `lost` lists dropped columns; in subscope, they are null.
+create or replace function rowbell.published_settings(p rowbell.published) returns jsonb
 language sql stable
 begin atomic
   select jsonb_build_object(
@@ -12,13 +12,27 @@ begin atomic
            'scope', min(c.now::text) filter (where c.was = (p).scope),
            'subscope', array(select n.now::text from unnest((p).subscope) with ordinality as s(was, i)
                                left join rowbell.published_columns(p) n on n.was = s.was order by s.i),
+           'schema_scope', nullif((p).tenant is not null, false),
            'soft_delete', min(c.now::text) filter (where c.was = (p).soft_delete),
            'watch', case when (p).watch is not null
-                         then coalesce(array_agg(c.now::text) filter (where c.was = any ((p).watch) and c.now is not null), '{}') end,
+                         then coalesce(array_agg(c.now::text order by array_position((p).watch, c.was))
+                                         filter (where c.was = any ((p).watch) and c.now is not null), '{}') end,
            'webhook', (p).webhook, 'capture', (p).capture, 'lastval', (p).lastval,
            'lost', array_agg(c.was::text) filter (where c.now is null))
     from rowbell.published_columns(p) c;
 end;
+
+-- The options that differ from their defaults, as rowbell.publish_table takes them.
+create or replace function rowbell.published_options(p rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  defaults constant jsonb := jsonb_build_object(
+    'name', coalesce((select c.relname from pg_class c where c.oid = p.relation), p.relation_name), 'key', rowbell.primary_key(p.relation),
+    'subscope', '[]'::jsonb, 'webhook', rowbell.webhook_default(), 'capture', 'rows');
+begin
+  return (select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(rowbell.published_settings(p) - 'lost') o
+           where o.value <> 'null' and o.value is distinct from defaults -> o.key);
+end $$;
 
 -- The publication of this name, if it has lost its table, as that of the table that takes the name. The id is NULL if there is none.
 create or replace function rowbell.published_abandoned(name text, heir oid) returns rowbell.published
@@ -26,31 +40,37 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $
 declare
   p rowbell.published;
 begin
-  select t.* into p from rowbell.published_tables() t where t.name = published_abandoned.name and t.relation is null;
+  select t.* into p from rowbell.published_tables() t
+   where t.id = any (array(select o.id from rowbell.published o, pg_class c join pg_namespace n on n.oid = c.relnamespace
+                            where c.oid = heir and o.name = published_abandoned.name and coalesce(o.tenant, '') in ('', n.nspname)))
+     and t.relation is null;
   p.relation := heir;
   return p;
 end $$;
 
--- The arguments of publish, with the limits on access that they leave out: scope, subscope and a ban on webhooks. The scope * asks for
--- none.
+-- The arguments of publish, with the limits on access that they leave out: scope, subscope, schema_scope and a ban on webhooks. The
+-- scope * asks for none.
 create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  options jsonb;
-  kept    jsonb := '{}'::jsonb;
+  by_column constant boolean := arguments -> 'schema_scope' is distinct from 'true';
+  options   jsonb;
+  kept      jsonb := '{}'::jsonb;
 begin
   if was.id is null then
     return arguments;
   end if;
-  options := rowbell.published_options(was);
-  if arguments ->> 'scope' is null and was.scope is not null then
+  options := rowbell.published_settings(was);
+  if arguments ->> 'scope' is null and arguments ->> 'schema_scope' is null and was.tenant is not null then
+    kept := '{"schema_scope": true}';
+  elsif arguments ->> 'scope' is null and was.scope is not null and by_column then
     if options ->> 'scope' is null and not rowbell.is_following() then
       raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope) using errcode = 'undefined_column',
         hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
     end if;
     kept := jsonb_strip_nulls(jsonb_build_object('scope', options -> 'scope'));
   end if;
-  if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '*' then
+  if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '*' and by_column then
     kept := kept || jsonb_build_object('subscope', options -> 'subscope');
   end if;
   if arguments ->> 'webhook' is null and not was.webhook and rowbell.webhook_default() then
@@ -67,22 +87,23 @@ end $$;
 create or replace function rowbell.published_subscribers(p rowbell.published) returns int[]
 language sql stable
 return array(select distinct r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-              where t.type in ((p).name || '.create', (p).name || '.update', (p).name || '.delete') and (r.scope is null or (p).scope is not null));
+              where t.type in ((p).name || '.create', (p).name || '.update', (p).name || '.delete')
+                and (r.scope is null or (p).scope is not null or (p).tenant is not null));
 
 -- Warns of the options that a new publication has dropped, and of the subscribers that it has lost.
 -- Other owners' subscriptions are only counted.
 create or replace function rowbell.publish_tell_losses(caller name, was rowbell.published, p rowbell.published, arguments jsonb, subscribers int[])
 returns void language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  before   constant jsonb := rowbell.published_options(was);
-  after    constant jsonb := rowbell.published_options(p);
+  before   constant jsonb := rowbell.published_settings(was);
+  after    constant jsonb := rowbell.published_settings(p);
   dropped  text;
   silenced text;
 begin
   -- capture has a default of its own, so its absence cannot be seen.
   select string_agg(format('%s %s', o.name, before -> o.name), ', ' order by o.name) into dropped
-    from unnest('{capture,key,lastval,name,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
-   where (arguments ->> o.name is null or o.name in ('scope', 'subscope') or o.name = 'capture' and p.capture = 'rows')
+    from unnest('{capture,key,lastval,name,schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
+   where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope') or o.name = 'capture' and p.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
     raise warning 'rowbell.publish: table % no longer has %. Only rowbell published set and rowbell.set_published keep the options '
@@ -105,49 +126,37 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost}'::text[];
 begin
-  if was.relation_oid is distinct from p.relation_oid or rowbell.published_options(was) - unrelated <> rowbell.published_options(p) - unrelated
-     or rowbell.published_options(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
-     or was.watch is not null and (p.watch is null or not (rowbell.published_options(was) -> 'watch') @> to_jsonb(p.watch)) then
+  if was.relation_oid is distinct from p.relation_oid or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
+     or rowbell.published_settings(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
+     or was.watch is not null and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch)) then
     perform rowbell.queue_walk(s, p.name) from rowbell.published_indexes(p) s;
   end if;
 end $$;
 
 -- PUBLIC
--- Changes some options of a published table, and keeps the others. `changes` has the names of publish's arguments; null restores a
+-- Changes some options of a published table, and keeps the others. `changes` is as in publish_table; null restores a
 -- default. Renamed columns are followed, so '{}' repairs a table after a rename. It needs the rights of publish.
 create or replace function rowbell.set_published(relation regclass, changes jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  types constant jsonb := '{"scope": "string", "subscope": "array", "soft_delete": "string", "watch": "array", "key": "array", "name": "string",
-                            "webhook": "boolean", "capture": "string", "lastval": "boolean"}'::jsonb;
-  fault   text;
-  options record;
+  present jsonb;
 begin
-  if jsonb_typeof(changes) is distinct from 'object' then
-    raise exception 'rowbell.set_published: changes must be a JSON object' using errcode = 'invalid_parameter_value';
-  end if;
-  select case when types ? c.key then format('%s must be a JSON %s, or null', c.key, types ->> c.key)
-              else format('there is no option %L: options are %s', c.key, (select string_agg(k, ', ' order by k) from jsonb_object_keys(types) k)) end
-    into fault from jsonb_each(changes) c
-   where not types ? c.key or jsonb_typeof(c.value) not in ('null', types ->> c.key) limit 1;
-  if found then
-    raise exception 'rowbell.set_published: %', fault using errcode = 'invalid_parameter_value';
-  end if;
-
+  perform rowbell.publish_check_json('rowbell.set_published', changes);
   perform rowbell.lock_gently('{}', 'share row exclusive');   -- only the publication lock: else we could undo a concurrent change
-  select o.* into options
-    from rowbell.published_now(array[relation::oid]) n
-   cross join jsonb_to_record(to_jsonb(n) || case when changes -> 'scope' = 'null' then '{"subscope": null}' else '{}' end::jsonb || changes)
-     as o (scope name, subscope name[], soft_delete name, watch name[], key name[], name text, webhook boolean, capture text, lastval boolean, lost name[])
-   where n.relation = set_published.relation::oid;
+  select n into present from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation;
   if not found then
     raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user) using errcode = 'undefined_object',
       hint = 'Only its owner may change it. If it is not published, or its triggers are gone, call rowbell.publish.';
   end if;
-  perform rowbell.publish(relation, case when changes -> 'scope' = 'null' then '*' else options.scope end, options.soft_delete, options.watch,
-                          options.key, options.name, coalesce(options.webhook, rowbell.webhook_default()), options.capture, options.lastval,
-                          coalesce(options.subscope, '{}'));
-  if options.lost is not null then
-    raise warning 'rowbell: table % is now captured without its column %', relation, array_to_string(options.lost, ', ');
+  -- One kind of scope replaces the other. Each default is spelled out where publish would keep what is left out.
+  if changes -> 'scope' = 'null' or changes -> 'schema_scope' = 'true' and not changes ? 'scope' then
+    changes := '{"subscope": null}' || changes || '{"scope": "*"}';
+  elsif changes ? 'scope' then
+    changes := '{"schema_scope": null}' || changes;
+  end if;
+  perform rowbell.publish_table(relation, jsonb_build_object('webhook', rowbell.webhook_default(), 'subscope', '[]'::jsonb, 'schema_scope', false)
+                                          || jsonb_strip_nulls(present - '{relation,lost,gone}'::text[] || changes));
+  if present ->> 'lost' is not null then
+    raise warning 'rowbell: table % is now captured without its column %', relation, array_to_string(rowbell.call_texts(present, 'lost'), ', ');
   end if;
 end $$;

@@ -76,7 +76,15 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   keyless text;
   fault   text;
+  shared  record;
 begin
+  for shared in select n.* from rowbell.shared_names_matching(types) n order by n.by_name desc, n.name loop
+    fault := format('rowbell.add_index: the tables named %L have schema_scope, so they are not indexed', shared.name);
+    if shared.by_name then
+      raise exception '%', fault using errcode = 'feature_not_supported', hint = 'To index them, publish each under a name of its own.';
+    end if;
+    raise warning '%', fault;
+  end loop;
   select p.name into keyless from rowbell.published p
    where cardinality(p.key) = 0 and exists (select from unnest(types) as t where t <> '*' and not starts_with(t, '*.') and rowbell.type_matches(t, p.name || '.update')) limit 1;
   if found then

@@ -360,7 +360,7 @@ declare
   p rowbell.published;
 begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
-  select * into p from rowbell.published_tables() o where o.name = index_read_keys.name;
+  select * into p from rowbell.published_tables() o where o.name = index_read_keys.name and o.tenant is null;
   return query select r.key, r.document is not null or r.postponed from rowbell.index_read_rows(s, p, keys) as r;
 exception when insufficient_privilege or undefined_column then
   raise exception using errcode = sqlstate, message = rowbell.index_problem(sqlstate, sqlerrm, p);
@@ -390,7 +390,7 @@ declare
   keys text[];
 begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
-  select * into p from rowbell.published_tables() o where o.name = index_walk_rows.name;
+  select * into p from rowbell.published_tables() o where o.name = index_walk_rows.name and o.tenant is null;
   keys := rowbell.index_next_keys(s, p, after_key, "limit");
   return query select o.key, r.scope, r.document, r.problem, r.postponed
                  from unnest(keys) with ordinality as o(key, i) join rowbell.index_read_rows(s, p, keys) as r on r.key = o.key order by o.i;

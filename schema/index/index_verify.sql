@@ -27,7 +27,7 @@ declare
   risk  record;
   fault text;
 begin
-  select * into p from rowbell.published_tables() o where o.name = table_name and cardinality(o.key) > 0;
+  select * into p from rowbell.published_tables() o where o.name = table_name and o.tenant is null and cardinality(o.key) > 0;
   if not found then
     raise exception 'rowbell: table % is not published with a key', table_name using errcode = 'object_not_in_prerequisite_state';
   elsif p.relation is not null and rowbell.index_denied(current_user, p, rowbell.index_columns(s.settings)) is not null then

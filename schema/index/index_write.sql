@@ -135,7 +135,7 @@ begin
   end if;
   -- A transaction id in the future comes from a restored dump of another cluster.
   if w.phase is null or w.phase = 'done' or w.mark < event or (w.phase = 'waiting' and w.mark_xact > greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id_if_assigned())) then
-    select * into target from rowbell.published_tables() o where o.name = index_walk_open.name;
+    select * into target from rowbell.published_tables() o where o.name = index_walk_open.name and o.tenant is null;
     if not found or cardinality(target.key) = 0 then
       raise exception 'table % is not published with a key', name using errcode = 'object_not_in_prerequisite_state';
     end if;
@@ -187,7 +187,7 @@ begin
     return w;
   end if;
   select * into s from rowbell.subscriptions o where o.id = subscription;
-  select * into p from rowbell.published_tables() o where o.name = index_walk_step.name;
+  select * into p from rowbell.published_tables() o where o.name = index_walk_step.name and o.tenant is null;
   if w.phase = 'rows' then
     keys := rowbell.index_next_keys(s, p, w.after_key, "limit");
     examined := keys;

@@ -89,7 +89,7 @@ begin
                             and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1) or l.scope = '*'))
              and case when target.condition is null then true
                       else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
-                             'table', case when l.key is null then l.subject else left(l.subject, -1 - length(l.key)) end,
+                             'table', (select left(t.type, -1 - length(l.op)) from rowbell.event_types t where t.id = l.type_id),
                              'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);

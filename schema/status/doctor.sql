@@ -30,6 +30,7 @@ begin atomic
     ('sequence is behind', 'critical', null),
     ('column is gone', 'critical', null),
     ('not captured', 'critical', null),
+    ('scope is not its schema', 'critical', 'The schema was renamed, or the table moved. This gives its events to the tenant of the new name.'),
     ('not published', 'critical', null),
     ('table was replaced', 'critical', 'If this table is unrelated, run `rowbell published set` on the renamed table instead.'),
     ('rows changed without events', 'warning', 'A running dispatcher does this within seconds.'),

@@ -6,7 +6,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $
 begin
   return query
   with findings (problem, subject, detail, remedy) as (
-  select 'table is gone', p.name, 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
+  select 'table is gone', rowbell.published_subject(p), 'no table matches this publication', format('delete from rowbell.published where id = %s', p.id)
     from rowbell.published_tables() p
    where p.relation is null and not exists (select from rowbell.published_candidates(p)) and not exists (select from rowbell.published_carriers(p.id))
      and not exists (select from rowbell.published_heirs(p))
@@ -26,7 +26,7 @@ begin
          -- One statement, so that a publish that fails undoes the unpublish. The old table's column numbers mean nothing in the new one.
          concat('select ', 'rowbell.unpublish(' || quote_literal(p.relation) || '), ',
                 substr(rowbell.publish_command(jsonb_populate_record(
-                  p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_options(p)) end
+                  p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_settings(p)) end
                      || jsonb_build_object('relation', h::oid::bigint, 'attnums', '{}'::jsonb))), 8))
     from rowbell.published_tables() p cross join rowbell.published_heirs(p) h
    where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
@@ -39,6 +39,9 @@ begin
   union all
   select 'not captured', p.relation::text, format('its scope column %I is back, but no tenant gets its changes', p.scope), rowbell.publish_command(p)
     from rowbell.published_tables() p join pg_attribute a on a.attrelid = p.relation and a.attname = p.scope where p.scope_lost
+  union all
+  select 'scope is not its schema', p.relation::text, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
+    from rowbell.published_tables() p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
   union all
   select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
          || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
@@ -78,12 +81,12 @@ begin
          -- If the table that the command names exists, this table was detached from it.
          case when n.command is null or n.name <> r.relation::regclass::text and exists (select from pg_class c where c.oid::regclass::text = n.name)
                 then format('select rowbell.unpublish(%L)', r.relation::regclass)
-              else format('select rowbell.publish(%L', r.relation::regclass) || n.options end
+              else format('%s(%L', split_part(n.command, '(', 1), r.relation::regclass) || n.options end
     from pg_proc f
    cross join lateral (
      select substring(f.proname, '^capture_([0-9]{1,9})_truncate$')::int as id, c.command, replace(substring(c.command, c.pattern), '''''', '''') as name,
             regexp_replace(c.command, c.pattern, '') as options
-       from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell[.]publish[(] ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
+       from (select obj_description(f.oid, 'pg_proc') as command, $re$^select rowbell[.]publish(?:_table)?[(] ?E?'((?:[^']|'')+)'$re$ as pattern) c) n
    cross join rowbell.published_carriers(n.id) r
    where f.pronamespace = 'rowbell'::regnamespace and n.id is not null and not exists (select from rowbell.published p where p.id = n.id))
   -- Publishing the old table of a swap would declare the new one unrelated.

@@ -113,6 +113,10 @@ begin atomic
    where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.fault is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
   union all
+  select 'index cannot work', 'subscription ' || s.name, format('the tables named %s have schema_scope, so they are not indexed', n.name),
+         'rowbell index status ' || s.name
+    from rowbell.subscriptions s cross join rowbell.shared_names_matching(s.types) n where s.kind = 'index' and n.by_name
+  union all
   select 'index mapping', 'subscription ' || s.name, format('table %s: %s', w.name, w.warning), 'rowbell index rebuild ' || s.name
     from rowbell.index_walks w join rowbell.subscriptions s on s.id = w.subscription_id join rowbell.published p on p.name = w.name
    where w.warning is not null

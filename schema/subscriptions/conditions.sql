@@ -177,8 +177,8 @@ create or replace trigger condition_of_subscription before insert or update of c
 
 -- The data of an event that conditions are evaluated on.
 create or replace function rowbell.condition_data(e rowbell.events) returns jsonb
-language sql immutable set search_path = pg_catalog, pg_temp
-return coalesce(e.data, jsonb_build_object('table', case when e.key is null then e.subject else left(e.subject, -1 - length(e.key)) end,
+language sql stable set search_path = pg_catalog, pg_temp
+return coalesce(e.data, jsonb_build_object('table', (select left(t.type, -1 - length(e.op)) from rowbell.event_types t where t.id = e.type_id),
                                            'key', coalesce(e.key, ''), 'op', e.op));
 
 -- Evaluates one condition on one event and catches its errors. Used when an event is fanned out alone after its batch failed. Returns

@@ -73,6 +73,7 @@ return case rowbell.kind_events(s.kind)
          when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
          when 'rows' then t.published_id is not null
        end
+       and (s.kind <> 'index' or t.published_id <> 0)   -- see shared_names.sql
        and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
 
 -- A subscription and a type that are created concurrently would not see each other. So creating a type takes this lock exclusively, and

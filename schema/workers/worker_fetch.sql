@@ -169,7 +169,7 @@ begin
                order by k.event_seq limit qty for update skip locked) j
         left join lateral (
           select v.type_id, v.subject, v.scope, v.occurred_at,
-                 coalesce(v.data, jsonb_build_object('table', coalesce(left(v.subject, -1 - length(v.key)), v.subject),
+                 coalesce(v.data, jsonb_build_object('table', (select left(t.type, -1 - length(v.op)) from rowbell.event_types t where t.id = v.type_id),
                                                      'key', coalesce(v.key, ''), 'op', v.op)) as data
             from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
     if expired then

@@ -145,6 +145,12 @@ test_programs += {'schema_moves-integration': {
   'shares': 4,
 }}
 
+test_programs += {'shared_names-integration': {
+  'sql_only': true,
+  'sources': files('migrations/test_shared_names.c'),
+  'suites': ['capture', 'apply'],
+}}
+
 test_programs += {'settings-integration': {
   'sql_only': true,
   'sources': files('migrations/test_settings.c'),
