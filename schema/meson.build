@@ -70,6 +70,7 @@ function_files = files(
   'status/backlog.sql',
   'housekeeping/history.sql',
   'housekeeping/growth.sql',
+  'housekeeping/application_tests.sql',
   'status/processes.sql',
   'status/snapshots.sql',
   'jobs/attempts.sql',

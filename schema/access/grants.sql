@@ -86,6 +86,9 @@ grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_di
   rowbell.warn_unknown_types, rowbell.kind_events, rowbell.text_similarity,
   rowbell.attempt_code, rowbell.attempts_of, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
+-- An application's tests.
+grant execute on function rowbell.clear_events, rowbell.recorded_events to rowbell_operator;
+
 -- Status and gauges.
 grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;
 grant select on rowbell.processes, rowbell.history, rowbell.growth to rowbell_operator;

@@ -55,7 +55,7 @@ return (select n.id
           from pg_trigger g join pg_proc f on f.oid = g.tgfoid
          cross join lateral (select substring(f.proname, '^capture_([0-9]{1,9})_truncate$')::int as id) n
          where g.tgrelid = structure_published_id.relation and g.tgname = '~rowbell_truncate' and f.pronamespace = 'rowbell'::regnamespace
-           and starts_with(obj_description(f.oid, 'pg_proc'), format('select rowbell.publish(%L,', structure_published_id.relation))
+           and starts_with(regexp_replace(obj_description(f.oid, 'pg_proc'), '^[^(]*', ''), format('(%L,', structure_published_id.relation))
            and not exists (select from rowbell.published p where p.id = n.id)
            and not exists (select from rowbell.event_types t where t.published_id = n.id));
 

@@ -145,6 +145,12 @@ test_programs += {'schema_moves-integration': {
   'shares': 4,
 }}
 
+test_programs += {'application_tests-integration': {
+  'sources': files('migrations/test_application_tests.c'),
+  'suites': ['apply'],
+  'logins': 'long',
+}}
+
 test_programs += {'shared_names-integration': {
   'sql_only': true,
   'sources': files('migrations/test_shared_names.c'),
