@@ -1,7 +1,7 @@
 # All programs in one image (target rowbell), and the proxy of docker-compose.yml (target proxy).
 FROM debian:trixie-slim AS build
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev \
+      gcc libc6-dev meson ninja-build pkg-config python3 libpq-dev libuv1-dev libhiredis-dev libjson-c-dev libyaml-dev \
       libcurl4-openssl-dev libc-ares-dev libssl-dev libllhttp-dev uthash-dev \
     && rm -rf /var/lib/apt/lists/*
 COPY . /src
@@ -20,7 +20,7 @@ CMD ["nginx", "-e", "stderr", "-g", "daemon off;"]
 FROM debian:trixie-slim AS rowbell
 # curl asks /readyz for the health checks.
 RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      libpq5 libuv1t64 libhiredis1.1.0 libjson-c5 libcurl4t64 libcares2 libllhttp9.2 libssl3t64 ca-certificates curl \
+      libpq5 libuv1t64 libhiredis1.1.0 libjson-c5 libyaml-0-2 libcurl4t64 libcares2 libllhttp9.2 libssl3t64 ca-certificates curl \
     && rm -rf /var/lib/apt/lists/*
 # Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
 RUN cd / && for name in setup postgres roles redis migrate relay dispatcher gateway demo operator console rekey app; do \

@@ -30,6 +30,7 @@ if hiredis_tls.found()
   add_project_arguments('-DROWBELL_REDIS_TLS=1', language: 'c')
 endif
 json = dependency('json-c')
+yaml = dependency('yaml-0.1', version: '>=0.2.5')
 curl = dependency('libcurl', version: '>=7.88')
 crypto = dependency('libcrypto', version: '>=3.0')
 ssl = dependency('libssl', version: '>=3.0')

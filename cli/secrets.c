@@ -40,7 +40,7 @@ static void add_base64(struct buffer *buffer, const char *prefix, const unsigned
     OPENSSL_cleanse(base64, sizeof base64);
 }
 
-static void make_hmac(struct buffer *text) {
+void secret_generate(struct buffer *text) {
     unsigned char bytes[SECRET_BYTES];
     int done = RAND_bytes(bytes, sizeof bytes);
     assert(done == 1);
@@ -95,7 +95,7 @@ bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_s
         make_ed25519(text, &secret->shown);
         secret->is_public = true;
     } else if (!path && keys->count > 0) {
-        make_hmac(text);
+        secret_generate(text);
         buffer_append(&secret->shown, text->bytes, text->length);
     }
     return true;

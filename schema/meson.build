@@ -79,6 +79,12 @@ function_files = files(
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
   'status/doctor.sql',
+  'apply/declared.sql',
+  'apply/plan_step.sql',
+  'apply/plan_table.sql',
+  'apply/plan_subscription.sql',
+  'apply/plan.sql',
+  'apply/apply.sql',
   'base/comments.sql',
   'access/closed.sql',
 )

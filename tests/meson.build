@@ -33,6 +33,7 @@ fuzz_targets = [
   ['text', [dispatcher_dependency, gateway]],
   ['url', []],
   ['webhook', []],
+  ['yaml', [cli_dependency]],
 ]
 fuzz_sources = []
 fuzz_dependencies = []

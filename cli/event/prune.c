@@ -18,9 +18,9 @@ static const struct pruned {
     const struct db_statement *statement;
     bool cursor; // the step returns a position; otherwise it repeats until it deletes nothing
 } pruned_table[] = {
-    {"events", "7d", "events", &sql_prune_events, true},
-    {"attempts", "30d", "attempts", &sql_prune_attempts, false},
-    {"stream", "24h", "stream entries", &sql_prune_stream_log, false},
+    {"events", "7d", "events", &sql_prune_now_events, true},
+    {"attempts", "30d", "attempts", &sql_prune_now_attempts, false},
+    {"stream", "24h", "stream entries", &sql_prune_now_stream_log, false},
 };
 enum { PRUNED = sizeof pruned_table / sizeof *pruned_table };
 

@@ -245,7 +245,7 @@ void arguments_print_tree(FILE *file, const struct command *table, const char *p
     fputs(
         "\nrowbell COMMAND --help lists a command's own flags.\n"
         "Exit status: 0 done, 1 failed, 2 wrong usage, 3 database or gateway unreachable, 4 schema missing or newer,\n"
-        "5 doctor or index verify found problems.\n",
+        "5 doctor, plan or index verify found problems.\n",
         file);
 }
 

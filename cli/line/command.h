@@ -27,7 +27,8 @@ struct command {
     bool (*run)(struct cli *cli, struct error *ret_error);
 };
 
-extern const struct command commands[]; // ends with path NULL
+extern const struct command commands[];               // ends with path NULL
+const struct command *command_find(const char *path); // NULL if there is none
 
 struct given_option {
     const struct command_option *option;
@@ -90,4 +91,8 @@ bool run_generate_client(struct cli *cli, struct error *ret_error);
 bool run_tail(struct cli *cli, struct error *ret_error);
 bool run_console(struct cli *cli, struct error *ret_error);
 bool run_check(struct cli *cli, struct error *ret_error);
+bool run_plan(struct cli *cli, struct error *ret_error);
+bool run_apply(struct cli *cli, struct error *ret_error);
+bool run_export(struct cli *cli, struct error *ret_error);
+bool run_generate_schema(struct cli *cli, struct error *ret_error);
 bool run_dev(struct cli *cli, struct error *ret_error);

@@ -1,6 +1,7 @@
 // The table of commands: the parser, --help and docs/reference/cli.md come from it.
 #include "cli/line/command.h"
 #include "common/rules/states.h"
+#include <string.h>
 
 static const struct command_option migrate_options[] = {
     FLAG("status", NULL, "list the migrations: name, applied at, state"),
@@ -288,6 +289,30 @@ static const struct command_option console_options[] = {
     {0},
 };
 
+#define PLAN_OPTIONS                                                                                                   \
+    FLAG("file", "FILE", "the file, in YAML or JSON; - for standard input; also -f (rowbell.yaml)"),                   \
+        FLAG("prune", NULL,                                                                                            \
+             "remove what this file once declared and no longer does, and replace what cannot be changed"),            \
+        FLAG("adopt", NULL,                                                                                            \
+             "take over what another file manages, a customer's endpoint, or a table whose access would widen")
+
+static const struct command_option plan_options[] = {
+    PLAN_OPTIONS,
+    {0},
+};
+
+static const struct command_option apply_options[] = {
+    PLAN_OPTIONS,
+    FLAG("migrate", NULL, "first install or upgrade the schema, as rowbell migrate does"),
+    FLAG("no-roles", NULL, "with --migrate: do not create or use roles"),
+    {0},
+};
+
+static const struct command_option export_options[] = {
+    FLAG("name", "NAME", "the name of the file, if several manage the database"),
+    {0},
+};
+
 static const struct command_option dev_options[] = {
     FLAG("inbox", "PATTERN,...", "receive these events as webhooks, verify them and print them: 'posts.*'"),
     FLAG("listen", "ADDRESS:PORT",
@@ -304,6 +329,10 @@ const struct command commands[] = {
     {"published set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
      published_set_options, run_published_set},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
+    {"plan", "", 0, 0, "Show how the database differs from rowbell.yaml; exit with 5 if it does", plan_options,
+     run_plan},
+    {"apply", "", 0, 0, "Make the database match rowbell.yaml", apply_options, run_apply},
+    {"export", "", 0, 0, "Write the tables, types and subscriptions as a rowbell.yaml", export_options, run_export},
     {"subscription add webhook", "NAME URL", 2, 2, "Send events to an endpoint; prints its secret once",
      webhook_options, run_subscription_add_webhook},
     {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows",
@@ -368,5 +397,14 @@ const struct command commands[] = {
     {"dev", "", 0, 0, "Run relay, dispatcher and gateway on this database until Ctrl-C", dev_options, run_dev},
     {"generate client", "", 0, 0, "Write TypeScript: the query keys of the published tables", generate_client_options,
      run_generate_client},
+    {"generate schema", "", 0, 0, "Write the JSON Schema of rowbell.yaml, for editors", NULL, run_generate_schema},
     {0},
 };
+
+const struct command *command_find(const char *path) {
+    const struct command *command = commands;
+    while (command->path && strcmp(command->path, path) != 0) {
+        command++;
+    }
+    return command->path ? command : NULL;
+}

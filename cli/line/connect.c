@@ -19,8 +19,7 @@ static const char expected_url[] = "expected postgres://user:password@host:5432/
 static const char refused[] = "check user, password and database name in --database-url or DATABASE_URL";
 static const char unreachable[] = "is PostgreSQL running, and is --database-url or DATABASE_URL right?";
 
-// Reads them only once, because a file may be a pipe.
-static bool read_urls(struct cli *cli, struct error *ret_error) {
+bool cli_read_urls(struct cli *cli, struct error *ret_error) {
     char name[VARIABLE_SIZE];
     return option_given(cli, "database-url") || cli->url || cli->direct_url ||
            (variables_read("database-url", FLAG_SECRET, &cli->url, name, ret_error) &&
@@ -175,7 +174,8 @@ static bool check_schema(struct cli *cli, enum connect_for purpose, struct error
     if (!ok) {
         db_error_from_result(result, &sql_error);
     }
-    bool usable = (purpose == CONNECT_FOR_PUBLISH && strcmp(sql_error.sqlstate, "42501") == 0) ||
+    bool usable = ((purpose == CONNECT_FOR_PUBLISH || purpose == CONNECT_FOR_APPLY) &&
+                   strcmp(sql_error.sqlstate, "42501") == 0) ||
                   (purpose == CONNECT_FOR_DOCTOR && strcmp(sql_error.sqlstate, SCHEMA_IS_DISTURBED) == 0) ||
                   schema_version_check(ok ? result : NULL, ok ? NULL : &sql_error, ret_error);
     PQclear(result);
@@ -194,11 +194,11 @@ static bool allow_idling(struct cli *cli, struct error *ret_error) {
 }
 
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error) {
-    if (!read_urls(cli, ret_error)) {
+    if (!cli_read_urls(cli, ret_error)) {
         return false;
     }
-    // A pooler may limit the long statements of a migration.
-    const char *url = cli_database_url(cli, purpose == CONNECT_FOR_MIGRATE);
+    // A pooler may limit the long statements of a migration, and cannot keep the lock of an apply.
+    const char *url = cli_database_url(cli, purpose == CONNECT_FOR_MIGRATE || purpose == CONNECT_FOR_APPLY);
     if (!url) {
         return error_set(ret_error, ERROR_USAGE, "no database given: set DATABASE_URL or give --database-url (%s)",
                          expected_url);

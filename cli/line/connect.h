@@ -6,6 +6,7 @@
 enum connect_for {
     CONNECT_FOR_WORK,    // needs a compatible schema; statements time out after 30 s
     CONNECT_FOR_PUBLISH, // the same, but needs no right to read our tables
+    CONNECT_FOR_APPLY,   // as for publish, and --direct-database-url wins
     CONNECT_FOR_DOCTOR,  // the same, but accepts a damaged schema (common/db/schema_version.h)
     CONNECT_FOR_MIGRATE, // any schema or none, no statement limit, --direct-database-url wins
 };
@@ -13,6 +14,8 @@ enum connect_for {
 // Sets cli->conn. Errors: ERROR_USAGE (no URL, or a malformed one), ERROR_CONNECT or ERROR_AUTH, ERROR_SCHEMA. Texts
 // carry the remedy and never the URL, which may hold a password.
 bool cli_connect(struct cli *cli, enum connect_for purpose, struct error *ret_error);
+// The part of cli_connect that reads the variables. It does so only once, because a file may be a pipe.
+bool cli_read_urls(struct cli *cli, struct error *ret_error);
 void cli_disconnect(struct cli *cli);
 // After cli_connect: the URL from the flag or the environment (a view), or NULL. direct: prefers DIRECT_DATABASE_URL to
 // DATABASE_URL.

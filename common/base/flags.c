@@ -18,6 +18,8 @@ bool flags_next(struct flags *flags) {
     const char *word = *flags->next++;
     if (!flags->ended && strcmp(word, "-h") == 0) {
         word = "--help";
+    } else if (!flags->ended && strcmp(word, "-f") == 0) {
+        word = "--file";
     }
     flags->is_flag = !flags->ended && word[0] == '-' && word[1] != '\0';
     flags->name[0] = '\0';

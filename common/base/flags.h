@@ -1,8 +1,8 @@
 // flags: the command line syntax and the help layout of all programs.
 //
 // A flag is `--name`, `--name VALUE` or `--name=VALUE`. A value that starts with `--` needs the last form. Names cannot
-// be abbreviated, except as aliases.def allows, and `-h` is `--help`. All words after `--` are arguments. These errors
-// never repeat a value, because it may be a password.
+// be abbreviated, except as aliases.def allows, `-h` is `--help` and `-f` is `--file`. All words after `--` are
+// arguments. These errors never repeat a value, because it may be a password.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/base/error.h"

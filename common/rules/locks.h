@@ -20,6 +20,8 @@
 #define LOCK_HOUSEKEEPER 0x726f7768
 // Second key: enum duty_kind. Held by the replica that is on duty (common/daemon/duty.h). Session.
 #define LOCK_DUTY 0x726f7769
+// Held by the one `rowbell apply` that runs, and by each of its steps. Session and transaction.
+#define LOCK_APPLY 0x726f776a
 // Second key: random. Shared by each gateway that has no Redis and needs NOTIFY. Session.
 #define LOCK_NOTIFY_REQUEST 0x726f776e
 // One bigint key, "rowbell" in ASCII. Held by the one migration that runs. Transaction.

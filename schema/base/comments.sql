@@ -22,6 +22,13 @@ begin
       ('installation', 'most_per_owner', 'How many subscriptions, and how many types, a role other than an operator may own.'),
       ('installation', 'batch_attempts', 'Whether successful attempts share rows. An upgrade from schema 24 or older leaves it off.'),
 
+      ('managed', null, 'The tables and subscriptions that a rowbell.yaml manages, and may prune.'),
+      ('managed', 'file', 'The key `name` of that file.'),
+      ('managed', 'published_id', 'The table.'),
+      ('managed', 'subscription_id', 'The subscription.'),
+      ('managed', 'sources', 'The options that come from a variable or a file, as they were written.'),
+      ('managed', 'fingerprints', 'Of the secrets that were applied last.'),
+
       ('event_types', null, 'The types of events: three for each published table, declared types, and Rowbell''s own.'),
       ('event_types', 'id', 'The number that events store.'),
       ('event_types', 'type', 'The name, such as posts.update or order.paid.'),

@@ -13,14 +13,8 @@ begin
   return answer::int;
 end $$;
 
-create or replace function rowbell.declare_type_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
-declare
-  new_type    constant text := arguments ->> 'type';
-  new_description constant text := coalesce(arguments ->> 'description', '');
-  new_webhook constant boolean := coalesce((arguments ->> 'webhook')::boolean, false);
-  declared    rowbell.event_types;
-  most        int;
+create or replace function rowbell.declare_type_check(new_type text, new_description text) returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
   if new_type is null or new_type = '' or new_type ~ '[\s*]' or length(new_type) > 200 then
     raise exception 'rowbell.declare_type: % is not a type: 1 to 200 characters, no white space, no *',
@@ -34,6 +28,18 @@ begin
     raise exception 'rowbell.declare_type: types that begin with rowbell. are reserved for alerts'
       using errcode = 'reserved_name';
   end if;
+end $$;
+
+create or replace function rowbell.declare_type_as(caller name, arguments jsonb) returns jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  new_type    constant text := arguments ->> 'type';
+  new_description constant text := coalesce(arguments ->> 'description', '');
+  new_webhook constant boolean := coalesce((arguments ->> 'webhook')::boolean, false);
+  declared    rowbell.event_types;
+  most        int;
+begin
+  perform rowbell.declare_type_check(new_type, new_description);
   select * into declared from rowbell.event_types t where t.type = new_type;
   if declared.id is null then
     select i.most_per_owner into most from rowbell.installation i;

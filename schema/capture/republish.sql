@@ -119,16 +119,22 @@ begin
   end if;
 end $$;
 
--- Walks a table for its indexes, if no event tells them of its rows: the table is new to them, its rows have other addresses now, or
--- columns are watched whose updates were ignored.
-create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- True if no event would tell an index of the table's rows: the table is new to it, its rows have other addresses now, or columns are
+-- watched whose updates were ignored.
+create or replace function rowbell.publish_needs_walk(was rowbell.published, p rowbell.published) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost}'::text[];
 begin
-  if was.relation_oid is distinct from p.relation_oid or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
+  return was.relation_oid is distinct from p.relation_oid or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
      or rowbell.published_settings(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
-     or was.watch is not null and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch)) then
+     or was.watch is not null and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch));
+end $$;
+
+create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.publish_needs_walk(was, p) then
     perform rowbell.queue_walk(s, p.name) from rowbell.published_indexes(p) s;
   end if;
 end $$;

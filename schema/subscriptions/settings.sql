@@ -1,7 +1,7 @@
 -- Checks the types and settings of a subscription when they are given.
 
-create or replace function rowbell.subscription_types_check(types text[], kind text) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+create or replace function rowbell.subscription_patterns_check(types text[]) returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   refused text;
 begin
@@ -20,6 +20,14 @@ begin
     raise exception 'rowbell: % is not a type pattern', coalesce(quote_literal(refused), 'NULL')
       using errcode = 'invalid_parameter_value', hint = 'Patterns are posts.update, posts.*, *.delete or *.';
   end if;
+end $$;
+
+create or replace function rowbell.subscription_types_check(types text[], kind text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  refused text;
+begin
+  perform rowbell.subscription_patterns_check(types);
   if rowbell.kind_events(kind) = 'exported' then
     select t.type into refused from rowbell.event_types t where t.type = any (types) and not t.webhook limit 1;
     if found then

@@ -2,7 +2,8 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, readFileSync, readdirSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 import { blocks, freePort, psql, root, server, until, world } from './world.mjs';
 
@@ -55,11 +56,14 @@ test('docs: every example runs, as a login that is no superuser', HANG, async t 
     const { sh, url, superuserUrl } = await world(t, APPLICATION);
     if (!text.includes('add webhook partner')) sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
     sh('rowbell-relay --once');
+    const folder = mkdtempSync(`${tmpdir()}/rowbell-docs-`);
+    t.after(() => rmSync(folder, { recursive: true }));
+    writeFileSync(`${folder}/rowbell.yaml`, blocks(`docs/${page}`, 'yaml')[0] ?? '');
     for (const [, language, printed] of examples) {
       const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
       const login = input.includes('follow_ddl(') ? superuserUrl : url; // the documented exception
       try {
-        if (language === 'sh') sh(input);
+        if (language === 'sh') sh(`cd ${folder}\n${input}`);
         else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', login], { input, stdio: 'pipe' });
       } catch (error) {
         failures.push(`docs/${page}:\n${printed}${error.stdout}${error.stderr}`);

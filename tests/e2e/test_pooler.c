@@ -113,6 +113,10 @@ static const struct {
     {{"check", "dispatcher"}, 2}, // it needs a direct address
     {{"migrate", "--uninstall", "--dry-run"}, 0},
     {{"generate", "client"}, 0},
+    {{"generate", "schema"}, 0},
+    {{"plan", "--file", SOURCE_ROOT "/tests/e2e/pooled.yaml"}, 5},
+    {{"apply", "--file", SOURCE_ROOT "/tests/e2e/pooled.yaml", "--migrate"}, 0},
+    {{"export"}, 0},
     {{"published", "set", "posts", "--no-webhook"}, 0},
     {{"unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},

@@ -1,0 +1,250 @@
+// plan and apply. The database makes the plan (schema/apply/). Each of its steps is applied as a document of its own,
+// in a transaction of its own, so that a table is locked only for a moment.
+#include "cli/apply/file.h"
+#include "cli/apply/sealing.h"
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
+#include "cli/line/progress.h"
+#include "cli/sql.h"
+#include "common/base/clock.h"
+#include "common/db/db_row.h"
+#include "common/rules/kinds.h"
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+enum { TURN_MOST_MS = 10 * 60 * 1000 };
+
+struct applying {
+    struct cli *cli;
+    struct file file;
+    struct sealing sealing;
+    json_object *shown; // owned; the steps so far, for --json
+    int changes;        // among them
+};
+
+static const char *text_at(json_object *object, const char *key) {
+    const char *text = json_object_get_string(json_object_object_get(object, key));
+    return text ? text : "";
+}
+
+static bool is_action(json_object *step, const char *action) {
+    return strcmp(text_at(step, "action"), action) == 0;
+}
+
+// Runs a statement that takes a document. *ret_steps is owned.
+static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
+                json_object **ret_steps, struct error *ret_error) {
+    PGresult *result;
+    if (!cli_query(cli, statement,
+                   DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), prune ? "true" : "false",
+                             option_given(cli, "adopt") ? "true" : "false", cli->search_path),
+                   &result, ret_error)) {
+        return false;
+    }
+    *ret_steps = json_tokener_parse(PQgetvalue(result, 0, 0));
+    PQclear(result);
+    return true;
+}
+
+static void show_lines(json_object *lines, const char *prefix) {
+    for (size_t i = 0; i < json_object_array_length(lines); i++) {
+        fputs(prefix, stdout);
+        output_text(json_object_get_string(json_object_array_get_idx(lines, i)));
+        putchar('\n');
+    }
+}
+
+static void show(struct applying *applying, json_object *step) {
+    static const char *const fields[] = {"action", "object", "name", "changes", "effects"};
+    if (is_action(step, "none")) {
+        return;
+    }
+    json_object *shown = json_object_new_object();
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
+        json_object_object_add(shown, fields[i], json_object_get(json_object_object_get(step, fields[i])));
+    }
+    json_object_array_add(applying->shown, shown);
+    applying->changes += !is_action(step, "keep");
+    if (!applying->cli->json) {
+        progress_clear();
+        printf("%s %s ", text_at(step, "action"), text_at(step, "object"));
+        output_text(text_at(step, "name"));
+        putchar('\n');
+        show_lines(json_object_object_get(step, "changes"), "    ");
+        show_lines(json_object_object_get(step, "effects"), "  ! ");
+    }
+}
+
+// The member of `root` for a step's entry in the file; NULL if the file has none.
+static json_object *entry_of(json_object *root, json_object *step) {
+    char section[32];
+    snprintf(section, sizeof section, "%ss", text_at(step, "object"));
+    return json_object_object_get(json_object_object_get(root, section), text_at(step, "entry"));
+}
+
+static bool locate(const struct applying *applying, json_object *step, struct error *error) {
+    int line = json_object_get_int(entry_of(applying->file.lines, step));
+    error_wrap(error, "%s %s", text_at(step, "object"), text_at(step, "name"));
+    expansion_hide(&applying->file.expansion, error->text, sizeof error->text);
+    return line > 0 ? error_wrap(error, "%s:%d", applying->file.path, line) : false;
+}
+
+// Names every problem, and leaves the last one to the caller.
+static bool check_steps(const struct applying *applying, json_object *steps, struct error *ret_error) {
+    bool ok = true;
+    for (size_t i = 0; i < json_object_array_length(steps); i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        if (*text_at(step, "problem") == '\0') {
+            continue;
+        }
+        if (!ok) {
+            fprintf(stderr, "rowbell: %s\n", ret_error->text);
+        }
+        error_set(ret_error, ERROR_USAGE, "%s", text_at(step, "problem"));
+        ok = locate(applying, step, ret_error);
+    }
+    return ok;
+}
+
+// `options` is a view into *ret_part, which is owned.
+static json_object *part_make(const struct applying *applying, json_object *step, json_object **ret_part) {
+    json_object *options = NULL, *entries = json_object_new_object(), *entry = entry_of(applying->file.document, step);
+    if (is_action(step, "remove")) {
+        options = json_tokener_parse("{\"remove\": true}");
+    } else {
+        options = json_object_new_object();
+        json_object_object_foreach(entry, key, value) {
+            json_object_object_add(options, key, json_object_get(value));
+        }
+        json_object_object_del(options, "exclude");
+    }
+    char section[32];
+    snprintf(section, sizeof section, "%ss", text_at(step, "object"));
+    json_object_object_add(entries, text_at(step, "name"), options);
+    *ret_part = json_object_new_object();
+    json_object_object_add(*ret_part, section, entries);
+    json_object_object_add(*ret_part, "name", json_object_get(json_object_object_get(applying->file.document, "name")));
+    return options;
+}
+
+// The database plans the part again, so what another deploy has done meanwhile is not done twice.
+static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
+    struct cli *cli = applying->cli;
+    struct sealing *sealing = &applying->sealing;
+    const char *name = text_at(step, "name");
+    json_object *part, *options = part_make(applying, step, &part), *done = NULL, *again = NULL;
+    bool prune = false, seals = json_object_object_get(options, "fingerprints") != NULL;
+    bool is_new = is_action(step, "add") || is_action(step, "replace");
+    if (is_action(step, "replace")) {
+        json_object_object_add(options, "replace", json_object_new_boolean(true));
+    }
+    bool ok = !seals || cli_script(cli, "begin", ret_error);
+    if (ok && seals && !is_new) {
+        ok = sealing_fill(sealing, cli, name, text_at(step, "stored_name"), options, ret_error);
+    }
+    ok = ok && ask(cli, &sql_apply, part, prune, &done, ret_error);
+    if (ok && seals && is_new && json_object_array_length(done) > 0) {
+        bool generates = kind_find(text_at(options, "kind"))->secret == KIND_SECRET_SIGNING &&
+                         !json_object_object_get(options, "secret");
+        ok = (!generates || sealing_generate(sealing, cli, name, ret_error)) &&
+             sealing_fill(sealing, cli, name, name, options, ret_error) &&
+             ask(cli, &sql_apply, part, prune, &again, ret_error);
+    }
+    ok = ok && (!seals || cli_script(cli, "commit", ret_error));
+    if (ok && json_object_array_length(done) > 0) {
+        show(applying, step);
+    }
+    json_object_put(again);
+    json_object_put(done);
+    json_object_put(part);
+    return ok || locate(applying, step, ret_error);
+}
+
+static bool take_turn(struct cli *cli, struct error *ret_error) {
+    uint64_t give_up_ms = clock_ms() + TURN_MOST_MS;
+    for (bool told = false;
+         !cli_query(cli, &sql_apply_lock, DB_VALUES(DB_INT(PQbackendPID(cli->conn))), NULL, ret_error); told = true) {
+        if (strcmp(ret_error->sqlstate, "55P03") != 0 || clock_ms() > give_up_ms) {
+            return error_wrap(ret_error, "waiting for another apply");
+        }
+        if (!told) {
+            fputs("rowbell: waiting for another apply, for up to ten minutes\n", stderr);
+        }
+    }
+    return true;
+}
+
+// Runs `rowbell migrate` on a connection of its own. Its report goes to stderr, because stdout is the plan.
+static bool migrate(const struct cli *cli, struct error *ret_error) {
+    struct cli migration = *cli;
+    struct given_option given[2];
+    migration.command = command_find("migrate");
+    migration.json = false;
+    migration.given = given;
+    migration.given_count = 0;
+    static const char *const passed[] = {"database-url", "no-roles"};
+    for (size_t i = 0; i < sizeof passed / sizeof *passed; i++) {
+        if (option_given(cli, passed[i])) {
+            given[migration.given_count++] =
+                (struct given_option){option_find(&migration, passed[i]), (char *)option_value(cli, passed[i])};
+        }
+    }
+    int output = dup(STDOUT_FILENO);
+    dup2(STDERR_FILENO, STDOUT_FILENO);
+    bool ok = run_migrate(&migration, ret_error);
+    fflush(stdout);
+    dup2(output, STDOUT_FILENO);
+    close(output);
+    cli_disconnect(&migration);
+    return ok;
+}
+
+static bool run(struct cli *cli, bool applies, struct error *ret_error) {
+    struct applying applying = {.cli = cli, .shown = json_object_new_array()};
+    const char *path = option_value(cli, "file");
+    json_object *steps = NULL;
+    bool ok =
+        file_read(&applying.file, path ? path : "rowbell.yaml", ret_error) &&
+        sealing_init(&applying.sealing, json_object_object_get(applying.file.document, "subscriptions"), ret_error) &&
+        cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
+        cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && (!applies || take_turn(cli, ret_error)) &&
+        ask(cli, &sql_plan, applying.file.document, option_given(cli, "prune"), &steps, ret_error) &&
+        check_steps(&applying, steps, ret_error);
+    bool planned = ok;
+    for (size_t i = 0; ok && i < json_object_array_length(steps); i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        if (applies && !is_action(step, "keep")) {
+            progress_show("step %zu of %zu", i + 1, json_object_array_length(steps));
+            ok = apply_step(&applying, step, ret_error);
+        } else {
+            show(&applying, step);
+        }
+    }
+    progress_clear();
+    const char *plural = applying.changes == 1 ? "" : "s";
+    if (planned && cli->json) {
+        output_json(json_object_get(applying.shown));
+    } else if (ok && applying.changes == 0) {
+        printf("nothing to change: the database matches %s\n", applying.file.path);
+    } else if (planned && applies) {
+        printf("%d change%s made%s\n", applying.changes, plural, ok ? "" : "; the next apply continues with the rest");
+    }
+    if (ok && !applies && applying.changes > 0) {
+        ok = error_set(ret_error, ERROR_PROBLEMS, "%d change%s to make: run rowbell apply", applying.changes, plural);
+    }
+    json_object_put(steps);
+    json_object_put(applying.shown);
+    sealing_close(&applying.sealing);
+    file_close(&applying.file);
+    return ok;
+}
+
+bool run_plan(struct cli *cli, struct error *ret_error) {
+    return run(cli, false, ret_error);
+}
+
+bool run_apply(struct cli *cli, struct error *ret_error) {
+    return run(cli, true, ret_error);
+}

@@ -1,0 +1,16 @@
+// file: reads rowbell.yaml into the document that rowbell.apply takes (schema/apply/).
+#pragma once
+#include "cli/apply/expansion.h"
+#include <json-c/json.h>
+
+struct file {
+    const char *path;      // view; paths in the file start at its folder
+    json_object *document; // owned
+    json_object *lines;    // owned; for each section, the line of each name
+    struct expansion expansion;
+};
+
+// The path "-" is standard input. An error starts with "PATH:LINE: ". Close the file also after a failure.
+bool file_read(struct file *file, const char *path, struct error *ret_error);
+bool file_parse(struct file *file, const char *path, const char *bytes, size_t length, struct error *ret_error);
+void file_close(struct file *file);

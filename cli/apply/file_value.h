@@ -1,0 +1,15 @@
+// file_value: reads the value of one key of rowbell.yaml.
+#pragma once
+#include "cli/apply/file.h"
+#include "cli/apply/file_keys.h"
+
+struct reading {
+    struct file *file;
+    int line;              // where an error is
+    bool keeps_references; // the key belongs to a subscription
+    bool used_file;        // the value came from another file
+    struct error *error;
+};
+
+// Adds the value to `json`, in the form that the SQL functions take.
+bool file_value_read(struct reading *reading, const struct file_key *key, json_object *node, json_object *json);

@@ -1,0 +1,95 @@
+#include "cli/apply/sealing.h"
+#include "cli/secrets.h"
+#include <openssl/hmac.h>
+#include <string.h>
+
+static const char *const sealed_keys[] = {"secret", "client_key"};
+
+// One for each key, so that a secret is still recognized while the key is being changed. Without a key, a fingerprint
+// does not help to guess the secret.
+static json_object *fingerprints_of(const struct seal_keys *keys, const char *name, const char *secret) {
+    json_object *list = json_object_new_array();
+    struct buffer text = {0}, hex = {0};
+    buffer_format(&text, "fingerprint of %s:%s", name, secret);
+    for (const struct seal_key *key = keys->keys; key < keys->keys + keys->count; key++) {
+        unsigned char digest[EVP_MAX_MD_SIZE];
+        HMAC(EVP_sha256(), key->bytes, sizeof key->bytes, (unsigned char *)text.bytes, text.length, digest, NULL);
+        buffer_clear(&hex);
+        buffer_format(&hex, "%s:", key->id);
+        for (int i = 0; i < 16; i++) {
+            buffer_format(&hex, "%02x", digest[i]);
+        }
+        json_object_array_add(list, json_object_new_string(hex.bytes));
+    }
+    secret_wipe(&text);
+    buffer_free(&hex);
+    return list;
+}
+
+static void take_secrets(struct sealing *sealing, const char *name, json_object *options) {
+    json_object *texts = json_object_new_object(), *fingerprints = json_object_new_object();
+    json_object_object_add(sealing->secrets, name, texts);
+    json_object_object_add(options, "fingerprints", fingerprints);
+    for (size_t i = 0; i < sizeof sealed_keys / sizeof *sealed_keys; i++) {
+        const char *key = sealed_keys[i];
+        json_object *text = json_object_get(json_object_object_get(options, key));
+        if (text) {
+            json_object_object_add(texts, key, text);
+            json_object_object_add(fingerprints, key,
+                                   fingerprints_of(&sealing->keys, key, json_object_get_string(text)));
+            json_object_object_add(options, key, json_object_new_string("sealed:")); // see rowbell.apply_subscription
+        }
+    }
+}
+
+bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error) {
+    *sealing = (struct sealing){.secrets = json_object_new_object()};
+    if (!secrets_keys(&sealing->keys, ret_error)) {
+        return false;
+    }
+    if (!subscriptions) {
+        return true;
+    }
+    json_object_object_foreach(subscriptions, name, options) {
+        if (sealing->keys.count > 0) {
+            take_secrets(sealing, name, options);
+        } else if (json_object_object_get(options, "client_key")) {
+            return error_set(
+                ret_error, ERROR_USAGE,
+                "%s: client_key is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers", name);
+        }
+    }
+    return true;
+}
+
+void sealing_close(struct sealing *sealing) {
+    seal_keys_close(&sealing->keys);
+    json_object_put(sealing->secrets);
+}
+
+bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, const char *stored_name,
+                  json_object *options, struct error *ret_error) {
+    json_object *texts = json_object_object_get(sealing->secrets, name);
+    struct secret_place place;
+    if (!secret_place_read(cli, stored_name, &place, ret_error)) {
+        return false;
+    }
+    json_object_object_foreach(texts, key, text) {
+        struct buffer form = {0};
+        bool is_main = strcmp(key, "secret") == 0;
+        seal_text(&sealing->keys,
+                  is_main ? secret_place_main(&place) : (struct seal_place){place.seal_id, SEAL_CLIENT_KEY},
+                  json_object_get_string(text), &form);
+        json_object_object_add(options, key, json_object_new_string(form.bytes));
+        buffer_free(&form);
+    }
+    return true;
+}
+
+bool sealing_generate(struct sealing *sealing, struct cli *cli, const char *name, struct error *ret_error) {
+    struct buffer secret = {0};
+    secret_generate(&secret);
+    bool ok = secret_store_sealed(cli, &sealing->keys, name, secret.bytes, ret_error);
+    secret_wipe(&secret);
+    return ok;
+}

@@ -1,0 +1,68 @@
+-- What the database has, in the form of a document of rowbell.apply (docs/apply.md).
+
+-- The options of a subscription in one spelling and without defaults, so that equal subscriptions have equal options. Secrets and
+-- run-time state are not part of it.
+create or replace function rowbell.subscription_normal(options jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  defaults constant jsonb := case when options ->> 'kind' = 'index'
+    then '{"coalesce": true, "max_in_flight": 200, "index": "{table}", "language": "simple"}' else '{"signature": "standard"}' end;
+begin
+  options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,resume_rate,retry_forever}'::text[]
+             || jsonb_build_object('types', array(select distinct t collate "C" from unnest(rowbell.call_texts(options, 'types')) t order by 1));
+  if options ->> 'kind' = 'index' then
+    options := options - 'retry';
+  end if;
+  if jsonb_typeof(options -> 'rate') = 'number' then   -- a rate such as 1/m has no last digit
+    options := options || jsonb_build_object('rate', trim_scale(round((options -> 'rate')::numeric, 9)));
+  end if;
+  return (select jsonb_object_agg(o.key, o.value) from jsonb_each(options) o
+           where o.value not in ('null', '{}', coalesce(defaults -> o.key, 'false')));
+end $$;
+
+create or replace function rowbell.subscription_declared(s rowbell.subscriptions) returns jsonb
+language sql stable
+return rowbell.subscription_normal((s).settings || jsonb_build_object(
+  'kind', (s).kind, 'types', (s).types, 'scope', (s).scope, 'condition', (s).condition::text, 'ordered', (s).ordered, 'coalesce', (s)."coalesce"));
+
+-- An endpoint that the application added for one of its tenants. A file does not get it by accident.
+create or replace function rowbell.subscription_is_customers(caller name, s rowbell.subscriptions) returns boolean
+language sql stable
+return (s).scope is not null and (s).owner <> caller
+       and not exists (select from pg_roles r where r.rolname = (s).owner and rowbell.is_operator(r.rolname))
+       and not exists (select from rowbell.managed m where m.subscription_id = (s).id);
+
+create or replace function rowbell.export_of(name text, ticket text) returns jsonb
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  files  constant text[] := array(select distinct m.file from rowbell.managed m);
+  wanted constant text := coalesce(name, case when cardinality(files) = 1 then files[1] end, 'default');
+begin
+  return jsonb_build_object(
+    'name', wanted,
+    'tables', (select coalesce(jsonb_object_agg(p.relation::text, rowbell.published_options(p)), '{}') from rowbell.published_tables() p
+                where p.relation is not null and (rowbell.is_operator(caller) or rowbell.owns(caller, p.relation))
+                  and not exists (select from rowbell.managed m where m.published_id = p.id and m.file <> wanted)),
+    'types', (select coalesce(jsonb_object_agg(t.type, jsonb_strip_nulls(jsonb_build_object(
+                       'description', nullif(t.description, ''), 'webhook', nullif(t.webhook, false)))), '{}')
+                from rowbell.event_types t
+               where t.published_id is null and not starts_with(t.type, 'rowbell.') and rowbell.may_manage(caller, t.owner)),
+    'subscriptions', (
+      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object('references', m.sources))
+               || case when s.settings -> 'headers' <> '{}'
+                       then jsonb_build_object('headers', (select jsonb_object_agg(h, null::text) from jsonb_object_keys(s.settings -> 'headers') h))
+                       else '{}' end), '{}')
+        from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
+       where s.kind <> 'sse' and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
+         and not rowbell.subscription_is_customers(caller, s)));
+end $$;
+
+-- PUBLIC
+-- Returns what the caller may manage, as a document for which rowbell.plan is empty. It leaves out secrets, the values of headers,
+-- customers' endpoints, and what files other than `name` manage. The default is the only file, or else `default`.
+create or replace function rowbell.export(name text default null) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.export_of(name, rowbell.caller_ticket());
+end $$;

@@ -1,0 +1,64 @@
+-- A plan is a JSON array of steps. A step has:
+--   action   add, change, replace, remove; keep: it would be removed with prune; none: only rowbell.managed changes
+--   object   table, type or subscription
+--   name     its name; entry: the key of the document that asks for it
+--   changes  one line for each option; effects: what else happens
+--   problem  why it cannot be applied
+--   options, secrets  what rowbell.apply passes on. They have only what the caller gave: nothing that is stored.
+
+-- One line for each option that differs. The values of `hidden` are not shown.
+create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]
+language sql immutable set search_path = pg_catalog, pg_temp
+return array(
+  select format('%s: %s', k, case
+           when k = any (hidden) then case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
+           when before is null then (after -> k)::text
+           else format('%s -> %s', coalesce((before -> k)::text, 'default'), coalesce((after -> k)::text, 'default')) end)
+    from jsonb_object_keys(coalesce(before, '{}') || after) k
+   where before -> k is distinct from after -> k order by k collate "C");
+
+-- Raises the problem, if there is one. It is volatile, or the planner would call it early.
+create or replace function rowbell.plan_refuse(problem text) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+begin
+  raise exception '%', problem using errcode = 'invalid_parameter_value';
+end $$;
+
+-- Refuses options that are no JSON object, or that have an unknown key or a value of another type. `types` maps keys to JSON types.
+create or replace function rowbell.plan_check_keys(options jsonb, types jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if jsonb_typeof(options) is distinct from 'object' then
+    perform rowbell.plan_refuse('expected a JSON object');
+  end if;
+  perform rowbell.plan_refuse(case
+            when types ? o.key then format('%s must be a JSON %s', o.key, types ->> o.key)
+            else format('there is no key %L: the nearest is %s', left(o.key, 60),
+                        (select k from jsonb_object_keys(types) k order by rowbell.text_similarity(k, left(o.key, 60)) desc, k limit 1)) end)
+     from jsonb_each(options) o where jsonb_typeof(o.value) is distinct from types ->> o.key;
+end $$;
+
+create or replace function rowbell.plan_check_manager(manager text, file text, adopt boolean) returns void
+language sql set search_path = pg_catalog, pg_temp
+return rowbell.plan_refuse(case when manager <> file and not adopt
+                                then format('the file named %L manages it: remove it there, and apply this one with adopt', manager) end);
+
+create or replace function rowbell.plan_type(caller name, type text, options jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  t      rowbell.event_types;
+  before jsonb;
+  after  jsonb;
+begin
+  perform rowbell.plan_check_keys(options, '{"description": "string", "webhook": "boolean"}');
+  after := '{"description": "", "webhook": false}' || options;
+  perform rowbell.declare_type_check(type, after ->> 'description');
+  select * into t from rowbell.event_types e where e.type = plan_type.type;
+  before := case when t.id is not null then jsonb_build_object('description', t.description, 'webhook', t.webhook) end;
+  perform rowbell.plan_refuse(case when t.published_id is not null then 'it is a row change of a published table: choose another name'
+                                   when before <> after and not rowbell.may_manage(caller, t.owner) then 'another role has declared it' end);
+  return case when before is distinct from after then jsonb_build_object(
+    'action', case when t.id is null then 'add' else 'change' end, 'options', after,
+    'changes', rowbell.plan_changes(before, case when t.id is null then options else after end),
+    'effects', array(select 'wider access: its events may be sent to webhooks' where not t.webhook and after -> 'webhook' = 'true')) end;
+end $$;

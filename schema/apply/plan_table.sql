@@ -1,0 +1,136 @@
+-- The steps (plan_step.sql) for tables.
+
+-- The table that a key of the document names, as SQL would read the name, or else as it is spelt. NULL if there is none.
+create or replace function rowbell.plan_table_named(entry text, schemas name[]) returns oid
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  parts text[];
+  found_oid oid;
+begin
+  for spelling in 1 .. 2 loop
+    begin
+      parts := case spelling when 1 then parse_ident(entry) else string_to_array(entry, '.') end;
+    exception when invalid_parameter_value then
+      continue;
+    end;
+    select c.oid into found_oid
+      from unnest(case cardinality(parts) when 1 then schemas when 2 then array[parts[1]::name] end) with ordinality as s (name, place)
+      join pg_namespace n on n.nspname = s.name
+      join pg_class c on c.relnamespace = n.oid and c.relname = parts[cardinality(parts)]::name
+     order by s.place limit 1;
+    exit when found;
+  end loop;
+  return found_oid;
+end $$;
+
+-- The tables that the section `tables` chooses. A table's own entry wins over a pattern. An entry that names no table has a row with a problem.
+create or replace function rowbell.plan_tables_chosen(section jsonb, schemas name[])
+returns table (entry text, relation oid, by_name boolean, problem text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  options jsonb;
+begin
+  for entry, options in select * from jsonb_each(section) loop
+    relation := rowbell.plan_table_named(entry, schemas);
+    by_name := relation is not null or strpos(entry, '*') = 0;
+    problem := case when jsonb_typeof(options) <> 'object' then 'expected a JSON object'
+                    when jsonb_typeof(options -> 'exclude') <> 'array' then 'exclude must be a JSON array'
+                    when by_name and options ? 'exclude' then 'only a pattern has exclude' end;
+    if by_name and relation is null and options <> '{"remove": true}' then
+      problem := 'there is no such table: ' || coalesce(
+        (select format('did you mean %s?', t) from rowbell.tables_matching('{*.*}') t
+          where rowbell.text_similarity(t::text, left(entry, 130)) >= 0.4 order by rowbell.text_similarity(t::text, left(entry, 130)) desc limit 1),
+        'create it first, and put its schema before it if that is not on the search_path');
+    end if;
+    if problem is not null or relation is not null then
+      return next;
+    elsif not by_name then
+      begin
+        return query select entry, t::oid, false, null from rowbell.tables_matching(
+          case when (rowbell.table_pattern(entry)).schema_regex is not null then array[entry]
+               else array(select format('%I.%s', s, entry) from unnest(schemas) s) end,
+          coalesce(rowbell.call_texts(options, 'exclude'), '{}')) t;
+      exception when invalid_parameter_value then
+        problem := sqlerrm;
+        return next;
+      end;
+    end if;
+  end loop;
+end $$;
+
+create or replace function rowbell.plan_lost_subscribers(was rowbell.published, p rowbell.published) returns text[]
+language sql stable
+return array(select format('%s subscription%s no more of its events', count(*), case count(*) when 1 then ' gets' else 's get' end)
+               from rowbell.subscriptions s
+              where s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
+                and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
+                                 where rowbell.type_matches(t, (p).name || op) and (s.scope is null or coalesce((p).scope, (p).tenant) is not null)
+                                   and ((p).webhook or rowbell.kind_events(s.kind) <> 'exported'))
+             having count(*) > 0);
+
+create or replace function rowbell.plan_table_wider(was rowbell.published, p rowbell.published) returns text[]
+language sql stable
+return array_remove(array[
+  case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
+       then 'wider access: without a scope, its changes reach subscribers of all tenants'
+       when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0) then 'wider access: its scope has fewer columns' end,
+  case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
+
+create or replace function rowbell.plan_table(caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  was      constant rowbell.published := rowbell.published_of(relation);
+  is_owner constant boolean := rowbell.owns(caller, relation);
+  rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller) where not is_owner);
+  manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
+  class    pg_class;
+  p        rowbell.published;
+  options  jsonb;
+  changes  text[];
+  wider    text[];
+  locks    boolean;
+begin
+  if not is_owner and not rowbell.is_operator(caller) then
+    perform rowbell.plan_refuse(format('role %I must own it', caller));
+  end if;
+  perform rowbell.plan_check_manager(manager, file, adopt);
+  if given = '{"remove": true}' then
+    return case when manager is not null then jsonb_build_object('action', 'remove', 'effects',
+      '{reads and writes wait while its triggers are dropped}' || rowbell.plan_lost_subscribers(was, null) || rights) end;
+  end if;
+
+  perform rowbell.publish_check_json('rowbell', given);
+  -- publish keeps limits on access that are left out, but a file says everything.
+  options := jsonb_build_object('scope', '*', 'subscope', '[]'::jsonb, 'schema_scope', false, 'webhook', rowbell.webhook_default()) || jsonb_strip_nulls(given);
+  perform rowbell.plan_refuse('scope must be a column: leave it out for none') where given -> 'scope' = 'null';
+  select c.* into class from pg_class c where c.oid = relation;
+  p := rowbell.publish_wanted(class, options);
+  p.id := was.id;
+  changes := rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end, rowbell.published_options(p));
+  locks := exists (select from rowbell.publish_triggers(was.id, relation, p.capture, p.lastval) t where not t.is_there);
+  if was.id is not null and changes = '{}' then
+    changes := array(select case when locks then 'its triggers are missing or disabled' else 'it has changed since it was published' end
+                      where locks or (was.scope, was.tenant, was.attnums) is distinct from (p.scope, p.tenant, p.attnums)
+                         or not rowbell.capture_is_current(was));
+    if changes = '{}' then
+      return case when manager is distinct from file then jsonb_build_object('action', 'none') end;
+    end if;
+  end if;
+
+  perform rowbell.publish_check_table(class), rowbell.publish_check_options(p), rowbell.publish_check_columns(p), rowbell.publish_check_key(p);
+  if is_owner and prune is not true then   -- with prune, the name may be free by then
+    perform rowbell.publish_check_name(caller, was, p);
+  end if;
+  wider := rowbell.plan_table_wider(was, p);
+  if wider <> '{}' and manager is null and not adopt then
+    perform rowbell.plan_refuse(format('it is published with %s, and the file gives %s. Declare these options, or apply with adopt',
+                                       rowbell.published_options(was), wider[1]));
+  end if;
+  return jsonb_build_object(
+    'action', case when was.id is null then 'add' else 'change' end, 'options', options, 'changes', changes,
+    'unique_name', case when p.tenant is null then p.name end,
+    'effects', array(select 'writes wait while its triggers are created' where locks) || wider
+               || array(select format('rebuilds the index %s', s.name) from rowbell.published_indexes(was) s
+                         where was.id is not null and rowbell.may_manage(caller, s.owner) and rowbell.publish_needs_walk(was, p))
+               || case when was.id is not null then rowbell.plan_lost_subscribers(was, p) end || rights);
+end $$;

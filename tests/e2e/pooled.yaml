@@ -1,0 +1,2 @@
+subscriptions:
+  declared: {kind: webhook, url: 'https://a.example', types: posts.*}

@@ -1,0 +1,44 @@
+// Any bytes as a rowbell.yaml: it is read or refused with a line, and a tree that was read survives being written.
+#include "cli/apply/file.h"
+#include "cli/apply/yaml_tree.h"
+#include "tests/fuzz/fuzz.h"
+#include <ctype.h>
+
+// A key that names a file makes the reader open it.
+static bool may_open_a_file(json_object *node) {
+    if (!json_object_is_type(node, json_type_object)) {
+        return false;
+    }
+    json_object_object_foreach(node, key, value) {
+        size_t letters = strspn(key, "-_cCaA");
+        if (strcasestr(key, "f") || strcasestr(key, "cl") || key[letters] == '\0' || may_open_a_file(value)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+FUZZ_TARGET(yaml) {
+    char *copy = input_copy(bytes, length);
+    struct error error = {0};
+    json_object *tree = yaml_tree_read(copy, length, &error);
+    require(tree || (error.code == ERROR_USAGE && isdigit((unsigned char)error.text[0])));
+    if (tree && !may_open_a_file(tree)) {
+        struct file file;
+        if (file_parse(&file, "f", copy, length, &error)) {
+            struct buffer text = {0};
+            yaml_tree_write(file.document, &text);
+            json_object *again = yaml_tree_read(text.bytes, text.length, &error);
+            require(again && json_object_object_length(again) == json_object_object_length(file.document));
+            json_object_put(again);
+            buffer_free(&text);
+        } else {
+            require(error.code == ERROR_USAGE && strncmp(error.text, "f:", 2) == 0 &&
+                    isdigit((unsigned char)error.text[2]));
+        }
+        file_close(&file);
+    }
+    json_object_put(tree);
+    free(copy);
+    return 0;
+}
