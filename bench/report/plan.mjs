@@ -20,6 +20,7 @@ export const RUNS = {
     soak: { extra: true, command: 'soak', smoke: '--minutes 0.3 --warm-up 0.05' },
     held: { extra: true, command: 'held', smoke: '--events 100000 --seconds 2' },
     partition: { extra: true, command: 'partition', smoke: '--events 1000' },
+    apply: { extra: true, command: 'apply', smoke: '--tables 10' },
     fanout_more: { extra: true, command: 'fanout --only subscriptions,requeued,backlog', smoke: '--rounds 1 --events 1000 --backlog 10000' },
     webhook_more: { extra: true, command: 'webhook --only 20ms,100ms,isolation', smoke: '--rounds 1 --jobs 300 --seconds 2' },
     slow_neighbours: { extra: true, command: 'slow_neighbours', smoke: '--rounds 1 --seconds 3' },

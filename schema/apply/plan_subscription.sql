@@ -128,7 +128,8 @@ begin
                  else 'change' end;
   if action = 'change' then
     passed := (select coalesce(jsonb_object_agg(k, options -> k), '{}') from jsonb_object_keys(before || after) k
-                where before -> k is distinct from after -> k or k in ('headers', 'client_certificate') and before -> 'url' <> after -> 'url');
+                where before -> k is distinct from after -> k
+                   or k in ('headers', 'client_certificate') and rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url'));
     if passed ? 'headers' and kept <> '{}' then
       passed := passed - 'headers' || jsonb_build_object('add_headers', jsonb_strip_nulls(options -> 'headers'), 'remove_headers',
                   array(select h from jsonb_object_keys(before -> 'headers') h where not after -> 'headers' ? h));

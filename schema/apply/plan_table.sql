@@ -83,6 +83,7 @@ declare
   is_owner constant boolean := rowbell.owns(caller, relation);
   rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller) where not is_owner);
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
+  noted    constant text[] := '{function_oid,shape,former_names}';
   class    pg_class;
   p        rowbell.published;
   options  jsonb;
@@ -106,7 +107,9 @@ begin
   select c.* into class from pg_class c where c.oid = relation;
   p := rowbell.publish_wanted(class, options);
   p.id := was.id;
-  changes := rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end, rowbell.published_options(p));
+  -- A stored publication equals the wanted one, except for what publish notes beside the options.
+  changes := case when to_jsonb(was) - noted = to_jsonb(p) - noted then '{}'
+                  else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end, rowbell.published_options(p)) end;
   locks := exists (select from rowbell.publish_triggers(was.id, relation, p.capture, p.lastval) t where not t.is_there);
   if was.id is not null and changes = '{}' then
     changes := array(select case when locks then 'its triggers are missing or disabled' else 'it has changed since it was published' end

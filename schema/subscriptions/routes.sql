@@ -2,9 +2,9 @@
 -- subscriptions there are.
 
 -- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
--- subscription must name them.
+-- subscription must name them. It is not STRICT, so that the planner can inline it.
 create or replace function rowbell.type_matches(pattern text, type text) returns boolean
-language sql immutable strict parallel safe
+language sql immutable parallel safe
 return case
   when pattern = '*' then not starts_with(type, 'rowbell.')
   when starts_with(pattern, '*.') then right(type, length(pattern) - 1) = substr(pattern, 2)
@@ -66,15 +66,19 @@ language sql stable
 return t.webhook or chosen_by is null
        or pg_has_role(to_regrole(quote_ident(chosen_by))::oid, to_regrole(quote_ident(t.owner))::oid, 'usage') is true;
 
-create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean
+-- Whether a subscription may get a type that it asks for.
+create or replace function rowbell.route_allowed(s rowbell.subscriptions, t rowbell.event_types) returns boolean
 language sql stable
 return case rowbell.kind_events(s.kind)
          when 'exported' then t.webhook
          when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
          when 'rows' then t.published_id is not null
-       end
-       and (s.kind <> 'index' or t.published_id <> 0)   -- see shared_names.sql
-       and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
+       end;
+
+-- The triggers below spell this out, because a call for each type and subscription would cost most of their time.
+create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean
+language sql stable
+return rowbell.route_allowed(s, t) and exists (select from unnest(s.types) as pattern where rowbell.type_matches(pattern, t.type));
 
 -- A subscription and a type that are created concurrently would not see each other. So creating a type takes this lock exclusively, and
 -- creating a subscription takes it shared. Subscriptions never wait for each other.
@@ -84,8 +88,8 @@ begin
   perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
   delete from rowbell.routes r where r.subscription_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
-    select t.id, s.id, s.scope from rowbell.subscriptions s, rowbell.event_types t
-     where s.id = new.id and rowbell.route_wanted(s, t);
+    select distinct t.id, new.id, new.scope from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
+     where rowbell.route_allowed(new, t);
   return null;
 end $$;
 
@@ -95,8 +99,8 @@ begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
-    select t.id, s.id, s.scope from rowbell.subscriptions s, rowbell.event_types t
-     where t.id = new.id and rowbell.route_wanted(s, t);
+    select new.id, s.id, s.scope from rowbell.subscriptions s
+     where exists (select from unnest(s.types) p where rowbell.type_matches(p, new.type)) and rowbell.route_allowed(s, new);
   return null;
 end $$;
 
