@@ -4,7 +4,6 @@
 #include "cli/apply/yaml_tree.h"
 #include "common/base/typed.h"
 #include "common/webhook/pem.h"
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -91,7 +90,7 @@ static bool read_entry(struct reading *reading, const char *section, json_object
 
 static bool read_section(struct reading *reading, const char *section, json_object *map, json_object *entries) {
     json_object *lines = json_object_new_object();
-    json_object_object_add(reading->file->lines, section, lines);
+    json_object_object_add(reading->lines, section, lines);
     if (yaml_tree_is_empty(map)) {
         return true;
     }
@@ -104,7 +103,7 @@ static bool read_section(struct reading *reading, const char *section, json_obje
     json_object_object_foreach(map, typed, node) {
         reading->line = yaml_tree_line(node);
         buffer_clear(&name);
-        ok = expansion_run(&reading->file->expansion, typed, &name, reading->error) &&
+        ok = expansion_run(reading->expansion, typed, &name, reading->error) &&
              (!json_object_object_get(entries, buffer_cstr(&name)) ||
               error_set(reading->error, ERROR_USAGE, "it is there twice"));
         if (ok) {
@@ -152,7 +151,7 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
         json_object_object_add(json, key->json, entries);
         return read_section(reading, key->json, node, entries);
     }
-    int uses = reading->file->expansion.uses;
+    int uses = reading->expansion->uses;
     reading->used_file = false;
     if (!file_value_read(reading, key, node, json)) {
         return error_wrap(reading->error, "%s", key->name);
@@ -161,7 +160,7 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
         json_object *value = json_object_object_get(json, key->json);
         json_object_set_boolean(value, !json_object_get_boolean(value));
     }
-    if (reading->keeps_references && (reading->used_file || reading->file->expansion.uses > uses)) {
+    if (reading->keeps_references && (reading->used_file || reading->expansion->uses > uses)) {
         note_reference(json, key, node);
     }
     return true;
@@ -192,7 +191,11 @@ bool file_parse(struct file *file, const char *path, const char *bytes, size_t l
     if (!tree) {
         return error_set(ret_error, problem.code, "%s:%s", path, problem.text);
     }
-    struct reading reading = {.file = file, .line = yaml_tree_line(tree), .error = &problem};
+    struct reading reading = {.path = path,
+                              .expansion = &file->expansion,
+                              .lines = file->lines,
+                              .line = yaml_tree_line(tree),
+                              .error = &problem};
     bool ok = json_object_is_type(tree, json_type_object)
                   ? read_keys(&reading, "", tree, file->document)
                   : error_set(&problem, ERROR_USAGE, "expected the keys tables, types and subscriptions");

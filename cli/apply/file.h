@@ -4,7 +4,7 @@
 #include <json-c/json.h>
 
 struct file {
-    const char *path;      // view; paths in the file start at its folder
+    const char *path;      // view
     json_object *document; // owned
     json_object *lines;    // owned; for each section, the line of each name
     struct expansion expansion;

@@ -25,7 +25,7 @@ static char *text_of(struct reading *reading, const struct file_key *key, json_o
         return NULL;
     }
     struct buffer text = {0};
-    bool ok = expansion_run(&reading->file->expansion, json_object_get_string(node), &text, reading->error);
+    bool ok = expansion_run(reading->expansion, json_object_get_string(node), &text, reading->error);
     char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->option.flag, key->option.argument)) : NULL;
     secret_wipe(&text);
     return clean;
@@ -114,7 +114,7 @@ static bool read_setting(struct reading *reading, const struct file_key *key, js
 
 static bool read_other_file(struct reading *reading, const struct file_key *key, const char *name,
                             struct buffer *ret_text) {
-    const char *base = reading->file->path, *slash = strrchr(base, '/');
+    const char *base = reading->path, *slash = strrchr(base, '/');
     struct buffer path = {0};
     buffer_format(&path, "%.*s%s", *name != '/' && slash ? (int)(slash + 1 - base) : 0, base, name);
     bool ok = key->type == KEY_PEM
@@ -173,9 +173,9 @@ bool file_value_read(struct reading *reading, const struct file_key *key, json_o
         json_object_object_add(json, key->json, list);
         return read_list(reading, key, node, list);
     }
-    int uses = reading->file->expansion.uses;
+    int uses = reading->expansion->uses;
     char *text = text_of(reading, key, node);
-    json_object *value = text ? read_scalar(reading, key, text, reading->file->expansion.uses == uses) : NULL;
+    json_object *value = text ? read_scalar(reading, key, text, reading->expansion->uses == uses) : NULL;
     free(text);
     json_object_object_add(json, key->json, value);
     return value != NULL;

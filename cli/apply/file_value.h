@@ -1,10 +1,13 @@
 // file_value: reads the value of one key of rowbell.yaml.
 #pragma once
-#include "cli/apply/file.h"
+#include "cli/apply/expansion.h"
 #include "cli/apply/file_keys.h"
+#include <json-c/json.h>
 
 struct reading {
-    struct file *file;
+    const char *path; // of the file; other paths start at its folder
+    struct expansion *expansion;
+    json_object *lines;    // where the line of each entry is noted
     int line;              // where an error is
     bool keeps_references; // the key belongs to a subscription
     bool used_file;        // the value came from another file

@@ -73,7 +73,8 @@ return case rowbell.kind_events(s.kind)
          when 'exported' then t.webhook
          when 'granted' then rowbell.worker_may_get(s.chosen_by, t)
          when 'rows' then t.published_id is not null
-       end;
+       end
+       and (s.kind <> 'index' or t.published_id <> 0);   -- see shared_names.sql
 
 -- The triggers below spell this out, because a call for each type and subscription would cost most of their time.
 create or replace function rowbell.route_wanted(s rowbell.subscriptions, t rowbell.event_types) returns boolean

@@ -157,6 +157,10 @@ async function changingCommands({ command }, database, seq) {
   await command('index rebuild', ['search']);
   await command('index verify', ['search']);
   await command('prune');
+  const file = ['--file', new URL('./rowbell.yaml', import.meta.url).pathname];
+  await command('plan', file, { status: 5 });
+  await command('apply', file);
+  await command('export');
   await command('secrets rekey', ['--dry-run'], { variables: { ROWBELL_SECRET_KEY: Buffer.alloc(32).toString('base64') } });
 }
 
