@@ -407,6 +407,19 @@ create table rowbell.growth (
                                                         -- sample.
 );
 
+-- The tables and subscriptions that a rowbell.yaml manages, and may prune.
+create table rowbell.managed (
+  file            text not null,                        -- The key `name` of that file.
+  published_id    int unique references rowbell.published(id) on delete cascade,
+                                                        -- The table.
+  subscription_id int unique references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The subscription.
+  sources         jsonb,                                -- The options that come from a variable or a file, as they were written.
+  fingerprints    jsonb,                                -- Of the secrets that were applied last.
+  check (num_nonnulls(published_id, subscription_id) = 1)
+);
+alter table rowbell.managed replica identity full;
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.
