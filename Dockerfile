@@ -23,7 +23,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
       libpq5 libuv1t64 libhiredis1.1.0 libjson-c5 libyaml-0-2 libcurl4t64 libcares2 libllhttp9.2 libssl3t64 ca-certificates curl \
     && rm -rf /var/lib/apt/lists/*
 # Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
-RUN cd / && for name in setup postgres roles redis migrate relay dispatcher gateway demo operator console rekey app; do \
+RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway demo operator console rekey app; do \
       install -d -o 999 -g 999 -m 700 /secrets/$name; done
 COPY --from=build /out/usr/bin/ /usr/bin/
 COPY packaging/docker/docker-setup packaging/docker/docker-entrypoint /usr/bin/

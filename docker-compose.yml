@@ -62,6 +62,7 @@ services:
       - secrets-roles:/secrets/roles
       - secrets-redis:/secrets/redis
       - secrets-migrate:/secrets/migrate
+      - secrets-apply:/secrets/apply
       - secrets-relay:/secrets/relay
       - secrets-dispatcher:/secrets/dispatcher
       - secrets-gateway:/secrets/gateway
@@ -143,6 +144,18 @@ services:
     networks: [database]
     depends_on:
       roles:
+        condition: service_completed_successfully
+
+  # Makes the database match rowbell.yaml. Run it again after your own migrations: docker compose run --rm apply
+  apply:
+    <<: *once
+    command: ["rowbell", "apply", "--file", "/etc/rowbell/rowbell.yaml"]
+    volumes:
+      - secrets-apply:/secrets:ro
+      - ./rowbell.yaml:/etc/rowbell/rowbell.yaml:ro
+    networks: [database]
+    depends_on:
+      migrate:
         condition: service_completed_successfully
 
   relay:
@@ -317,6 +330,7 @@ volumes:
   secrets-roles:
   secrets-redis:
   secrets-migrate:
+  secrets-apply:
   secrets-relay:
   secrets-dispatcher:
   secrets-gateway:

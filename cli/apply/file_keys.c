@@ -25,6 +25,7 @@ static const struct command_option type_options[] = {
 };
 static const struct command_option subscription_options[] = {
     FLAG("kind", "KIND", "how its events are delivered"),
+    FLAG("owner", "ROLE", "the role whose members may manage it and run its jobs; else whoever adds it"),
     FLAG("renamed-from", "NAME", "its former name; it keeps its jobs, secret and history"),
     {0},
 };

@@ -43,7 +43,7 @@ declare
   types   constant text[] := rowbell.call_texts(step -> 'options', 'types');
   scope   constant text := step -> 'options' ->> 'scope';
   secret  constant text := nullif(step -> 'secrets' ->> 'secret', 'sealed:');
-  options jsonb := step -> 'options' || (step -> 'secrets') - 'secret';
+  options jsonb := (step -> 'options') - 'owner' || (step -> 'secrets') - 'secret';
   is_new  jsonb;
 begin
   if options ->> 'client_key' = 'sealed:' then
@@ -70,6 +70,9 @@ begin
       insert into rowbell.calls (name, arguments) values ('apply', step || '{"step": "age"}') returning result into is_new;
       perform rowbell.rotate_secret(name, case when is_new = 'true' then interval '0' else '24 hours' end, secret);
     end if;
+  end if;
+  if step -> 'options' ? 'owner' then
+    perform rowbell.set_subscription_owner(name, (step -> 'options' ->> 'owner')::name);
   end if;
 end $$;
 

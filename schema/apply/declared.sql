@@ -49,7 +49,8 @@ begin
                 from rowbell.event_types t
                where t.published_id is null and not starts_with(t.type, 'rowbell.') and rowbell.may_manage(caller, t.owner)),
     'subscriptions', (
-      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object('references', m.sources))
+      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object('references', m.sources,
+               'owner', (select r.rolname from pg_roles r where r.rolname = s.owner and s.owner <> caller and not rowbell.is_operator(r.rolname))))
                || case when s.settings -> 'headers' <> '{}'
                        then jsonb_build_object('headers', (select jsonb_object_agg(h, null::text) from jsonb_object_keys(s.settings -> 'headers') h))
                        else '{}' end), '{}')

@@ -4,8 +4,11 @@
 create or replace function rowbell.plan_check_subscription(caller name, options jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  own constant jsonb := options - '{kind,types,scope}'::text[];
+  own constant jsonb := options - '{kind,types,scope,owner}'::text[];
 begin
+  perform rowbell.plan_refuse(case when not exists (select from pg_roles r where r.rolname = options ->> 'owner') then format('there is no role %I', options ->> 'owner')
+                                   when not rowbell.may_manage(caller, (options ->> 'owner')::name) then 'its owner must be one of your roles' end)
+    where options ? 'owner';
   perform rowbell.subscription_patterns_check(rowbell.call_texts(options, 'types'));
   perform rowbell.subscription_scope(caller, options ->> 'scope', not options ? 'scope');
   case options ->> 'kind'
@@ -35,7 +38,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   common constant jsonb := '{"kind": "string", "types": "array", "scope": "string", "condition": "string", "secret": "string",
     "authorization": "string", "client_key": "string", "ordered": "boolean", "renamed_from": "string", "replace": "boolean",
-    "references": "object", "fingerprints": "object"}';
+    "owner": "string", "references": "object", "fingerprints": "object"}';
   secret text;
 begin
   perform rowbell.plan_check_keys(case when jsonb_typeof(options) = 'object'
@@ -66,6 +69,7 @@ return array_remove(array[
        when before -> 'scope' <> after -> 'scope' then 'wider access: it gets the events of another scope' end,
   case when exists (select from jsonb_array_elements_text(after -> 'types') n where before is not null and not exists (
          select from jsonb_array_elements_text(before -> 'types') o where rowbell.type_matches(o, n))) then 'wider access: it gets more types' end,
+  case when before -> 'owner' <> after -> 'owner' then 'wider access: another role may manage it' end,
   case when before ? 'condition' and not after ? 'condition' then 'wider access: no condition limits its events' end,
   case when rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then 'wider access: its events go to another host' end],
   null);
@@ -106,6 +110,9 @@ begin
   options := rowbell.plan_read_subscription(given);
   before := case when s.id is not null then rowbell.subscription_declared(s) end;
   after := rowbell.subscription_normal(options);
+  if after ? 'owner' then
+    before := before || jsonb_build_object('owner', s.owner);
+  end if;
   if s.scope = rowbell.scope_of(after ->> 'scope') then   -- a long scope is stored as its digest
     before := before || jsonb_build_object('scope', after -> 'scope');
   end if;
@@ -124,7 +131,7 @@ begin
   end if;
 
   action := case when s.id is null then 'add'
-                 when s.kind <> after ->> 'kind' or before <> after and to_regproc('rowbell.set_' || s.kind) is null then 'replace'
+                 when s.kind <> after ->> 'kind' or before - 'owner' <> after - 'owner' and to_regproc('rowbell.set_' || s.kind) is null then 'replace'
                  else 'change' end;
   if action = 'change' then
     passed := (select coalesce(jsonb_object_agg(k, options -> k), '{}') from jsonb_object_keys(before || after) k

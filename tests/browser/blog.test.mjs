@@ -1,7 +1,6 @@
 // The blog of dev/up: two tenants, edits that arrive in other tabs, a gateway that is killed and pages that converge.
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from './harness.mjs';
@@ -17,7 +16,7 @@ before(async () => {
     await databaseMake();
     await psql(`alter table posts add tenant text, add updated_at timestamptz; delete from posts;
                 insert into posts values ('p1', 'A first post', 'acme'), ('p3', 'A third post', 'globex');
-                set client_min_messages = warning; select rowbell.publish('posts', scope => 'tenant')`);
+                grant select on posts to rowbell_dispatcher`);
     daemonStart('relay');
     daemonStart('dispatcher', '--allow-egress', '127.0.0.1');
     [origin, hasty] = await Promise.all([1, 2].map(async () => `http://127.0.0.1:${await freePort()}`));
@@ -27,8 +26,10 @@ before(async () => {
     const ports = await Promise.all(gateways.map(listenPort));
     const urls = ports.map((port) => `http://127.0.0.1:${port}`).join(' ');
     const blog = new URL('../../examples/blog/blog.py', import.meta.url).pathname;
-    const subscriptions = readFileSync(new URL('../../examples/blog/subscriptions.sql', import.meta.url), 'utf8');
-    const partnerSecret = (await psql(subscriptions.replace(":'url'", `'${origin}/partner/hook'`))).trim();
+    const partnerSecret = `whsec_${randomBytes(32).toString('base64')}`;
+    const file = new URL('../../examples/blog/rowbell.yaml', import.meta.url).pathname;
+    const applying = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['apply', '--file', file], { BLOG_URL: origin, BLOG_PARTNER_SECRET: partnerSecret });
+    assert.equal(await applying.ended, 0, applying.log);
     const rowbellConsole = programStart(`${process.env.ROWBELL_TEST_BIN}/cli/rowbell`, ['console', '--listen', '127.0.0.1:0']);
     [, consoleUrl, consoleToken] = await logMatch(rowbellConsole, /(http:\S+\/)(#token=\w+)\n/);
     const environment = { BLOG_CONSOLE: consoleUrl, BLOG_GATEWAYS: urls, BLOG_PARTNER_SECRET: partnerSecret, BLOG_TICKET_SECRET: secret };

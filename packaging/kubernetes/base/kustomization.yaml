@@ -2,11 +2,14 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
+  - apply.yaml
   - relay.yaml
   - dispatcher.yaml
   - gateway.yaml
   - admin.yaml
   - network.yaml
+configMapGenerator:
+  - {name: rowbell-file, files: [rowbell.yaml]}
 labels:
   - pairs: {app.kubernetes.io/name: rowbell}
     includeSelectors: true

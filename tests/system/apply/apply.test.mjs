@@ -160,6 +160,20 @@ test('apply: a role sees and changes only its own', HANG, async t => {
   assert.equal(as('select action from rowbell.apply(\'{"subscriptions": {"mine": {"kind": "worker", "types": ["*"], "scope": "t"}}}\')'), 'add');
 });
 
+test('apply: the owner of a worker can run its jobs', HANG, async t => {
+  const p = await project(t);
+  psql(`${server}/postgres`, 'create role mailer in role rowbell_app; grant mailer to you');
+  const file = owner => `tables: {posts: }\nsubscriptions: {mail: {kind: worker, types: posts.*, owner: ${owner}}}`;
+  await p.refuses(file('maler'), /there is no role maler/);
+  await p.apply(file('mailer'));
+  addJob(p);
+  assert.equal(p.sql('set role mailer; select subject from rowbell.worker_fetch(\'mail\')'), 'posts/1');
+  assert.match((await p.exits(0, 'export')).out, /owner: mailer/);
+  assert.deepEqual(await p.plan(), []);
+  await p.apply(file('you'));
+  assert.equal(stored(p, 'owner', 'mail'), 'you');
+});
+
 test('apply: a pause, a rotation and jobs survive a change and a rename', HANG, async t => {
   const p = await project(t);
   p.env.S = secret('A');

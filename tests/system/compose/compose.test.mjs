@@ -14,7 +14,7 @@ import * as hardened from './hardened.mjs';
 import * as hostile from './hostile.mjs';
 import { Stack } from './stack.mjs';
 import * as upgrade from './upgrade.mjs';
-import { committed, schema, write } from './writer.mjs';
+import { committed, declared, schema, write } from './writer.mjs';
 
 const SCALE = { relay: 2, dispatcher: 3, gateway: 2 };
 const DRAINED_MS = 90_000; // the lease of a crashed dispatcher (30 s), and the load of a busy machine
@@ -82,7 +82,12 @@ step('the fleet starts: two relays, three dispatchers, two gateways, one proxy',
     await stack.ready('proxy', 1);
 });
 
-step('the application makes and publishes a table', () => stack.application(schema));
+step('the application makes a table, and a rowbell.yaml publishes it', async () => {
+    await stack.application(schema);
+    assert.match(await stack.compose('run', '--rm', '-T', '--no-deps', 'apply'), /^nothing to change/);
+    const applied = await stack.compose('run', '--rm', '-T', '--no-deps', 'apply', 'sh', '-c', 'echo "$0" | rowbell apply --file -', declared);
+    assert.match(applied, /add table public.notes.*2 changes made/s);
+});
 
 step('a webhook is sent to no part of the installation', () => hostile.webhooksStayOutside(stack));
 

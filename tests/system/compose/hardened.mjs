@@ -11,10 +11,12 @@ const FLEET = {
 const TOOLS = {
     operator: ['DATABASE_URL', 'ROWBELL_SECRET_KEY'],
     rekey: ['DATABASE_URL', 'ROWBELL_SECRET_KEY'],
+    apply: ['DATABASE_URL', 'ROWBELL_SECRET_KEY'],
     app: ['DATABASE_URL', 'ROWBELL_JWT_SECRET'],
 };
 const GROUPS = {
     migrate_login: 'rowbell_owner',
+    apply_login: 'app_login,rowbell_operator',
     relay_login: 'rowbell_relay',
     dispatcher_login: 'rowbell_dispatcher',
     gateway_login: 'rowbell_gateway',
@@ -29,9 +31,10 @@ const NETWORKS = {
     postgres: ['database'],
     redis: ['redis'],
     migrate: ['database'],
+    apply: ['database'],
 };
 const RUNNING = [...Object.keys(FLEET), 'postgres', 'redis', 'proxy'];
-const ONCE = ['setup', 'roles', 'migrate'];
+const ONCE = ['setup', 'roles', 'migrate', 'apply'];
 
 const refusal = async (promise) => {
     const error = await promise.then((output) => assert.fail(`it was done: ${output}`), (reason) => reason);

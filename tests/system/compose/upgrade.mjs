@@ -5,7 +5,7 @@ import { until } from '../reconcile/clock.mjs';
 
 const SOON_MS = 90_000;
 const SERVICES = ['relay', 'dispatcher', 'gateway'];
-const LOGINS = ['migrate', 'relay', 'dispatcher', 'gateway', 'operator', 'app'].map((name) => `${name}_login`).join(', ');
+const LOGINS = ['migrate', 'apply', 'relay', 'dispatcher', 'gateway', 'operator', 'app'].map((name) => `${name}_login`).join(', ');
 
 let note = 2_000_000_000;
 async function deliveryArrives(stack, channel) {
@@ -27,7 +27,7 @@ const keyOf = async (stack) => (await stack.secretsOfTool('operator')).ROWBELL_S
 export async function volumesOfAnOlderStart(stack, channel) {
     const key = await keyOf(stack);
     const events = await stack.psql('select count(*) from rowbell.events');
-    await stack.compose('rm', '-sf', ...SERVICES, 'proxy', 'redis', 'migrate', 'roles', 'setup');
+    await stack.compose('rm', '-sf', ...SERVICES, 'proxy', 'redis', 'apply', 'migrate', 'roles', 'setup');
     await stack.psql(`update rowbell.subscriptions set owner = 'rowbell_owner'; alter role postgres password 'rowbell';
         reassign owned by app_login to postgres; drop owned by ${LOGINS}; drop role ${LOGINS}, rowbell_trusted;
         grant connect, temporary on database rowbell, postgres to public; grant create on schema public to public`);

@@ -10,9 +10,8 @@ const AGAIN_MS = 500; // psql starts again after the server went away
 export const schema = `
   create table notes (id bigint primary key, body text not null, tenant text not null default 'acme');
   create table journal (note bigint not null, op text not null);
-  create table ledger (id uuid primary key);
-  select rowbell.declare_type('compose.noted', 'the application wrote a line into its ledger', webhook => true);
-  select rowbell.publish('notes', scope => 'tenant')`;
+  create table ledger (id uuid primary key)`;
+export const declared = '{tables: {notes: {scope: tenant}}, types: {compose.noted: {webhook: true}}}';
 
 // One transaction: a row is made, another changed, sometimes one deleted and a domain event recorded; sometimes all of
 // it is taken back. Numbers are never used twice, since nobody knows whether a commit that met a crash was done.

@@ -10,10 +10,13 @@ for (const manifest of manifests) {
   const schemas = kind === 'ServiceMonitor' ? '@kubernetes-models/prometheus-operator' : 'kubernetes-models';
   const { [kind]: Model } = await import(`${schemas}/${apiVersion}/${kind}`);
   new Model(manifest).validate();
-  for (const { external, pods } of spec.metrics ?? []) {
+  for (const { external, pods } of spec?.metrics ?? []) {
     const table = readFileSync(new URL(`../../../../${metadata.name.replace('rowbell-', '')}/metrics.def`, import.meta.url), 'utf8');
     assert.ok(table.includes(`"${(external ?? pods).metric.name}"`), `the metric of ${metadata.name} exists`);
   }
 }
-const containers = manifests.flatMap(({ spec }) => spec.template?.spec.containers ?? []);
-assert.deepEqual(containers.map(({ securityContext }) => securityContext.readOnlyRootFilesystem), [true, true, true]);
+const containers = manifests.flatMap(({ spec }) => spec?.template?.spec.containers ?? []);
+assert.deepEqual(containers.map(({ securityContext }) => securityContext.readOnlyRootFilesystem), [true, true, true, true]);
+const [file, job] = ['ConfigMap', 'Job'].map(wanted => manifests.find(({ kind }) => kind === wanted));
+assert.deepEqual(Object.keys(file.data), ['rowbell.yaml']);
+assert.equal(job.spec.template.spec.volumes[0].configMap.name, file.metadata.name);

@@ -3,3 +3,5 @@ resources: [../../../../../packaging/kubernetes/base]
 components:
   - ../../../../../packaging/kubernetes/monitoring
   - ../../../../../packaging/kubernetes/autoscaling
+configMapGenerator:
+  - {name: rowbell-file, behavior: replace, literals: ['rowbell.yaml=tables: {posts: }']}
