@@ -23,6 +23,7 @@ packages_for() {
     browser) printf '%s\n' nodejs npm chromium nginx-light ;;
     screenshots) printf '%s\n' fonts-inter pngquant ;;
     node) printf '%s\n' nodejs npm ;;
+    frameworks) printf '%s\n' python3-django python3-psycopg2 alembic python3-pytest ruby-railties ruby-activerecord ruby-pg ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;
@@ -371,18 +372,20 @@ node_find() {
     command -v node
 }
 
-# npm_need: the packages of tests/package.json, once for each state of the lock file.
-npm_need() {
-    local stamp=$root/tests/node_modules/.rowbell-lock
+# npm_need: the packages of tests/package.json.
+npm_need() { npm_need_in tests; }
+# npm_need_in FOLDER: the packages of its package.json, once for each state of the lock file.
+npm_need_in() {
+    local stamp=$root/$1/node_modules/.rowbell-lock
     exec 8>"$state/npm.lock"
     flock 8
-    if ! cmp -s "$root/tests/package-lock.json" "$stamp"; then
-        say "installing npm packages (tests/package.json)"
-        (cd "$root/tests" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error) >"$state/npm.log" 2>&1 8>&- || {
+    if ! cmp -s "$root/$1/package-lock.json" "$stamp"; then
+        say "installing npm packages ($1/package.json)"
+        (cd "$root/$1" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error) >"$state/npm.log" 2>&1 8>&- || {
             tail -20 "$state/npm.log" >&2
             die "npm ci failed: $state/npm.log"
         }
-        cp "$root/tests/package-lock.json" "$stamp"
+        cp "$root/$1/package-lock.json" "$stamp"
     fi
     exec 8>&-
 }

@@ -1,0 +1,91 @@
+// The files of four small applications with a table posts, before they use Rowbell.
+
+export const django = {
+  'manage.py': `import os, sys
+from django.core.management import execute_from_command_line
+os.environ["DJANGO_SETTINGS_MODULE"] = "settings"
+execute_from_command_line(sys.argv)
+`,
+  'settings.py': `import os
+SECRET_KEY = "test"
+INSTALLED_APPS = ["blog"]
+DEFAULT_AUTO_FIELD = "django.db.models.BigAutoField"
+DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.environ["PGDATABASE"]}}
+`,
+  'blog/__init__.py': '',
+  'blog/models.py': `from django.db import models
+class Post(models.Model):
+    title = models.TextField()
+    team_id = models.TextField()
+    class Meta:
+        db_table = "posts"
+`,
+};
+
+export const rails = {
+  'Rakefile': `require_relative "config/application"
+Rails.application.load_tasks
+`,
+  'config.ru': '',
+  'bin/rails': `#!/usr/bin/ruby
+require "pathname"
+APP_PATH = File.expand_path("../config/application", __dir__)
+require "rails/commands"
+`,
+  'config/application.rb': `require "logger"
+require "rails"
+require "active_record/railtie"
+require "rails/test_unit/railtie"
+module Blog
+  class Application < Rails::Application
+    config.load_defaults Rails::VERSION::STRING.to_f
+    config.eager_load = false
+    config.secret_key_base = "test"
+    config.active_record.schema_format = :ruby
+  end
+end
+`,
+  'config/environment.rb': `require_relative "application"
+Rails.application.initialize!
+`,
+  // DATABASE_URL would also replace the test database, unless that has a URL of its own.
+  'config/database.yml': `development:
+  url: <%= ENV["DATABASE_URL"] %>
+production:
+  url: <%= ENV["DATABASE_URL"] %>
+test:
+  url: <%= ENV["DATABASE_URL"] %>_test
+`,
+  'app/models/post.rb': `class Post < ActiveRecord::Base
+end
+`,
+  'db/migrate/20260101000000_create_posts.rb': `class CreatePosts < ActiveRecord::Migration[6.1]
+  def change
+    create_table(:posts) { |t| t.text :title, :team_id }
+  end
+end
+`,
+  'test/test_helper.rb': `ENV["RAILS_ENV"] ||= "test"
+require_relative "../config/environment"
+require "rails/test_help"
+`,
+};
+
+export const alembic = {
+  'models.py': `from sqlalchemy import Column, Integer, Text
+from sqlalchemy.orm import declarative_base
+Base = declarative_base()
+class Post(Base):
+    __tablename__ = "posts"
+    id = Column(Integer, primary_key=True)
+    title = Column(Text)
+    team_id = Column(Text)
+`,
+};
+
+export const drizzle = {
+  'package.json': '{"type": "module"}\n',
+  'schema.ts': `import { pgTable, serial, text } from 'drizzle-orm/pg-core';
+export const posts = pgTable('posts', { id: serial().primaryKey(), title: text(), teamId: text('team_id') });
+`,
+};
