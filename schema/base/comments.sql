@@ -36,7 +36,7 @@ begin
       ('event_types', 'description', 'For people.'),
       ('event_types', 'webhook', 'Whether its events may be sent to webhooks.'),
       ('event_types', 'owner', 'The role that declared it, or the owner of its table.'),
-      ('event_types', 'published_id', 'The table of a row change; 0 if tables share its name; NULL for a domain event.'),
+      ('event_types', 'published_id', 'The table of a row change; 0 if tables share its name; -1 if it came from a dump without data; NULL for a domain event.'),
 
       ('published', null, 'The published tables and their options, from which the capture functions are generated. '
        'Read it through rowbell.published_tables().'),

@@ -61,6 +61,31 @@ START_TEST(structure_stable_after_it_was_loaded) {
 }
 END_TEST
 
+START_TEST(structure_stable_with_a_schema_for_each_tenant) {
+    const char *tables = "create schema t1; create table t1.notes (id int primary key);"
+                         "create schema t2; create table t2.notes (id int primary key)";
+    const char *captured = "select string_agg(scope || ' ' || subject, ', ' order by seq) from rowbell.events";
+    PGconn *conn = installed();
+    sql_run(conn, tables);
+    sql_run(
+        conn,
+        "select rowbell.publish_table(t, '{\"schema_scope\": true}') from unnest('{t2.notes,t1.notes}'::regclass[]) t");
+    const char *first = structure_file(),
+               *statements = sql_text(conn, "select string_agg(s, '; ') from rowbell.structure() s");
+    conn = loaded(first);
+    expect_status(RUN("migrate", "--no-roles"), 0);
+    sql_run(conn, remedies(conn, "not published"));
+    SHELL("diff %s %s", first, structure_file());
+    sql_run(conn, "insert into t1.notes values (1); insert into t2.notes values (2)");
+    ck_assert_str_eq(sql_text(conn, captured), "t1 t1.notes/1, t2 t2.notes/2");
+    conn = installed();
+    sql_run(conn, tables);
+    sql_run(conn, statements);
+    sql_run(conn, "insert into t1.notes values (1); insert into t2.notes values (2)");
+    ck_assert_str_eq(sql_text(conn, captured), "t1 t1.notes/1, t2 t2.notes/2");
+}
+END_TEST
+
 START_TEST(structure_types) {
     PGconn *conn = installed();
     sql_run(conn, application);
@@ -137,6 +162,7 @@ void add_structure(Suite *suite) {
     TCase *tcase = suite_case(suite, "structure", 180);
     tcase_add_test(tcase, structure_stable);
     tcase_add_test(tcase, structure_stable_after_it_was_loaded);
+    tcase_add_test(tcase, structure_stable_with_a_schema_for_each_tenant);
     tcase_add_test(tcase, structure_types);
     tcase_add_test(tcase, structure_types_survive_a_type_that_is_declared_before_migrate);
     tcase_add_test(tcase, structure_types_of_other_roles_stay_out);
