@@ -264,6 +264,15 @@ test('the printed script upgrades as migrate does', async t => {
   await assertAllDelivered(shop);
 });
 
+test('the plain SQL upgrades as migrate does', async t => {
+  const shop = await openShop(t, FIRST, MODES['with follow_ddl']);
+  const before = await readRows(shop);
+  await shop.psql('admin', await shop.rowbell('admin', 'migrate --sql --owner app'));
+  await assertRowsKept(shop, before);
+  await assertCallsKept(shop);
+  await assertAllDelivered(shop);
+});
+
 test('an owner given to migrate gets nothing from a release that has owners', async t => {
   const shop = await openShop(t, RELEASES.find(({ schema }) => schema >= SINCE.owners), MODES['with roles']);
   await shop.sql('postgres', 'create role bystander');
