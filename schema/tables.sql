@@ -34,7 +34,8 @@ create table rowbell.event_types (
   description  text not null default '',                -- For people.
   webhook      boolean not null,                        -- Whether its events may be sent to webhooks.
   owner        name not null default current_user,      -- The role that declared it, or the owner of its table.
-  published_id int                                      -- The table of a row change; 0 if tables share its name; NULL for a domain event.
+  published_id int                                      -- The table of a row change; 0 if tables share its name; -1 if it came from a dump
+                                                        -- without data; NULL for a domain event.
 );
 create index event_types_owner on rowbell.event_types (owner) where published_id is null;
 create index event_types_published on rowbell.event_types (published_id) where published_id is not null;
