@@ -1,12 +1,15 @@
-// publish, published set and unpublish: start, change and stop the capture of a table, through their SQL functions.
+// publish, published and unpublish: start, change and stop the capture of a table, through their SQL functions.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/parameters.h"
+#include "cli/line/progress.h"
 #include "cli/sql.h"
 #include "common/base/config_parse.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
+#include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
@@ -213,8 +216,130 @@ done:
     return ok;
 }
 
+// ---- many tables
+
+static bool add_schema(void *arg, const char *schema) {
+    struct buffer pattern = {0};
+    buffer_format(&pattern, "%s.*", schema);
+    db_array_text(arg, pattern.bytes);
+    buffer_free(&pattern);
+    return true;
+}
+
+// Rows: oid and name.
+static bool choose_tables(struct cli *cli, const char *options, PGresult **ret_tables, struct error *ret_error) {
+    struct buffer patterns = {0}, exclusions = {0};
+    db_array_begin(&patterns);
+    for (int i = 0; i < cli->argument_count; i++) {
+        db_array_text(&patterns, cli->arguments[i]);
+    }
+    option_each(cli, "schema", ',', add_schema, &patterns);
+    const char *values[] = {db_array_end(&patterns), parameter_array(cli, "exclude", ',', &exclusions),
+                            cli->search_path, options};
+    bool ok = cli_query(cli, &sql_publish_choose, 4, values, ret_tables, ret_error);
+    buffer_free(&patterns);
+    buffer_free(&exclusions);
+    return ok;
+}
+
+static const char *const outcomes[] = {"published", "changed", "unchanged", "failed"};
+enum { OUTCOME_FAILED = 3, OUTCOMES };
+
+static void tell_outcome(json_object *list, const char *name, int outcome, const struct error *failure) {
+    if (list) {
+        json_object *row = json_object_new_object();
+        json_object_object_add(row, "relation", json_object_new_string(name));
+        json_object_object_add(row, "result", json_object_new_string(outcomes[outcome]));
+        json_object_object_add(row, "error", outcome == OUTCOME_FAILED ? json_object_new_string(failure->text) : NULL);
+        json_object_array_add(list, row);
+        return;
+    }
+    printf("%-11s", outcomes[outcome]);
+    output_text(name);
+    putchar('\n');
+    fflush(stdout);
+    if (outcome == OUTCOME_FAILED) {
+        fprintf(stderr, "rowbell: %s: %s\n", name, failure->text);
+    }
+}
+
+// Each table has a transaction of its own, so that its writers wait only for it.
+static bool publish_each(struct cli *cli, const PGresult *tables, const char *options, struct error *ret_error) {
+    int counts[OUTCOMES] = {0}, total = PQntuples(tables), done = 0;
+    json_object *list = cli->json ? json_object_new_array() : NULL;
+    struct error failure = {0};
+    for (; done < total && PQstatus(cli->conn) == CONNECTION_OK; done++) {
+        PGresult *result = NULL;
+        progress_show("table %d of %d", done + 1, total);
+        bool ok =
+            cli_query(cli, &sql_publish_or_set, DB_VALUES(PQgetvalue(tables, done, 0), options), &result, &failure);
+        progress_clear();
+        int outcome = ok ? 0 : OUTCOME_FAILED;
+        while (outcome < OUTCOME_FAILED && strcmp(outcomes[outcome], PQgetvalue(result, 0, 0)) != 0) {
+            outcome++;
+        }
+        PQclear(result);
+        counts[outcome]++;
+        tell_outcome(list, PQgetvalue(tables, done, 1), outcome, &failure);
+    }
+    if (list) {
+        output_json(list);
+    } else {
+        printf("%d table%s", total, total == 1 ? "" : "s");
+        for (int i = 0; i < OUTCOMES; i++) {
+            printf("%s %d %s", i == 0 ? ":" : ",", counts[i], outcomes[i]);
+        }
+        putchar('\n');
+    }
+    if (PQstatus(cli->conn) != CONNECTION_OK) {
+        return error_set(ret_error, ERROR_CONNECT, "the connection was lost at table %d of %d: run the command again",
+                         done, total);
+    }
+    return counts[OUTCOME_FAILED] == 0 ||
+           error_set(ret_error, ERROR_SQL, "%d of %d tables failed", counts[OUTCOME_FAILED], total);
+}
+
+static bool publish_many(struct cli *cli, struct error *ret_error) {
+    if (option_given(cli, "name") && !option_given(cli, "schema-scope")) {
+        return error_set(ret_error, ERROR_USAGE, "--name is for one table, or for tables with --schema-scope");
+    }
+    json_object *options = json_object_new_object();
+    PGresult *tables = NULL;
+    bool ok = read_options(cli, options, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
+              choose_tables(cli, json_object_to_json_string(options), &tables, ret_error) &&
+              publish_each(cli, tables, json_object_to_json_string(options), ret_error);
+    PQclear(tables);
+    json_object_put(options);
+    return ok;
+}
+
+// True if it has a * outside of double quotes.
+static bool is_pattern(const char *text) {
+    bool quoted = false;
+    for (; *text && (quoted || *text != '*'); text++) {
+        quoted = quoted != (*text == '"');
+    }
+    return *text == '*';
+}
+
 bool run_publish(struct cli *cli, struct error *ret_error) {
-    return publish(cli, &sql_publish, ret_error);
+    if (cli->argument_count == 0 && !option_given(cli, "schema")) {
+        return error_set(ret_error, ERROR_USAGE, "publish needs TABLE or --schema: see rowbell publish --help");
+    }
+    bool many = cli->argument_count > 1 || option_given(cli, "schema") || option_given(cli, "exclude") ||
+                is_pattern(cli->arguments[0]);
+    return many ? publish_many(cli, ret_error) : publish(cli, &sql_publish, ret_error);
+}
+
+bool run_published_list(struct cli *cli, struct error *ret_error) {
+    PGresult *rows = NULL;
+    bool ok =
+        cli_connect(cli, CONNECT_FOR_WORK, ret_error) && cli_query(cli, &sql_published_list, 0, NULL, &rows, ret_error);
+    if (ok) {
+        output_rows(rows, cli->json);
+    }
+    PQclear(rows);
+    return ok;
 }
 
 bool run_published_set(struct cli *cli, struct error *ret_error) {

@@ -72,6 +72,7 @@ create table rowbell.published (
                                                         -- can share a name.
 );
 create unique index published_name on rowbell.published (name, coalesce(tenant, ''));
+create index published_parted on rowbell.published (id) where parts <> '{}';
 create index published_relation_name on rowbell.published (relation_name, relation_schema);
 create index published_relation_oid on rowbell.published (relation_oid);
 
@@ -406,6 +407,13 @@ create table rowbell.growth (
   rows_per_second double precision not null,            -- The mean of about a day.
   expected_bytes  bigint                                -- The size that it reaches at this rate, with indexes; NULL before the second
                                                         -- sample.
+);
+
+-- What the capture functions were last generated from, so that an unchanged publish need not generate them again.
+create table rowbell.capture_made (
+  published_id int primary key references rowbell.published(id) on delete cascade,
+                                                        -- See published.
+  fingerprint  text not null                            -- A digest of the inputs, and the versions of the functions.
 );
 
 -- The tables and subscriptions that a rowbell.yaml manages, and may prune.

@@ -144,6 +144,7 @@ void arguments_free(struct cli *cli) {
         free((char *)cli->arguments[i]);
     }
     free(cli->given);
+    free(cli->arguments);
 }
 
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
@@ -152,6 +153,7 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
     struct flags flags = {.next = argv + 1, .end = argv + argc, .program = program};
     *ret_exit = false;
     cli->given = memory_alloc((size_t)argc * sizeof *cli->given);
+    cli->arguments = memory_alloc(((size_t)argc + 2) * sizeof *cli->arguments);
     while (flags_next(&flags)) {
         if (flags.is_flag) {
             if (!read_flag(cli, &flags, ret_error)) {
@@ -166,7 +168,6 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
             cli->program = flags.next - 1;
             break;
         } else if (cli->argument_count < cli->command->most) {
-            assert(cli->argument_count < COMMAND_ARGUMENTS_MAX);
             cli->arguments[cli->argument_count++] = typed_copy(flags.value);
         } else {
             return unexpected(cli, &flags, ret_error);

@@ -6,7 +6,7 @@
 
 struct cli;
 
-enum { COMMAND_ARGUMENTS_MAX = 2 };
+enum { COMMAND_ARGUMENTS_MAX = 100000 };
 
 struct command_option {
     const char *flag;           // without dashes; NULL ends a table
@@ -37,7 +37,7 @@ struct given_option {
 
 struct cli {
     const struct command *command;
-    const char *arguments[COMMAND_ARGUMENTS_MAX]; // owned, and trimmed
+    const char **arguments; // owned, and trimmed; NULL for each of the first two that was not given
     int argument_count;
     char **program;             // view of argv: the words after `--`, ending with NULL; NULL if there are none
     struct given_option *given; // owned; in the order of the command line
@@ -52,6 +52,7 @@ struct cli {
 bool run_migrate(struct cli *cli, struct error *ret_error);
 bool run_publish(struct cli *cli, struct error *ret_error);
 bool run_published_set(struct cli *cli, struct error *ret_error);
+bool run_published_list(struct cli *cli, struct error *ret_error);
 bool run_unpublish(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_index(struct cli *cli, struct error *ret_error);
 bool run_subscription_add_worker(struct cli *cli, struct error *ret_error);
@@ -95,4 +96,5 @@ bool run_plan(struct cli *cli, struct error *ret_error);
 bool run_apply(struct cli *cli, struct error *ret_error);
 bool run_export(struct cli *cli, struct error *ret_error);
 bool run_generate_schema(struct cli *cli, struct error *ret_error);
+bool run_deliver(struct cli *cli, struct error *ret_error);
 bool run_dev(struct cli *cli, struct error *ret_error);

@@ -27,6 +27,8 @@ static const struct command_option publish_options[] = {
 #define PUBLISH_STORED(...)
 #include "common/rules/publish_options.def"
     NO_WEBHOOK_OPTION,
+    FLAG("schema", "PATTERN", "all tables of these schemas: public, 't*'; can be repeated"),
+    FLAG("exclude", "PATTERN", "leave out these tables: schema_migrations, 'audit.*'; can be repeated"),
     {0},
 };
 
@@ -322,10 +324,17 @@ static const struct command_option dev_options[] = {
     {0},
 };
 
+static const struct command_option deliver_options[] = {
+    FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
+    {0},
+};
+
 // The commands of a group must be adjacent.
 const struct command commands[] = {
     {"migrate", "", 0, 0, "Create the schema, or bring it up to this program's version", migrate_options, run_migrate},
-    {"publish", "TABLE", 1, 1, "Capture every change of a table from now on", publish_options, run_publish},
+    {"publish", "TABLE...", 0, COMMAND_ARGUMENTS_MAX,
+     "Capture every change of tables from now on; takes patterns such as 't*.posts'", publish_options, run_publish},
+    {"published list", "", 0, 0, "List the published tables and their options", NULL, run_published_list},
     {"published set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
      published_set_options, run_published_set},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
@@ -395,6 +404,8 @@ const struct command commands[] = {
      "Show events, jobs and subscriptions as a web page, until Ctrl-C; prints its address, with a token",
      console_options, run_console},
     {"dev", "", 0, 0, "Run relay, dispatcher and gateway on this database until Ctrl-C", dev_options, run_dev},
+    {"deliver", "", 0, 0, "Deliver all that is due and exit, for tests; exit with 5 if something failed",
+     deliver_options, run_deliver},
     {"generate client", "", 0, 0, "Write TypeScript: the query keys of the published tables", generate_client_options,
      run_generate_client},
     {"generate schema", "", 0, 0, "Write the JSON Schema of rowbell.yaml, for editors", NULL, run_generate_schema},

@@ -8,12 +8,12 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/run/inbox.h"
+#include "cli/run/program.h"
 #include "cli/run/readiness.h"
 #include "cli/sql.h"
 #include "common/base/memory.h"
 #include "common/daemon/supervisor.h"
 #include <errno.h>
-#include <libgen.h>
 #include <limits.h>
 #include <netinet/in.h>
 #include <signal.h>
@@ -36,25 +36,6 @@ struct child {
     pid_t pid; // 0: not running
     bool ready;
 };
-
-// Installed programs share one directory. In a build directory, each is in its component's folder.
-static bool find_program(const char *name, char ret_path[PATH_MAX], struct error *ret_error) {
-    char self[PATH_MAX];
-    ssize_t length = readlink("/proc/self/exe", self, sizeof self - 1);
-    if (length < 0) {
-        return error_set(ret_error, ERROR_IO, "/proc/self/exe: %m");
-    }
-    self[length] = 0;
-    const char *directory = dirname(self);
-    if (snprintf(ret_path, PATH_MAX, "%s/rowbell-%s", directory, name) < PATH_MAX && access(ret_path, X_OK) == 0) {
-        return true;
-    }
-    if (snprintf(ret_path, PATH_MAX, "%s/../%s/rowbell-%s", directory, name, name) < PATH_MAX &&
-        access(ret_path, X_OK) == 0) {
-        return true;
-    }
-    return error_set(ret_error, ERROR_IO, "rowbell-%s is not in this program's directory (%s)", name, directory);
-}
 
 static bool add_argument(void *arg, const char *value) {
     struct child *child = arg;
@@ -266,13 +247,6 @@ static bool run_children(uv_loop_t *loop, struct child children[CHILDREN], const
     return watch.ok;
 }
 
-// The URL is passed in the environment, because other users can see command lines.
-static void export_database_url(const struct cli *cli) {
-    if (option_given(cli, "database-url")) {
-        setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
-    }
-}
-
 static const char *find_next_step(struct cli *cli) {
     PGresult *tables = NULL;
     struct error ignored; // the login may lack the right, and this is only advice
@@ -288,11 +262,11 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
         return false;
     }
     for (int i = 0; i < CHILDREN; i++) {
-        if (!find_program(names[i], children[i].path, ret_error)) {
+        if (!program_find(names[i], children[i].path, ret_error)) {
             return false;
         }
     }
-    export_database_url(cli);
+    program_export_database_url(cli);
     command_lines(cli, children);
 
     uv_loop_t loop;
@@ -321,10 +295,10 @@ bool run_check(struct cli *cli, struct error *ret_error) {
             continue;
         }
         char path[PATH_MAX];
-        if (!find_program(names[i], path, ret_error)) {
+        if (!program_find(names[i], path, ret_error)) {
             return false;
         }
-        export_database_url(cli);
+        program_export_database_url(cli);
         execl(path, path, "--check", (char *)NULL);
         return error_set(ret_error, ERROR_IO, "%s: %m", path);
     }

@@ -12,7 +12,8 @@ FUNCTIONS = """
 
 
 def signature(function: Row) -> str:
-    text = "rowbell.{name}({arguments})\n  returns {result}\n".format(**function)
+    form = "rowbell.{name}({arguments})\n  returns {result}\n" if function["result"] else "call rowbell.{name}({arguments})\n"
+    text = re.sub(r"\bIN ", "", form.format(**function))  # only a procedure's arguments have a mode
     text = re.sub(r", (kept|ticket) \w+ DEFAULT rowbell\.\w+\(\)", "", text)  # internal arguments
     text = text.replace("timestamp with time zone", "timestamptz")
     text = re.sub(r"::[\w ]+(\[\])?", "", text).replace(" DEFAULT ", " = ")

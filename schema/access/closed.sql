@@ -24,10 +24,11 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
 -- They only read the catalog. A dispatcher's login from before the upgrade reaches them, and may have no group role.
 grant execute on function rowbell.index_risks, rowbell.capture_gone_sql to public;
 -- These run with the caller's rights, so they work only for those who may publish.
-grant execute on function rowbell.set_published, rowbell.publish_table to public;
+grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.publish_or_set to public;
+grant execute on procedure rowbell.publish_tables to public;
 -- Their helpers, which only compute, or describe the caller's own tables.
 grant execute on function rowbell.publish_check_json, rowbell.publish_option_types, rowbell.published_now_json, rowbell.call_texts,
-  rowbell.tables_matching, rowbell.table_pattern to public;
+  rowbell.tables_matching, rowbell.table_pattern, rowbell.tables_chosen, rowbell.tell_unmatched to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.
 grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside to public;
 -- These run with the caller's rights, so they work only for those who may call receipt_status.

@@ -231,6 +231,10 @@ begin
       ('truncating', 'xact', 'The transaction that truncates.'),
       ('truncating', 'left_to_skip', 'How many triggers of partitions and children are still to fire.'),
 
+      ('capture_made', null, 'What the capture functions were last generated from, so that an unchanged publish need not generate them again.'),
+      ('capture_made', 'published_id', 'See published.'),
+      ('capture_made', 'fingerprint', 'A digest of the inputs, and the versions of the functions.'),
+
       ('publish_defaults', null,
        'At most one row: defaults for rowbell.publish. Writers read installation, so adding a column there would make them wait.'),
       ('publish_defaults', 'webhook', 'Whether events of newly published tables may be sent to webhooks.'),

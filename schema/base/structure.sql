@@ -42,7 +42,36 @@ begin
   return null;
 end $$;
 
-create or replace trigger structure_changed after insert or update or delete on rowbell.event_types
+-- The same for new or changed types. Writing the whole text for each new table would take quadratic time, so a table's types are appended.
+create or replace function rowbell.structure_types_changed() returns trigger
+language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  note  text;
+  added text;
+begin
+  if not exists (select from changed) then
+    return null;
+  end if;
+  if tg_op = 'INSERT' and not exists (select from changed t where t.published_id is null or t.published_id = -1)
+     and (select count(*) from rowbell.event_types t where t.id >= (select min(c.id) from changed c)) = (select count(*) from changed) then
+    perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
+    note := obj_description('rowbell.structure_note()'::regprocedure, 'pg_proc');
+    select string_agg(to_jsonb(t)::text, e',\n' order by t.id) into added
+      from (select c.id, c.type, c.description, c.webhook, true as of_table from changed c) t;
+  end if;
+  if right(note, 4) = e'}\n]}' then
+    execute format('comment on function rowbell.structure_note() is %L', left(note, -3) || e',\n' || added || e'\n]}');
+  else
+    perform rowbell.structure_note();
+  end if;
+  return null;
+end $$;
+
+create or replace trigger structure_types_added after insert on rowbell.event_types referencing new table as changed
+  for each statement execute function rowbell.structure_types_changed();
+create or replace trigger structure_types_changed after update on rowbell.event_types referencing new table as changed
+  for each statement execute function rowbell.structure_types_changed();
+create or replace trigger structure_changed after delete on rowbell.event_types
   for each statement execute function rowbell.structure_changed();
 create or replace trigger structure_changed after insert or update or delete on rowbell.publish_defaults
   for each statement execute function rowbell.structure_changed();

@@ -12,6 +12,28 @@ create or replace function rowbell.capture_functions(published_id bigint) return
 language sql immutable
 return (select string_agg(format('rowbell.%I()', 'capture_' || published_id || '_' || op), ', ') from unnest(rowbell.capture_kinds()) as op);
 
+-- A digest of all that a table's capture functions are generated from, including the generator. A catalog row gets a new xmin and cmin
+-- with each change.
+create or replace function rowbell.capture_inputs(p rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return encode(sha256(convert_to(jsonb_build_array(
+    to_jsonb(p) - '{attnums,relation_schema,relation_name,relation_oid,function_oid,parts,shape,former_names}'::text[],
+    array(select concat(a.attnum, '.', a.xmin, '.', a.cmin) from pg_attribute a where a.attrelid = p.relation and a.attnum > 0 order by a.attnum),
+    array(select t.id from rowbell.event_types t where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete') order by t.type),
+    (select i.wake from rowbell.installation i),
+    (select concat(f.xmin) from pg_proc f where f.proname = 'capture_body' and f.pronamespace = 'rowbell'::regnamespace limit 1))::text, 'UTF8')), 'hex');
+end $$;
+
+-- The versions of a table's capture functions.
+create or replace function rowbell.capture_versions(published_id int) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select string_agg((select concat(' ', f.oid, '.', f.xmin, '.', f.cmin) from pg_proc f
+                              where f.proname = format('capture_%s_%s', published_id, op)::name and f.pronamespace = 'rowbell'::regnamespace limit 1), '')
+            from unnest(rowbell.capture_kinds()) as op);
+end $$;
+
 -- Notes on the functions how their table was published. A dump without data has the note.
 create or replace function rowbell.capture_comment(p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -30,6 +52,7 @@ end $$;
 create or replace function rowbell.capture_create(p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
+  inputs constant text := rowbell.capture_inputs(p);   -- first, so that a concurrent change makes them differ
   pinned text := '';
   op     text;
   name   text;
@@ -47,4 +70,6 @@ begin
     execute format('revoke all on function rowbell.%I() from public', name);
   end loop;
   perform rowbell.capture_comment(p);
+  insert into rowbell.capture_made values (p.id, inputs || rowbell.capture_versions(p.id))
+    on conflict (published_id) do update set fingerprint = excluded.fingerprint;
 end $$;

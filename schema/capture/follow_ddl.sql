@@ -3,7 +3,7 @@
 -- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped columns, and `gone`
 -- former partitions and children. Also records events for rewritten tables and for attached and detached partitions, of any owner.
 create or replace function rowbell.published_now_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 declare
   changed constant text[] := rowbell.call_texts(arguments, 'relations');
   above   constant oid[] := array(
@@ -11,13 +11,8 @@ declare
       select r::oid as relation from unnest(changed) as r
       union select i.inhparent from pg_inherits i join above a on i.inhrelid = a.relation)
     select a.relation from above a);
-  -- Finding a publication's table is slow, so only these are tried. After a restore, the numbers of its parts mean nothing.
-  ids     constant int[] := array(
-    select o.id from rowbell.published o where o.relation_oid = any (above)
-    union
-    select o.id from pg_class c join pg_namespace n on n.oid = c.relnamespace
-      join rowbell.published o on o.relation_name = c.relname and o.relation_schema = n.nspname where c.oid = any (above)
-    union
+  -- A part that has left has no parent any more. After a restore, the stored numbers of parts mean nothing.
+  ids     constant int[] := rowbell.published_ids(above) || array(
     select o.id from rowbell.published o
      where o.parts <> '{}' and (o.parts ?| changed or (select true from pg_trigger g where g.tgrelid = o.relation_oid and g.tgfoid = o.function_oid limit 1) is null));
   answer  jsonb := '[]'::jsonb;

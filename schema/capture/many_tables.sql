@@ -1,4 +1,4 @@
--- Chooses tables by patterns.
+-- Chooses tables by patterns, and publishes them one after the other.
 
 -- A pattern such as t*.posts as two regular expressions. As in psql, * is any text, and a part is folded to lower case unless it has
 -- double quotes, in which * and . are plain characters. schema_regex is NULL if the pattern has one part.
@@ -45,3 +45,71 @@ begin atomic
             select a.* from tables a where a.relname ~ u.table_regex and coalesce(a.nspname ~ u.schema_regex, true) offset 0) t) f
    order by f.nspname, f.relname;
 end;
+
+-- A pattern that finds nothing is probably misspelt. An exclusion may name a table that only some databases have.
+create or replace function rowbell.tell_unmatched(patterns text[], exclusions text[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if patterns <> '{}' then
+    raise exception 'rowbell: no table matches %', array_to_string(patterns, ', ') using errcode = 'undefined_table',
+      hint = 'Put the schema before a table that is not on the search_path. Views, partitions and children never match.';
+  elsif exclusions <> '{}' then
+    raise warning 'rowbell: the exclusion of % matches none of the tables', array_to_string(exclusions, ', ');
+  end if;
+end $$;
+
+-- tables_matching, after a check of each pattern and exclusion.
+create or replace function rowbell.tables_chosen(patterns text[], exclusions text[]) returns regclass[]
+language sql
+begin atomic
+  select rowbell.tell_unmatched(
+    array(select p from unnest(patterns) as p where not exists (select from rowbell.tables_matching(array[p]))),
+    array(select e from unnest(exclusions) as e
+           where (select count(*) from rowbell.tables_matching(patterns, array[e])) = (select count(*) from rowbell.tables_matching(patterns))));
+  select array(select rowbell.tables_matching(patterns, exclusions));
+end;
+
+-- Publishes one of many tables, and returns published, changed or unchanged. A table that is published already keeps the options that
+-- are not given, because a pattern may cover tables that have options of their own.
+create or replace function rowbell.publish_or_set(relation regclass, options jsonb) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  before constant jsonb := (select n from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation);
+begin
+  if before is null then
+    perform rowbell.publish_table(relation, options);
+    return 'published';
+  elsif before ->> 'lost' is null and not exists (select from jsonb_each(options) o where o.value is distinct from before -> o.key) then
+    -- Unlike set_published, this takes no lock if nothing needs a repair.
+    return case when rowbell.publish_table(relation, before - '{relation,lost,gone}'::text[]) then 'changed' else 'unchanged' end;
+  end if;
+  perform rowbell.set_published(relation, options);
+  return 'changed';
+end $$;
+
+-- PUBLIC
+-- Publishes the tables of tables_matching, each in a transaction of its own, so it cannot be called inside one. If some fail, it warns of
+-- each, goes on, and raises an error at the end. A procedure that commits cannot pin its search_path, so every name is qualified.
+create or replace procedure rowbell.publish_tables(patterns text[], exclusions text[] default '{}', options jsonb default '{}')
+language plpgsql as $$
+declare
+  tables   constant pg_catalog.regclass[] := rowbell.tables_chosen(patterns, exclusions);
+  failed   pg_catalog.regclass[];
+  relation pg_catalog.regclass;
+begin
+  perform rowbell.publish_check_json('rowbell.publish_tables', options);
+  for i in 1 .. pg_catalog.cardinality(tables) loop
+    relation := tables[i];
+    begin
+      raise notice 'rowbell: % of %: % %', i, pg_catalog.cardinality(tables), rowbell.publish_or_set(relation, options), relation;
+    exception when others then
+      raise warning 'rowbell: table % failed: %', relation, sqlerrm;
+      failed := pg_catalog.array_append(failed, relation);
+    end;
+    commit;
+  end loop;
+  if failed is not null then
+    raise exception 'rowbell.publish_tables: % of % tables failed: %', pg_catalog.cardinality(failed), pg_catalog.cardinality(tables),
+      pg_catalog.array_to_string(failed, ', ') using hint = 'The others are published. The warnings give the reasons.';
+  end if;
+end $$;

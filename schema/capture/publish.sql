@@ -4,19 +4,23 @@
 
 -- True if the capture functions equal those that would be generated now. Detects a renamed column, a changed type or a changed mode.
 create or replace function rowbell.capture_is_current(p rowbell.published) returns boolean
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  select bool_and(f.prosrc is not null)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  -- Generating is slow, so it is skipped if nothing has changed since the functions were made.
+  if (select m.fingerprint from rowbell.capture_made m where m.published_id = p.id) = rowbell.capture_inputs(p) || rowbell.capture_versions(p.id) then
+    return true;
+  end if;
+  return bool_and(f.prosrc is not null)
     from unnest(rowbell.capture_kinds()) as op
     left join pg_proc f on f.oid = to_regprocedure(format('rowbell.%I()', 'capture_' || (p).id || '_' || op))
                        and f.prosrc = rowbell.capture_body(p, op);
-end;
+end $$;
 
 -- Stores a publication and its event types, and returns its id. It replaces those that it excludes, whose tables are gone.
 create or replace function rowbell.publish_store(p rowbell.published, types_owner name) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  delete from rowbell.published o where o.name = p.name and o.id is distinct from p.id and (o.tenant <> p.tenant) is not true;
+  delete from rowbell.published o where o.id = any (rowbell.published_rivals(p.name, p.tenant)) and o.id is distinct from p.id;
   if p.id is null then
     insert into rowbell.published (id, name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
                                    subscope, tenant) overriding system value
@@ -104,9 +108,13 @@ begin
   perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
   types_owner := rowbell.publish_check_name(caller, was, p);
   perform rowbell.publish_tell_indexes(p);
+  perform rowbell.publish_share_webhook(p);
+  if p.key = '{}' and arguments ->> 'key' is null and p.capture = 'rows' and was.key is distinct from '{}' then
+    raise warning 'rowbell.publish: table % has no primary key, so its events name no row, and it cannot be indexed', p.relation
+      using hint = 'Add one, or give unique columns as its key.';
+  end if;
   subscribers := rowbell.published_subscribers(earlier);
   p.id := rowbell.publish_store(p, types_owner);
-  perform rowbell.publish_share_webhook(p);
   perform rowbell.capture_create(p);
   perform rowbell.publish_walk(was, p);
   if earlier.id is not null then
@@ -134,8 +142,9 @@ end $$;
 
 -- PUBLIC
 -- publish, with the options as one JSON object (common/rules/publish_options.def). Returns false if nothing had to change.
+-- A session that publishes many tables makes its plans while Rowbell's tables are small, so they must use indexes at any size.
 create or replace function rowbell.publish_table(relation regclass, options jsonb default '{}') returns boolean
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
 declare
   arguments jsonb;
@@ -168,8 +177,8 @@ begin
       execute ddl;
     end loop;
     insert into rowbell.calls (name, arguments) values ('publish', published || '{"step": "return"}');
-    select string_agg(t.name, ', ') into ddl from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name) join pg_class c on c.oid = t.oid::oid
-     where c.relkind = 'f';
+    select string_agg(t.name, ', ') into ddl from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name)
+     where (select c.relkind = 'f' from pg_class c where c.oid = t.oid::oid);
     if ddl is not null then
       raise warning 'rowbell.publish: below % are foreign tables (%): a statement on it is reported as a change of the whole collection', relation, ddl
         using hint = 'Detach them, or publish the tables that hold rows here, to get an event for each row.';

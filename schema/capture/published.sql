@@ -52,20 +52,28 @@ begin atomic
   select c.tgrelid from carriers c where not exists (select from pg_inherits i join carriers a on a.tgrelid = i.inhparent where i.inhrelid = c.tgrelid);
 end;
 
+-- The publications that have the number or the name of one of these tables. Finding a publication's table is slow, so only these are tried.
+-- Many tables can have one name, so the index must get the schema too: a join would check it afterwards.
+create or replace function rowbell.published_ids(relations oid[]) returns int[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select o.id from rowbell.published o where o.relation_oid = any (relations)
+               union
+               select o.id from unnest(relations) as r
+                cross join lateral (select c.relname, (select n.nspname from pg_namespace n where n.oid = c.relnamespace)
+                                      from pg_class c where c.oid = r offset 0) t
+                cross join lateral (select k.id from rowbell.published k where k.relation_name = t.relname and k.relation_schema = t.nspname offset 0) o);
+end $$;
+
 -- Finds the publication of a table for publish and unpublish, even if its triggers are missing. The id is NULL if none is found.
 create or replace function rowbell.published_of(relation oid) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   p   rowbell.published;
-  ids constant int[] := array(select o.id from rowbell.published o   -- finding a publication's table is slow, so only these are tried
-                               where o.relation_oid = published_of.relation
-                              union
-                              select o.id from pg_class c join pg_namespace n on n.oid = c.relnamespace
-                                join rowbell.published o on o.relation_name = c.relname and o.relation_schema = n.nspname
-                               where c.oid = published_of.relation);
+  ids constant int[] := rowbell.published_ids(array[relation]);
 begin
   select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation = published_of.relation;
-  if not found then
+  if not found and ids <> '{}' then
     select t.* into p from rowbell.published_tables() t cross join lateral rowbell.published_candidates(t) c
      where t.id = any (ids) and t.relation is null and c.relation = published_of.relation order by c.known desc, t.id limit 1;
     if found then

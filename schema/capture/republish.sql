@@ -38,12 +38,10 @@ end $$;
 create or replace function rowbell.published_abandoned(name text, heir oid) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  p rowbell.published;
+  ids constant int[] := rowbell.published_rivals(name, (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = heir));
+  p   rowbell.published;
 begin
-  select t.* into p from rowbell.published_tables() t
-   where t.id = any (array(select o.id from rowbell.published o, pg_class c join pg_namespace n on n.oid = c.relnamespace
-                            where c.oid = heir and o.name = published_abandoned.name and coalesce(o.tenant, '') in ('', n.nspname)))
-     and t.relation is null;
+  select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation is null;
   p.relation := heir;
   return p;
 end $$;

@@ -15,16 +15,28 @@ create or replace function rowbell.published_whole_scope(p rowbell.published) re
 language sql immutable
 return case when (p).scope is not null then '*' else rowbell.scope_of((p).tenant::text) end;
 
+-- The publications of a name that cannot stay beside one with this tenant. NULL, for a name that is not shared, excludes all.
+create or replace function rowbell.published_rivals(name text, tenant name) returns int[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+begin
+  -- An argument of the type name gives all arguments its collation, which is not that of the index.
+  if tenant is null then
+    return array(select o.id from rowbell.published o where o.name = name collate "default");
+  end if;
+  return array(select (select o.id from rowbell.published o where o.name = name collate "default" and coalesce(o.tenant, '') = t)
+                 from unnest(array['', tenant]) as t);
+end $$;
+
 -- Another table that has p's name, or NULL.
 create or replace function rowbell.published_namesake(p rowbell.published) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  other rowbell.published;
+  rivals constant int[] := rowbell.published_rivals(p.name, p.tenant);
+  other  rowbell.published;
 begin
   -- One that excludes p comes first. The search ends at the first table, however many share the name.
-  select o.* into other from rowbell.published_tables() o
-   where o.id = any (array(select k.id from rowbell.published k where k.name = p.name and coalesce(k.tenant, '') in ('', p.tenant)))
-     and o.id is distinct from p.id and o.relation is not null;
+  select o.* into other from rowbell.published_tables() o where o.id = any (rivals) and o.id is distinct from p.id and o.relation is not null limit 1;
   if not found then
     select o.* into other from rowbell.published_tables() o where o.name = p.name and o.id is distinct from p.id and o.relation is not null limit 1;
   end if;
@@ -71,13 +83,17 @@ begin
   return holder;
 end $$;
 
--- Whether a name's events may go to webhooks is a property of its types, so it changes for all tables that share it.
+-- Whether a name's events may go to webhooks is a property of its types, so it changes for all tables that share it. Call it before
+-- the types change.
 create or replace function rowbell.publish_share_webhook(p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  update rowbell.published o set webhook = p.webhook where o.name = p.name and o.webhook <> p.webhook;
+  if p.tenant is null or not exists (select from rowbell.event_types t where t.type = p.name || '.update' and t.webhook <> p.webhook) then
+    return;
+  end if;
+  update rowbell.published o set webhook = p.webhook where o.name = p.name and o.webhook <> p.webhook and o.id is distinct from p.id;
   if found then
-    perform rowbell.capture_comment(o) from rowbell.published_tables() o where o.name = p.name and o.relation is not null and o.id <> p.id;
+    perform rowbell.capture_comment(o) from rowbell.published_tables() o where o.name = p.name and o.relation is not null and o.id is distinct from p.id;
     raise warning 'rowbell.publish: webhook is now % for all tables that share the name %', p.webhook::text, quote_literal(p.name);
   end if;
 end $$;

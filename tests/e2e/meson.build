@@ -21,6 +21,12 @@ test_programs += {'cli-e2e': {
   'shares': 3,
 }}
 
+test_programs += {'many-e2e': {
+  'sources': files('cli/test_many.c', 'cli/world.c'),
+  'suites': ['cli', 'apply'],
+  'logins': 'long',
+}}
+
 test_programs += {'console-e2e': {
   'sources': files('cli/test_console.c', 'cli/world.c'),
   'logins': 'long',

@@ -118,6 +118,9 @@ static const struct {
     {{"apply", "--file", SOURCE_ROOT "/tests/e2e/pooled.yaml", "--migrate"}, 0},
     {{"export"}, 0},
     {{"published", "set", "posts", "--no-webhook"}, 0},
+    {{"publish", "post*"}, 0},
+    {{"published", "list"}, 0},
+    {{"deliver"}, 1}, // its dispatcher needs a session
     {{"unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},
 };

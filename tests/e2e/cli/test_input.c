@@ -268,6 +268,7 @@ START_TEST(input_messages_repeat_no_secret) {
         {"postgres://ann:sesame@h/app"},
         {"status", "postgres://ann:sesame@h/app"},
         {"publish", "postgres://ann:sesame@h/app"},
+        {"publish", "posts", "postgres://ann:sesame@h/app"},
         {"event", "show", "whsec_sesame"},
         {"subscription", "add", "webhook", "https://ann:sesame@h/", "w", "--type=*"},
         {"subscription", "set", "w", "--url", "ann:sesame@h/hook"},

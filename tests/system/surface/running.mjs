@@ -60,6 +60,8 @@ async function fillDatabase(database, { command, lines }) {
                       create table notes (id int primary key)`);
   await command('publish', ['notes']);
   await command('published set', ['notes', '--no-webhook']);
+  await command('published list');
+  await command('deliver');
   await command('unpublish', ['notes']);
   await command('publish', ['posts', '--scope', 'tenant,team', '--soft-delete', 'gone', '--watch', 'title']);
   const posts = ['--type', 'posts.*'];

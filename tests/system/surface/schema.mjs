@@ -18,7 +18,7 @@ const statement = `
                 from relations r join pg_attribute a on a.attrelid = r.oid
                where r.relname = any ($2) and a.attnum > 0 and not a.attisdropped),
   roles as (select unnest($4::name[]) as role)
-  select replace(format('sql-function %s(%s) returns %s', proname, pg_get_function_arguments(oid), pg_get_function_result(oid)), '"', '')
+  select replace(format('sql-function %s(%s) returns %s', proname, pg_get_function_arguments(oid), coalesce(pg_get_function_result(oid), 'nothing')), '"', '')
     from functions
   union all select format('sql-grant execute %s to %s', identity, role) from functions, roles where has_function_privilege(role, oid, 'execute')
   union all select 'sql-table ' || relname from relations

@@ -76,8 +76,8 @@ START_TEST(test_refusals) {
     refuse("rowbell status --scope x", "unknown flag --scope");
     refuse("rowbell status --json=yes", "--json takes no value");
     refuse("rowbell publish posts --scope", "--scope needs a value (COLUMN,COLUMN)");
-    refuse("rowbell publish", "publish needs TABLE");
-    refuse("rowbell publish a b", "unexpected argument b");
+    refuse("rowbell unpublish", "unpublish needs TABLE");
+    refuse("rowbell unpublish a b", "unexpected argument b");
 }
 END_TEST
 

@@ -1,0 +1,106 @@
+// deliver: runs a relay and a dispatcher with --once until nothing is due, for an application's tests.
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/output.h"
+#include "cli/run/program.h"
+#include "cli/sql.h"
+#include "common/base/buffer.h"
+#include "common/db/db_row.h"
+#include <errno.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+// A receiver may write rows, and so cause further events, perhaps without end.
+enum { ROUNDS_MOST = 20 };
+enum { TIME, PENDING, DELIVERED }; // the columns of deliver_progress.sql
+
+static bool run_once(const char *name, const char *egress, struct error *ret_error) {
+    char path[PATH_MAX];
+    if (!program_find(name, path, ret_error)) {
+        return false;
+    }
+    pid_t parent = getpid(), child = fork();
+    if (child < 0) {
+        return error_set(ret_error, ERROR_IO, "fork: %m");
+    }
+    if (child == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGTERM);
+        if (getppid() == parent) {
+            execl(path, path, "--once", egress ? "--allow-egress" : NULL, egress, (char *)NULL);
+            perror(path);
+        }
+        _exit(127);
+    }
+    int status;
+    while (waitpid(child, &status, 0) < 0) {
+        if (errno != EINTR) {
+            return error_set(ret_error, ERROR_IO, "waitpid: %m");
+        }
+    }
+    return (WIFEXITED(status) && WEXITSTATUS(status) == 0) ||
+           error_set(ret_error, ERROR_IO, "rowbell-%s ended with %s %d", name, WIFEXITED(status) ? "status" : "signal",
+                     WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+}
+
+static bool add_range(void *arg, const char *range) {
+    buffer_format(arg, ",%s", range);
+    return true;
+}
+
+// *ret_progress is owned, also after a failure.
+static bool run_rounds(struct cli *cli, const char *began, PGresult **ret_progress, struct error *ret_error) {
+    struct buffer egress = {0};
+    buffer_text(&egress, "127.0.0.0/8,::1"); // a test's receivers are on the same machine
+    option_each(cli, "allow-egress", ',', add_range, &egress);
+    bool ok = true;
+    for (int round = 0; ok && round < ROUNDS_MOST && (round == 0 || db_bool(*ret_progress, 0, PENDING)); round++) {
+        PQclear(*ret_progress);
+        *ret_progress = NULL;
+        ok = run_once("relay", NULL, ret_error) && run_once("dispatcher", buffer_cstr(&egress), ret_error) &&
+             cli_query_brin(cli, &sql_deliver_progress, 1, &began, ret_progress, ret_error);
+    }
+    buffer_free(&egress);
+    return ok;
+}
+
+static bool report(const struct cli *cli, const PGresult *progress, const PGresult *failures, struct error *ret_error) {
+    const char *delivered = PQgetvalue(progress, 0, DELIVERED);
+    if (cli->json) {
+        json_object *json = json_object_new_object();
+        json_object_object_add(json, "delivered", json_object_new_int64(strtoll(delivered, NULL, 10)));
+        json_object_object_add(json, "failures", output_json_rows(failures));
+        output_json(json);
+    } else {
+        printf("%s delivered\n", delivered);
+        if (PQntuples(failures) > 0) {
+            output_table(failures);
+        }
+    }
+    if (db_bool(progress, 0, PENDING)) {
+        return error_set(ret_error, ERROR_PROBLEMS,
+                         "new events still appear after %d rounds: does a receiver cause the events that it gets?",
+                         ROUNDS_MOST);
+    }
+    return PQntuples(failures) == 0 ||
+           error_set(ret_error, ERROR_PROBLEMS, "not everything was delivered: see rowbell job list");
+}
+
+bool run_deliver(struct cli *cli, struct error *ret_error) {
+    const char *no_time = NULL;
+    PGresult *start = NULL, *progress = NULL, *failures = NULL;
+    program_export_database_url(cli);
+    setenv("ROWBELL_LOG_LEVEL", "warn", 0);
+    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              cli_query_brin(cli, &sql_deliver_progress, 1, &no_time, &start, ret_error) &&
+              run_rounds(cli, PQgetvalue(start, 0, TIME), &progress, ret_error) &&
+              cli_query(cli, &sql_deliver_failures, 0, NULL, &failures, ret_error) &&
+              report(cli, progress, failures, ret_error);
+    PQclear(start);
+    PQclear(progress);
+    PQclear(failures);
+    return ok;
+}
