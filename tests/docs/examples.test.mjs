@@ -12,6 +12,7 @@ const HANG = { timeout: 600_000 };
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
+  'frameworks.md': 'tests/system/frameworks',
   'indexing.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/docs/commands.test.mjs',
