@@ -120,12 +120,11 @@ static const struct {
     {{"published", "set", "posts", "--no-webhook"}, 0},
     {{"publish", "post*"}, 0},
     {{"published", "list"}, 0},
-    {{"deliver"}, 1}, // its dispatcher needs a session
     {{"unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},
 };
-// They run until they are ended: further down.
-static const char *const lasting[] = {"tail", "console", "dev", "worker"};
+// They run until they are ended, or start processes: further down.
+static const char *const lasting[] = {"tail", "console", "dev", "worker", "deliver"};
 
 static const char *line_text(const char *const *words) {
     static char text[300];
@@ -315,6 +314,18 @@ START_TEST(dev_and_tail_leave_nothing) {
 }
 END_TEST
 
+START_TEST(deliver_leaves_nothing) {
+    pooled_world();
+    setenv("DIRECT_DATABASE_URL", direct, 1);
+    post(0);
+    RUN("deliver", "--database-url", pooled);
+    unsetenv("DIRECT_DATABASE_URL");
+    expect_text(out, " delivered\n");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.stream_log where key = 'new-0'"), 1);
+    expect_nothing_left("deliver");
+}
+END_TEST
+
 // ---- what needs a session says so
 
 static const char *const programs[][4] = {{"rowbell-relay"},
@@ -405,6 +416,7 @@ static void add_tests(Suite *suite) {
         a_worker_leaves_nothing,
         no_process_leaves_anything_on_a_pooled_connection,
         dev_and_tail_leave_nothing,
+        deliver_leaves_nothing,
         a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it,
         a_pool_with_several_server_connections_is_found_out_too,
         a_pooler_that_keeps_a_session_for_each_client_serves_as_the_direct_way,
