@@ -91,6 +91,12 @@ static bool print_visibility(struct cli *cli, const struct relation *relation, s
         puts(db_bool(access, 0, 1)
                  ? "  webhooks and workers  of any role that may subscribe; --no-webhook forbids this"
                  : "  workers               that an operator or the table's owner sets up; never to webhooks");
+        if (!PQgetisnull(access, 0, 2)) {
+            fputs("They also have the values of ", stdout);
+            output_text(PQgetvalue(access, 0, 2));
+            puts(", for subscriptions that ask and whose owner may read them.\n"
+                 "Stream clients, this command line and the console never get values.");
+        }
     }
     PQclear(access);
     return true;

@@ -29,6 +29,7 @@ table_migrations = [
   '0028_attempt_batches.sql',
   '0029_shared_names.sql',
   '0030_managed.sql',
+  '0031_row_values.sql',
 ]
 add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
 

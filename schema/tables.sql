@@ -68,8 +68,10 @@ create table rowbell.published (
                                                         -- swap.
   scope_lost      boolean not null default false,       -- Whether follow_ddl captures the table without its dropped scope column, for no
                                                         -- tenant.
-  tenant          name                                  -- With schema_scope, the scope: the schema in which it was published. Such tables
+  tenant          name,                                 -- With schema_scope, the scope: the schema in which it was published. Such tables
                                                         -- can share a name.
+  include         name[],                               -- The columns whose old and new values are captured; NULL for none.
+  context         boolean not null default false        -- Whether the writer's context is captured.
 );
 create unique index published_name on rowbell.published (name, coalesce(tenant, ''));
 create index published_parted on rowbell.published (id) where parts <> '{}';
@@ -428,6 +430,26 @@ create table rowbell.managed (
   check (num_nonnulls(published_id, subscription_id) = 1)
 );
 alter table rowbell.managed replica identity full;
+
+-- The row values and the context of events. No role is granted access: functions give each subscription its share.
+create table rowbell.event_values (
+  event_seq       bigint not null,                      -- See events.
+  subscription_id int not null default 0,               -- 0: as captured. Otherwise the values of several events, for this coalescing
+                                                        -- subscription.
+  published_id    int,                                  -- The table whose rights apply; NULL for a domain event.
+  mark            bigint,                               -- The first part of the version: the newest seq when the statement had changed its
+                                                        -- rows.
+  turn            bigint not null default 0,            -- The third part: the order of changes within the statement.
+  place           int,                                  -- The second part: the order of statements with the same mark.
+  columns         text[],                               -- The columns that the table included; NULL if the event has no values.
+  old             jsonb[],                              -- Their values before the change, unless the row is new. A NULL element was left
+                                                        -- out.
+  new             jsonb[],                              -- Their values after the change, unless the row is gone.
+  unchanged       text[],                               -- If a value was left out: the columns that the update did not change.
+  context         text,                                 -- The setting rowbell.context, unchecked; empty if it was too long.
+  traceparent     text,                                 -- The setting rowbell.traceparent, unchecked.
+  primary key (event_seq, subscription_id)
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

@@ -6,7 +6,7 @@
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
 #include "common/db/db_row.h"
-#include "common/webhook/webhook_settings.h"
+#include "common/webhook/webhook_body.h"
 #include <stdio.h>
 #include <unistd.h>
 
@@ -83,7 +83,8 @@ static void print_event(const struct history *history, bool as_json) {
     output_table(history->attempts);
 }
 
-// Bodies are not stored. An event never changes, so this is what each attempt has sent.
+// Bodies are not stored. An event never changes, so this is what each attempt has sent to a webhook without
+// values, context or another format.
 static void write_body(const PGresult *parts, struct buffer *body) {
     enum { ID, TYPE, AT, SUBJECT, OP, KEY, DATA };
     const char *type = db_text(parts, 0, TYPE), *op = db_text(parts, 0, OP), *data = db_text(parts, 0, DATA);
@@ -92,8 +93,12 @@ static void write_body(const PGresult *parts, struct buffer *body) {
         webhook_address_write(&address, type, op, PQgetvalue(parts, 0, KEY));
         data = address.bytes;
     }
-    webhook_body_write(body, &(struct webhook_event){db_text(parts, 0, ID), type, db_text(parts, 0, AT),
-                                                     db_text(parts, 0, SUBJECT), data ? data : "{}"});
+    webhook_body_write(body, NULL,
+                       &(struct webhook_event){.id = db_text(parts, 0, ID),
+                                               .type = type,
+                                               .timestamp = db_text(parts, 0, AT),
+                                               .subject = db_text(parts, 0, SUBJECT),
+                                               .data = data ? data : "{}"});
     buffer_free(&address);
 }
 

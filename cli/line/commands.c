@@ -82,6 +82,9 @@ static const struct command_option add_worker_options[] = {
     FLAG("coalesce", NULL, "skip an event if a later one of its subject is queued with it"),
     FLAG("retry", "1s,5s,5m", "delays between attempts; the default is that of webhooks", .setting = "retry"),
     FLAG("max-in-flight", "N", "limit the running jobs of all workers together", .setting = "max_in_flight"),
+    FLAG("include", "A,B", "add the old and new values of these columns to the data", .setting = "include"),
+    FLAG("numbers", "json|strings", "give the numbers in those values as strings", .setting = "numbers"),
+    FLAG("context", NULL, "add the writer's rowbell.context and rowbell.traceparent to the data", .setting = "context"),
     {0},
 };
 
@@ -188,7 +191,7 @@ static const struct command_option event_list_options[] = {
 static const struct command_option event_show_options[] = {
     FLAG("subscription", "NAME", "only this subscription"),
     FLAG("limit", "N", "maximum number of subscriptions that did not get the event (50)"),
-    FLAG("body", NULL, "print only the body that a webhook gets, byte for byte"),
+    FLAG("body", NULL, "print only the body that a webhook gets by default, byte for byte; never row values"),
     {0},
 };
 

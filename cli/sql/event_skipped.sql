@@ -15,6 +15,7 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
  cross join skipped s
  cross join lateral (
    select case when s.routed and s.in_scope and s.condition is not null and not s.condition_aside
+                    and (e.op is null or not rowbell.condition_may_read_values(s.condition))
                then rowbell.condition_alone(rowbell.condition_data(e), s.condition) end as verdict,
           (select min(v.seq + 0) from rowbell.events v where s."coalesce" and v.seq = any (e.fanout_via) and s.id = any (v.fanout)) as via
    offset 0) c
@@ -28,8 +29,10 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
        (5, not s.in_scope, 'scope', true, 'its scope is ' || s.scope),
        (6, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
        (7, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
-       (8, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true, 'its condition cannot be evaluated now'),
-       (9, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
+       (8, e.op is not null and rowbell.condition_may_read_values(s.condition), 'condition', true,
+           format('%s reads row values, which this command does not', s.condition)),
+       (9, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true, 'its condition cannot be evaluated now'),
+       (10, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
      ) as v (priority, applies, reason, inferred, detail)
     where v.applies order by v.priority limit 1) r
  where e.seq = $1

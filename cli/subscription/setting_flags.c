@@ -43,6 +43,12 @@ static bool read_text(void *arg, const char *text) {
     return true;
 }
 
+static bool read_name(void *arg, const char *text) {
+    struct reading *reading = arg;
+    json_object_array_add(reading->value, json_object_new_string(text));
+    return true;
+}
+
 static bool read_integer(void *arg, const char *text) {
     struct reading *reading = arg;
     long number = 0;
@@ -137,6 +143,7 @@ static const struct reader {
     [SETTING_TEXT] = {.read = read_text},
     [SETTING_CERTIFICATES] = {.read = read_certificates},
     [SETTING_DELAYS] = {read_delay, json_object_new_array, ','},
+    [SETTING_NAMES] = {read_name, json_object_new_array, ','},
     [SETTING_HEADERS] = {read_header, json_object_new_object, 0},
     [SETTING_STATUSES] = {read_status, json_object_new_object, ','},
 };

@@ -162,10 +162,12 @@ bool run_subscription_add_worker(struct cli *cli, struct error *ret_error) {
     copy_option(cli, "ordered", options);
     copy_option(cli, "coalesce", options);
     copy_option(cli, "condition", options);
-    bool ok = check_types(cli, ret_error) &&
-              setting_flag_read(cli, "retry", setting_find("retry"), options, ret_error) &&
-              setting_flag_read(cli, "max-in-flight", setting_find("max_in_flight"), options, ret_error) &&
-              cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
+    bool ok = check_types(cli, ret_error);
+    for (const struct command_option *option = cli->command->options; ok && option->flag; option++) {
+        ok =
+            !option->setting || setting_flag_read(cli, option->flag, setting_find(option->setting), options, ret_error);
+    }
+    ok = ok && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
     const char *values[] = {cli->arguments[0], ok ? patterns_array(cli, "type", &types) : NULL,
                             option_value(cli, "scope"), text_of(options)};
     ok = ok && (cli_query(cli, &sql_subscription_add_worker, 4, values, &added, ret_error) || as_usage(ret_error));

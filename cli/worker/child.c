@@ -83,11 +83,21 @@ static bool is_ours(const char *variable) {
     return false;
 }
 
+static bool is_replaced(const char *variable, const struct buffer *variables) {
+    size_t name_length = strcspn(variable, "=") + 1;
+    for (const char *at = variables->bytes; at < variables->bytes + variables->length; at += strlen(at) + 1) {
+        if (strncmp(at, variable, name_length) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 // Returns an owned array of views that ends with NULL.
 static char **environment_new(const struct buffer *variables) {
     struct buffer array = {0};
     for (char **variable = environ; *variable; variable++) {
-        if (!is_ours(*variable)) {
+        if (!is_ours(*variable) && !is_replaced(*variable, variables)) {
             buffer_append(&array, (void *)variable, sizeof(char *));
         }
     }

@@ -100,6 +100,9 @@ static void task_start(struct runner *runner, struct task *task, const PGresult 
     }
     struct buffer variables = {0};
     for (int column = FETCHED_ID; column < PQnfields(jobs); column++) {
+        if (PQgetisnull(jobs, row, column) && strcmp(PQfname(jobs, column), "TRACEPARENT") == 0) {
+            continue; // the runner's own stays
+        }
         bool fits = PQgetlength(jobs, row, column) <= VARIABLE_MAX_BYTES;
         buffer_format(&variables, "%s=%s", PQfname(jobs, column), fits ? PQgetvalue(jobs, row, column) : "");
         buffer_char(&variables, '\0');

@@ -114,6 +114,10 @@ static bool read_value(const struct setting *setting, json_object *value, void *
     case SETTING_CERTIFICATES:
     case SETTING_SEALED:
         return !value || read_text(setting, value, field, ret_error);
+    case SETTING_NAMES:
+        *(json_object **)field = value;
+        return !value || json_object_is_type(value, json_type_array) ||
+               error_set(ret_error, ERROR_USAGE, "must be an array");
     case SETTING_HEADERS:
     case SETTING_STATUSES:
         break;

@@ -7,7 +7,7 @@
 
 struct json_object;
 
-enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000, SETTINGS_DELAYS_MOST = 50 };
+enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000, SETTINGS_DELAYS_MOST = 50, SETTINGS_NAMES_MOST = 100 };
 
 // The default of `retry`: 5 s, 5 min, 30 min, 2 h, 5 h, 10 h, 14 h, 20 h, 24 h.
 #define SETTINGS_RETRY_MS 5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000
@@ -25,6 +25,7 @@ enum setting_type {
     SETTING_RATE,     // per second
     SETTING_DELAYS,   // an array of durations
     SETTING_TEXT,
+    SETTING_NAMES,        // an array of column names
     SETTING_CERTIFICATES, // common/webhook/pem.h
     SETTING_SEALED,       // common/webhook/seal.h
     SETTING_HEADERS,      // common/webhook/webhook_header.h
@@ -37,7 +38,7 @@ typedef unsigned setting_INTEGER, setting_DURATION;
 typedef double setting_RATE;
 typedef struct setting_delays setting_DELAYS;
 typedef const char *setting_TEXT, *setting_CERTIFICATES, *setting_SEALED;
-typedef struct json_object *setting_HEADERS, *setting_STATUSES;
+typedef struct json_object *setting_NAMES, *setting_HEADERS, *setting_STATUSES;
 
 // One field for each row. A missing or null key gives the row's fallback, or zero. Pointers are views of `json`.
 struct settings {

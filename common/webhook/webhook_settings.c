@@ -8,7 +8,7 @@
 #include <strings.h>
 
 enum {
-    OWN_HEADERS = 4, // content type, id, timestamp, signature
+    OWN_HEADERS = 5, // content type, id, timestamp, signature, and perhaps traceparent
 };
 
 _Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS <= HTTP_CALL_MAX_HEADERS, "a call must take all headers");
@@ -131,45 +131,18 @@ void webhook_settings_close(struct webhook_settings *settings) {
 
 // ---- the request
 
-void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key) {
-    buffer_text(text, "{\"table\":");
-    buffer_json_string(text, type, strlen(type) - strlen(op) - 1);
-    buffer_text(text, ",\"key\":");
-    buffer_json_string(text, key, strlen(key));
-    buffer_text(text, ",\"op\":\"");
-    buffer_text(text, op);
-    buffer_text(text, "\"}");
-}
-
-void webhook_body_write(struct buffer *body, const struct webhook_event *event) {
-    buffer_text(body, "{\"id\":");
-    buffer_json_string(body, event->id, strlen(event->id));
-    buffer_text(body, ",\"type\":");
-    buffer_json_string(body, event->type, strlen(event->type));
-    buffer_text(body, ",\"timestamp\":");
-    buffer_json_string(body, event->timestamp, strlen(event->timestamp));
-    buffer_text(body, ",\"subject\":");
-    if (event->subject) {
-        buffer_json_string(body, event->subject, strlen(event->subject));
-    } else {
-        buffer_text(body, "null");
-    }
-    buffer_text(body, ",\"data\":");
-    buffer_text(body, event->data);
-    buffer_char(body, '}');
-}
-
 // Our headers, one after the other with their NULs, then the custom ones.
-static void list_headers(const struct webhook_settings *settings, const char *event_id, int64_t now_s,
+static void list_headers(const struct webhook_settings *settings, const struct webhook_event *event, int64_t now_s,
                          const struct buffer *body, struct buffer *headers, const char **ret_list) {
     size_t offsets[OWN_HEADERS];
     buffer_clear(headers);
     offsets[0] = headers->length;
-    buffer_text(headers, "content-type: application/json");
+    buffer_text(headers, "content-type: ");
+    buffer_text(headers, webhook_body_type(settings->values.format));
     buffer_char(headers, '\0');
     offsets[1] = headers->length;
     buffer_text(headers, "webhook-id: ");
-    buffer_text(headers, event_id);
+    buffer_text(headers, event->id);
     buffer_char(headers, '\0');
     offsets[2] = headers->length;
     buffer_text(headers, "webhook-timestamp: ");
@@ -178,10 +151,17 @@ static void list_headers(const struct webhook_settings *settings, const char *ev
     offsets[3] = headers->length;
     buffer_text(headers, webhook_signer_header(settings->signer));
     buffer_text(headers, ": ");
-    webhook_signer_sign(settings->signer, event_id, now_s, buffer_cstr(body), body->length, headers);
+    webhook_signer_sign(settings->signer, event->id, now_s, buffer_cstr(body), body->length, headers);
+    size_t own = OWN_HEADERS - 1;
+    if (event->traceparent) {
+        buffer_char(headers, '\0');
+        offsets[own++] = headers->length;
+        buffer_text(headers, "traceparent: ");
+        buffer_text(headers, event->traceparent);
+    }
 
     size_t count = 0;
-    for (; count < OWN_HEADERS; count++) {
+    for (; count < own; count++) {
         ret_list[count] = headers->bytes + offsets[count];
     }
     for (size_t i = 0; i < settings->header_count; i++) {
@@ -190,10 +170,10 @@ static void list_headers(const struct webhook_settings *settings, const char *ev
     ret_list[count] = NULL;
 }
 
-struct http_call webhook_settings_call(const struct webhook_settings *settings, const char *event_id, int64_t now_s,
-                                       const struct buffer *body, struct buffer *headers,
+struct http_call webhook_settings_call(const struct webhook_settings *settings, const struct webhook_event *event,
+                                       int64_t now_s, const struct buffer *body, struct buffer *headers,
                                        const char *list[HTTP_CALL_MAX_HEADERS + 1]) {
-    list_headers(settings, event_id, now_s, body, headers, list);
+    list_headers(settings, event, now_s, body, headers, list);
     return (struct http_call){
         .url = settings->values.url,
         .headers = list,

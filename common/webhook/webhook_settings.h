@@ -7,6 +7,7 @@
 #include "common/rules/settings.h"
 #include "common/webhook/seal.h"
 #include "common/webhook/status_policy.h"
+#include "common/webhook/webhook_body.h"
 #include "common/webhook/webhook_header.h"
 #include "common/webhook/webhook_signature.h"
 
@@ -26,16 +27,7 @@ bool webhook_settings_init(struct webhook_settings *settings, const char *json, 
                            const char *seal_id, const struct seal_keys *keys, bool allow_http, struct error *ret_error);
 void webhook_settings_close(struct webhook_settings *settings);
 
-// The body of a delivery: {"id","type","timestamp","subject","data"}. subject may be NULL; data is JSON text, taken as
-// it is.
-struct webhook_event {
-    const char *id, *type, *timestamp, *subject, *data;
-};
-void webhook_body_write(struct buffer *body, const struct webhook_event *event);
-// The data of a row change is its address. Its type is "TABLE.OP".
-void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key);
-
 // Makes the request and signs it with the time now_s. The call's strings are views of settings, body, headers and list.
-struct http_call webhook_settings_call(const struct webhook_settings *settings, const char *event_id, int64_t now_s,
-                                       const struct buffer *body, struct buffer *headers,
+struct http_call webhook_settings_call(const struct webhook_settings *settings, const struct webhook_event *event,
+                                       int64_t now_s, const struct buffer *body, struct buffer *headers,
                                        const char *list[HTTP_CALL_MAX_HEADERS + 1]);

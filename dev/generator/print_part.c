@@ -157,12 +157,13 @@ static void settings_sql(struct buffer *text, const void *rows) {
     buffer_format(text,
                   "}'::jsonb;\n"
                   "  max_delays       constant int := %d;\n"
+                  "  max_names        constant int := %d;\n"
                   "  max_pem_bytes    constant int := %d;\n"
                   "  max_statuses     constant int := %d;\n"
                   "  max_headers      constant int := %d;\n"
                   "  max_header_bytes constant int := %d;\n"
                   "  reserved_headers constant text[] := array[",
-                  SETTINGS_DELAYS_MOST, PEM_MAX_BYTES, STATUS_POLICY_MAX, WEBHOOK_HEADERS_MAX,
+                  SETTINGS_DELAYS_MOST, SETTINGS_NAMES_MOST, PEM_MAX_BYTES, STATUS_POLICY_MAX, WEBHOOK_HEADERS_MAX,
                   WEBHOOK_HEADER_MAX_BYTES);
     for (int i = 0; webhook_reserved_headers[i]; i++) {
         buffer_format(text, "%s'%s'%s", i % 7 == 0 ? "\n    " : " ", webhook_reserved_headers[i],

@@ -107,6 +107,8 @@ void attempt_begin(struct lane *lane, struct job *job) {
     job_move(&lane->jobs, job, JOB_SENDING, lane->now_ms);
     if (!job->claim.event_id) {
         reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
+    } else if (job->claim.denied) {
+        reject(lane, job, VERDICT_REJECTED, job->claim.denied);
     } else if (job->claim.too_large) {
         char text[100];
         snprintf(text, sizeof text, "the event's data has %lld bytes; at most %d can be delivered",

@@ -39,15 +39,18 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes = pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at,
-                                                           &claim->subject, &claim->data, NULL});
+    job->bytes =
+        pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
+                                                  &claim->data, &claim->traceparent, &claim->denied, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .event_id = claim->event_id,
                                       .type = claim->type,
                                       .occurred_at = claim->occurred_at,
                                       .subject = claim->subject,
-                                      .data = claim->data};
+                                      .data = claim->data,
+                                      .is_body = claim->is_body,
+                                      .traceparent = claim->traceparent};
     job->end = (struct job_end){.ref = {claim->subscription_id, claim->event_seq, token}, .attempt = claim->attempt};
     DL_APPEND(lists->first[JOB_NEW], job);
     lists->count[JOB_NEW]++;

@@ -83,6 +83,7 @@ struct job_claim {
     bool ordered;
     bool simple;             // the store may leave retries and large events, which makes the claim cheaper
     int64_t lowest, highest; // seqs
+    int64_t values_version;  // its version, if it takes row values or the context; else 0
 };
 
 struct job_round {
@@ -104,6 +105,9 @@ struct claimed_job {
     int lost_alone; // of those, with nothing else in flight
     const char *event_id, *type, *occurred_at, *subject, *data; // event_id is NULL if the event is gone
     int64_t too_large;                                          // the size of data above JOB_DATA_MOST_BYTES, else 0
+    bool is_body;                                               // as in struct delivery
+    const char *traceparent;                                    // the same
+    const char *denied;                                         // why its values may not be sent, or NULL
     bool throttled_long;                                        // its first 429 is older than throttle_grace_ms
 };
 

@@ -285,13 +285,16 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
 }
 
 struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int64_t highest) {
-    queue->claim = (struct job_claim){.subscription_id = queue->id,
-                                      .slots = slots,
-                                      .lease_ms = queue->version->deadline_ms + JOB_LEASE_MARGIN_MS,
-                                      .ordered = queue->version->subscription.ordered,
-                                      .simple = queue->simple_after == 0 && lowest < highest, // not for one suspect
-                                      .lowest = lowest,
-                                      .highest = highest};
+    const struct subscription_version *version = queue->version;
+    queue->claim =
+        (struct job_claim){.subscription_id = queue->id,
+                           .slots = slots,
+                           .lease_ms = version->deadline_ms + JOB_LEASE_MARGIN_MS,
+                           .ordered = version->subscription.ordered,
+                           .simple = queue->simple_after == 0 && lowest < highest, // not for one suspect
+                           .lowest = lowest,
+                           .highest = highest,
+                           .values_version = version->takes_values ? strtoll(version->row_version, NULL, 10) : 0};
     queue->scanned = false;
     queue->found = queue->accepted = 0;
     queue->highest_found = 0;

@@ -30,6 +30,8 @@ struct delivery {
     const char *occurred_at; // RFC 3339, UTC, microseconds
     const char *subject;     // "posts/p1", NULL if none
     const char *data;        // JSON text: {"table","key","op"} for a row change, the recorded data for a domain event
+    bool is_body;            // data is a whole body, in the subscription's format
+    const char *traceparent; // NULL if there is none, or the subscription does not ask
 };
 
 enum verdict {

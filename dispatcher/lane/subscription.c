@@ -15,6 +15,7 @@ static bool read_limits(struct subscription_version *version, const char *json, 
         if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
             version->deadline_ms = settings.deadline_ms;
         }
+        version->takes_values = settings.include || settings.context;
         version->rate = settings.rate;
         version->resume_rate = settings.resume_rate;
         retry_schedule_from_settings(&version->schedule, &settings);

@@ -11,6 +11,7 @@ enum { SUBSCRIPTION_MAX_IN_FLIGHT = 16, SUBSCRIPTION_WINDOW_MOST = 64 };
 struct subscription_version {
     struct subscription subscription;
     bool active;
+    bool takes_values; // or the context
     int max_in_flight, window_most;
     unsigned deadline_ms; // of one request
     double rate;          // jobs a second; 0: no limit

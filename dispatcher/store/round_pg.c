@@ -106,7 +106,8 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
 // One statement has all unordered claims, because they share the round's bytes.
 static enum part unordered_part(const struct job_round *round) {
     for (size_t i = 0; i < round->claim_count; i++) {
-        if (!round->claims[i].ordered && !round->claims[i].simple) {
+        const struct job_claim *claim = &round->claims[i];
+        if (!claim->ordered && (!claim->simple || claim->values_version)) {
             return CLAIM;
         }
     }
@@ -141,13 +142,28 @@ static void put_cost(struct db_batch *batch, enum part part) {
     }
 }
 
+// The last parameter of a claim.
+static const char *write_takers(struct buffer *text, const struct job_round *round) {
+    buffer_clear(text);
+    buffer_char(text, '{');
+    for (size_t i = 0; i < round->claim_count; i++) {
+        const struct job_claim *claim = &round->claims[i];
+        if (claim->values_version) {
+            buffer_format(text, "%s\"%d\":\"%lld\"", text->length > 1 ? "," : "", claim->subscription_id,
+                          (long long)claim->values_version);
+        }
+    }
+    buffer_char(text, '}');
+    return text->bytes;
+}
+
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
-               *grace = DB_INT(round->throttle_grace_ms);
-    const char *const scalars[PARTS][4] = {[RENEW] = {DB_INT(round->lease_ms)},
-                                           [CLAIM] = {token, bytes, grace},
+               *grace = DB_INT(round->throttle_grace_ms), *takers = write_takers(&pg->takers, round);
+    const char *const scalars[PARTS][5] = {[RENEW] = {DB_INT(round->lease_ms)},
+                                           [CLAIM] = {token, bytes, grace, takers},
                                            [CLAIM_SIMPLE] = {token, bytes},
-                                           [CLAIM_ORDERED] = {token, bytes, grace}};
+                                           [CLAIM_ORDERED] = {token, bytes, grace, takers}};
     pg->sent = 0;
     pg->now_ms = now_ms;
     for (enum part part = FINISH; part < PARTS; part++) {
@@ -194,7 +210,10 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         LOST,
         LOST_ALONE,
         TOO_LARGE,
-        THROTTLED
+        THROTTLED,
+        IS_BODY,
+        TRACEPARENT,
+        DENIED
     };
     const char *op = db_text(result, row, OP);
     struct claimed_job job = {.subscription_id = db_int(result, row, ID),
@@ -209,6 +228,9 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         job.lost_alone = db_int(result, row, LOST_ALONE);
         job.too_large = db_int64(result, row, TOO_LARGE);
         job.throttled_long = db_bool(result, row, THROTTLED);
+        job.is_body = db_bool(result, row, IS_BODY);
+        job.traceparent = db_text(result, row, TRACEPARENT);
+        job.denied = db_text(result, row, DENIED);
     }
     buffer_append(&pg->claimed, &job, sizeof job);
     if (!job.type) {
@@ -280,4 +302,5 @@ void round_pg_free(struct round_pg *pg) {
     buffer_free(&pg->renewed);
     buffer_free(&pg->claimed);
     buffer_free(&pg->texts);
+    buffer_free(&pg->takers);
 }

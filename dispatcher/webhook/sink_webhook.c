@@ -25,6 +25,7 @@ struct send {
     sink_done *done;
     void *done_arg;
     struct status_policy statuses; // a copy: the settings may be freed during the send
+    bool has_values;
     struct send *next_free;
 };
 
@@ -72,9 +73,14 @@ static void on_answer(void *arg, const struct http_outcome *http) {
         outcome_by_policy(http, &send->statuses, database_clock_now_s(send->webhook->clock));
     char text[300];
     if (!outcome.error && outcome.verdict != VERDICT_DELIVERED) {
-        snprintf(text, sizeof text, "the receiver answered %d%s%.200s", http->status,
-                 http->location ? ", a redirect to " : "", http->location ? http->location : "");
+        const char *location = send->has_values ? NULL : http->location;
+        snprintf(text, sizeof text, "the receiver answered %d%s%.200s%s", http->status,
+                 location ? ", a redirect to " : "", location ? location : "",
+                 send->has_values ? "; its answer is not kept, because it may quote row values" : "");
         outcome.error = text;
+    }
+    if (send->has_values) { // operators read attempts, and may have no right to the values
+        outcome.response_head = NULL;
     }
     sink_done *done = send->done;
     void *done_arg = send->done_arg;
@@ -92,6 +98,7 @@ static struct send *send_take(struct webhook *webhook) {
     }
     send->webhook = webhook;
     send->statuses.count = 0;
+    send->has_values = false;
     return send;
 }
 
@@ -107,12 +114,16 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
     if (settings) { // else prepare failed, and the empty URL is refused
         buffer_clear(&webhook->body);
-        webhook_body_write(&webhook->body, &(struct webhook_event){.id = delivery->event_id,
-                                                                   .type = delivery->type,
-                                                                   .timestamp = delivery->occurred_at,
-                                                                   .subject = delivery->subject,
-                                                                   .data = delivery->data});
-        call = webhook_settings_call(settings, delivery->event_id, database_clock_now_s(webhook->clock), &webhook->body,
+        const struct webhook_event event = {.id = delivery->event_id,
+                                            .type = delivery->type,
+                                            .timestamp = delivery->occurred_at,
+                                            .subject = delivery->subject,
+                                            .data = delivery->data,
+                                            .is_body = delivery->is_body,
+                                            .traceparent = delivery->traceparent};
+        webhook_body_write(&webhook->body, settings->values.format, &event);
+        send->has_values = settings->values.include != NULL;
+        call = webhook_settings_call(settings, &event, database_clock_now_s(webhook->clock), &webhook->body,
                                      &webhook->headers, headers);
         send->statuses = settings->statuses;
     }

@@ -10,7 +10,8 @@
 wanting as materialized (
   select m.type_id, m.scope, s.id as subscription_id, s.kind, s.state, s."coalesce", s.condition, s.ordered,
          s.condition_aside or ($3::text[] <> '{}' and s.condition is not null
-                               and rowbell.condition_key(s.id, s.condition) = any ($3::text[])) as aside
+                               and rowbell.condition_key(s.id, s.condition) = any ($3::text[])) as aside,
+         rowbell.condition_may_read_values(s.condition) as on_values
     from matched m cross join unnest(m.special) as u(subscription_id)
    cross join lateral (select x.id, x.kind, x.state, x."coalesce", x.condition, x.condition_aside, x.ordered
                          from rowbell.subscriptions x where x.id = u.subscription_id offset 0) s
@@ -29,7 +30,7 @@ examined as materialized (
    where l.bytes_before < 1048576
 ),
 verdicts as materialized (
-  select x.seq, x.subscription_id, x.kind, x.state, x.verdict, x.ordered_by,
+  select x.seq, x.domain_type, x.subscription_id, x.kind, x.state, x.verdict, x.ordered_by,
          -- Coalescing: within the batch, the latest event of a subject stands for those before it. For workers, it must also have
          -- the same scope and, if it is a domain event, the same type.
          case when x."coalesce" and x.verdict = 'true' and x.subject is not null then max(x.seq) over (
@@ -38,6 +39,7 @@ verdicts as materialized (
                  case when w.kind = 'worker' then c.scope end as scope, case when c.op is null then c.type_id end as domain_type,
                  case when w.condition is null then 'true'
                       when w.aside then '"aside"'
+                      when w.on_values then rowbell.condition_on_values(w.subscription_id, c.seq)
                       when $2::boolean then rowbell.condition_alone(c.data, w.condition)
                       else jsonb_path_query_first_tz(c.data, w.condition, '{}', true) end as verdict
             from wanting w
@@ -45,7 +47,7 @@ verdicts as materialized (
           offset 0) x   -- so that each condition is evaluated once
 ),
 special as materialized (
-  select v.seq, v.subscription_id, v.kind, v.latest, v.ordered_by,
+  select v.seq, v.domain_type, v.subscription_id, v.kind, v.latest, v.ordered_by,
          case when v.verdict = 'true' and v.latest > v.seq then 'covered'
               when v.verdict = 'true' and v.state = 'active' then 'ready'
               when v.verdict in ('true', '"held"') then 'held'
@@ -85,6 +87,12 @@ set_apart as (
     from fanned_special s
    where s.outcome in ('held', 'poisoned')
 ),
+coalesced as (
+  select rowbell.values_coalesce(array_agg(s.subscription_id), array_agg(s.latest), array_agg(s.seq)) as jobs
+    from special s
+   where s.outcome = 'covered' and s.kind = 'worker' and s.domain_type is null and s.seq = any (array(select k.seq from fanned k))
+  having count(*) > 0
+),
 alerted as (
   -- An alert never causes another alert. A condition that is aside has already caused one.
   select rowbell.alert('rowbell.job.poisoned', 'subscription/' || s.name,
@@ -109,7 +117,7 @@ wanted as (
 ),
 special_counts as (
   select count(*) filter (where s.outcome = 'ready') as jobs, count(*) filter (where s.outcome = 'poisoned') as poisoned,
-         (select count(l.done) from alerted l) as alerts,
+         (select count(l.done) from alerted l) + 0 * (select count(c.jobs) from coalesced c) as alerts,   -- a part runs only if it is read
          (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
     from fanned_special s
 ),

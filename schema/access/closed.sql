@@ -28,7 +28,9 @@ grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.
 grant execute on procedure rowbell.publish_tables to public;
 -- Their helpers, which only compute, or describe the caller's own tables.
 grant execute on function rowbell.publish_check_json, rowbell.publish_option_types, rowbell.published_now_json, rowbell.call_texts,
-  rowbell.tables_matching, rowbell.table_pattern, rowbell.tables_chosen, rowbell.tell_unmatched to public;
+  rowbell.tables_matching, rowbell.table_pattern, rowbell.tables_chosen, rowbell.tell_unmatched, rowbell.capture_mode, rowbell.version_tag to public;
+-- PostgreSQL evaluates the WHEN of a trigger with the writer's rights. The second function only tests a text.
+grant execute on function rowbell.version_mark, rowbell.condition_may_read_values to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.
 grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside to public;
 -- These run with the caller's rights, so they work only for those who may call receipt_status.

@@ -135,6 +135,7 @@ begin
   if found_row.owner <> new_owner then
     perform rowbell.owner_limit_check(new_owner);
     update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
+    perform rowbell.values_check(caller, found_row, found_row.id);
   end if;
   return to_jsonb(true);
 end $$;

@@ -110,7 +110,8 @@ begin
   -- A stored publication equals the wanted one, except for what publish notes beside the options.
   changes := case when to_jsonb(was) - noted = to_jsonb(p) - noted then '{}'
                   else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end, rowbell.published_options(p)) end;
-  locks := exists (select from rowbell.publish_triggers(was.id, relation, p.capture, p.lastval) t where not t.is_there);
+  locks := exists (select from rowbell.publish_triggers(was.id, relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
+                    where not t.is_there);
   if was.id is not null and changes = '{}' then
     changes := array(select case when locks then 'its triggers are missing or disabled' else 'it has changed since it was published' end
                       where locks or (was.scope, was.tenant, was.attnums) is distinct from (p.scope, p.tenant, p.attnums)

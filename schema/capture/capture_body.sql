@@ -135,21 +135,22 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if event_op = 'update' and cardinality(p.key) = 0 then
     -- A wrong pair can only add an event: if every pair is equal, the table is as it was.
-    return format($sql$%s
+    return rowbell.capture_cursors_sql(p) || rowbell.capture_context_sql(p, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, v.scope, null, 'update', %L
       from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
-     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone;
+     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone$sql$,
+      rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p))) || $sql$
     close old_rows;
-    close new_rows;$sql$, rowbell.capture_cursors_sql(p), rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p));
+    close new_rows;$sql$;
   end if;
-  return format($sql$
+  return rowbell.capture_context_sql(p, format($sql$
     with sides as (%s)
     insert into rowbell.events (type_id, scope, key, op, subject)
-    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone;$sql$,
+    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone$sql$,
     concat_ws(' union all ', case when event_op <> 'create' then rowbell.capture_side_sql(p, 'old') end,
                              case when event_op <> 'delete' then rowbell.capture_side_sql(p, 'new') end),
-    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p));
+    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p)));
 end $$;
 
 -- One event for the whole collection, in each of its scopes. For a table that is captured as a collection, this handles every kind of
@@ -159,12 +160,12 @@ language sql stable
 return format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return old;
-    end if;
+    end if;$sql$, (p).id) || rowbell.capture_context_sql(p, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
-           case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L;$sql$,
-  (p).id, rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
-  rowbell.published_whole_scope(p), rowbell.published_subject(p));
+           case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L$sql$,
+  rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
+  rowbell.published_whole_scope(p), rowbell.published_subject(p)));
 
 -- The body of the function that saves lastval(). It runs with the writer's rights, so every name is qualified. The next trigger
 -- function recognizes the saved value by the id.
@@ -210,7 +211,9 @@ begin
     return rowbell.capture_lastval_body(p);
   end if;
   whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(p) else rowbell.capture_scopes_sql(p, event_op) end;
-  if op <> 'truncate' and cardinality(p.key) > 0 then
+  if op <> 'truncate' and cardinality(p.key) > 0 and rowbell.capture_has_values(p) then
+    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(p) else rowbell.capture_value_rows_sql(p, event_op) end;
+  elsif op <> 'truncate' and cardinality(p.key) > 0 then
     rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(p) else rowbell.capture_rows_sql(p, event_op) end;
   end if;
   select c.relname, n.nspname into class from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
@@ -219,7 +222,7 @@ begin
   -- OLD is null here. Returning it needs no plan, unlike the constant.
   return format($body$
 declare
-  kept bigint;%s
+  kept bigint;%s%s
 begin
   if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L or rowbell.capture_covers(%s, tg_relid) then%s
   end if;
@@ -229,6 +232,7 @@ begin
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
          when rowbell.capture_unfit_sql(p, rowbell.capture_alias()) is not null then E'\n  unfit boolean;' end,
+    case when op <> 'truncate' and rowbell.capture_has_values(p) then rowbell.capture_values_declare_sql(p, op) end,
     p.id, rowbell.capture_type_id(p, 'create'), class.relname, class.nspname, p.id,
     case when rows_sql is null then whole_sql else format($sql$
     if %s then%s

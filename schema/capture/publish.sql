@@ -23,15 +23,16 @@ begin
   delete from rowbell.published o where o.id = any (rowbell.published_rivals(p.name, p.tenant)) and o.id is distinct from p.id;
   if p.id is null then
     insert into rowbell.published (id, name, key, scope, soft_delete, watch, webhook, attnums, relation_schema, relation_name, relation_oid, parts, capture, lastval,
-                                   subscope, tenant) overriding system value
+                                   subscope, tenant, include, context) overriding system value
       values (coalesce(rowbell.structure_published_id(p.relation), nextval('rowbell.published_id_seq')),
               p.name, p.key, p.scope, p.soft_delete, p.watch, p.webhook, p.attnums, p.relation_schema, p.relation_name, p.relation_oid, p.parts, p.capture, p.lastval,
-              p.subscope, p.tenant)
+              p.subscope, p.tenant, p.include, p.context)
       returning id into p.id;
   else
     update rowbell.published o
        set name = p.name, key = p.key, scope = p.scope, soft_delete = p.soft_delete, watch = p.watch, webhook = p.webhook, attnums = p.attnums,
-           capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost, tenant = p.tenant
+           capture = p.capture, lastval = p.lastval, subscope = p.subscope, scope_lost = p.scope_lost, tenant = p.tenant,
+           include = p.include, context = p.context
      where o.id = p.id;
   end if;
   -- An existing type takes no number: later ones, which dumps contain, must not depend on how often a table was published.
@@ -114,6 +115,7 @@ begin
       using hint = 'Add one, or give unique columns as its key.';
   end if;
   subscribers := rowbell.published_subscribers(earlier);
+  perform rowbell.publish_keep_values(caller, was);
   p.id := rowbell.publish_store(p, types_owner);
   perform rowbell.capture_create(p);
   perform rowbell.publish_walk(was, p);
@@ -149,6 +151,7 @@ language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off 
 declare
   arguments jsonb;
   lastval   boolean;
+  capture   text;
   lock_timeout constant text := current_setting('lock_timeout');
   published jsonb;
   missing   text[];
@@ -160,17 +163,18 @@ begin
   perform rowbell.publish_check_json('rowbell.publish_table', options);
   arguments := options || jsonb_build_object('relation', relation::oid::bigint::text, 'capture', coalesce(options ->> 'capture', 'rows'));
   lastval := (options ->> 'lastval')::boolean;
+  capture := rowbell.capture_mode(arguments ->> 'capture', rowbell.call_texts(options, 'include')::name[]);
   insert into rowbell.calls (name, arguments) values ('publish', arguments || '{"step": "look"}') returning result into published;
-  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t where not t.is_there);
+  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t where not t.is_there);
   if not (published ->> 'changed')::boolean and missing = '{}' then
     return false;
   end if;
   -- Lock all tables that need new triggers first, in the weakest sufficient mode, so that later steps rarely wait.
-  perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t
+  perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t
                                      where not t.is_there), 'share row exclusive');
   perform set_config('lock_timeout', '1s', true);
   insert into rowbell.calls (name, arguments) values ('publish', arguments || '{"step": "make"}') returning result into published;
-  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, arguments ->> 'capture', lastval) as t where not t.is_there);
+  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t where not t.is_there);
   if missing <> '{}' then
     insert into rowbell.calls (name, arguments) values ('publish', published || '{"step": "lend"}');
     foreach ddl in array missing loop
@@ -217,7 +221,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   target constant text := coalesce(p.relation::text, format('%I.%I', p.relation_schema, p.relation_name));
 begin
-  if p.tenant is not null then   -- publish has no such argument
+  if p.tenant is not null or rowbell.capture_has_values(p) then   -- publish has no such arguments
     return format('select rowbell.publish_table(%L, %L)', target,
                   rowbell.published_options(p) || jsonb_build_object('name', p.name, 'webhook', p.webhook));
   end if;

@@ -10,6 +10,8 @@ return jsonb_build_object(
   'schema_scope', 'boolean',
   'soft_delete', 'string',
   'watch', 'array',
+  'include', 'array',
+  'context', 'boolean',
   'key', 'array',
   'name', 'string',
   'webhook', 'boolean',
@@ -65,13 +67,15 @@ begin
   p.capture := coalesce(arguments ->> 'capture', 'rows');
   p.lastval := (arguments ->> 'lastval')::boolean;
   p.watch := rowbell.call_texts(arguments, 'watch');
+  p.include := nullif(rowbell.call_texts(arguments, 'include'), '{}');
+  p.context := coalesce((arguments ->> 'context')::boolean, false);
   p.key := rowbell.call_texts(arguments, 'key');
   p.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
   if p.key is null then
     p.key := rowbell.primary_key(p.relation);
   end if;
   p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
-                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch)), '{}');
+                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)), '{}');
   p.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
   p.tenant := case when arguments -> 'schema_scope' = 'true' then p.relation_schema end;
   p.relation_name := class.relname;
@@ -109,6 +113,15 @@ begin
   if p.capture = 'collection' and (p.watch is not null or p.soft_delete is not null) then
     raise warning 'rowbell.publish: table % is captured as a collection, so watch and soft_delete have no effect on its events', p.relation;
   end if;
+  if '*' = any (p.include) or array_position(p.include, null) is not null or cardinality(p.include) > 100 then
+    raise exception 'rowbell.publish: include names 1 to 100 columns. There is no *, so that a later column cannot leak'
+      using errcode = 'invalid_parameter_value';
+  elsif (select count(distinct c) < count(*) from unnest(p.include) c) then
+    raise exception 'rowbell.publish: include names a column twice' using errcode = 'invalid_parameter_value';
+  elsif p.include is not null and (p.capture = 'collection' or cardinality(p.key) = 0) then
+    raise warning 'rowbell.publish: the events of table % name no row, so they have no values', p.relation
+      using hint = 'Values need a key, and capture rows.';
+  end if;
   if p.tenant is not null and (p.scope is not null or p.subscope is not null) then
     raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', p.relation using errcode = 'invalid_parameter_value';
   elsif p.tenant = '*' then
@@ -127,7 +140,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   column_name name;
 begin
-  foreach column_name in array p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') loop
+  foreach column_name in array p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') || p.include loop
     continue when column_name is null;
     if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
@@ -142,7 +155,8 @@ begin
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column
   -- changes.
   select a.attname into column_name from pg_attribute a
-   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch) and a.attgenerated not in ('', 's') limit 1;
+   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)
+     and a.attgenerated not in ('', 's') limit 1;
   if found then
     raise exception 'rowbell.publish: column % of table % is a virtual generated column', quote_ident(column_name), p.relation
       using errcode = 'feature_not_supported', hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';

@@ -11,6 +11,11 @@ begin atomic
    where (select c.relkind in ('r', 'p') and c.relpersistence <> 't' from pg_class c where c.oid = t.relation);
 end;
 
+-- The argument `capture` of publish_triggers: collection, rows, or values for rows with included columns.
+create or replace function rowbell.capture_mode(capture text, include name[]) returns text
+language sql immutable
+return case when capture = 'rows' and cardinality(include) > 0 then 'values' else capture end;
+
 -- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right form. If a
 -- trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So tables that are
 -- captured as a collection or have a foreign descendant use no transition tables: the TRUNCATE function reports each statement as a
@@ -31,17 +36,19 @@ begin
                   where g.tgrelid = t.oid and g.tgname = w.name
                     and (g.tgenabled in ('O', 'A') or rowbell.is_following())
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
-                    and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new),
-         format('create or replace trigger %I %s on %s %s for each statement execute function rowbell.%I()',
+                    and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new and (g.tgqual is not null) = (w.tag is not null)),
+         format('create or replace trigger %I %s on %s %s for each statement%s execute function rowbell.%I()',
                 w.name, w.event, t.oid::regclass,
                 nullif(concat(case when w.has_old or w.has_new then 'referencing' end, case when w.has_old then ' old table as "rowbell$old"' end,
-                              case when w.has_new then ' new table as "rowbell$new"' end), ''), w.function)
+                              case when w.has_new then ' new table as "rowbell$new"' end), ''),
+                ' when (rowbell.version_mark(' || w.tag || '))', w.function)
     from targets t
    -- The names sort last, because an AFTER trigger of the application may change the row again. ~rowbell saves lastval() and the next
    -- trigger restores it; nothing fires between them. The numbers are values of pg_trigger.tgtype.
     join lateral (
           select v.name::name, v.event, format('capture_%s_%s', published_id, case when t.blind and v.op <> 'lastval' then 'truncate' else v.op end) as function,
-                 v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new, v.only_parents
+                 v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new, v.only_parents,
+                 case when capture = 'values' and not t.blind then rowbell.version_tag(published_id, v.op) end as tag
             from (values ('~rowbell', 'after insert or update or delete or truncate', 'lastval', 60, false, false, false),
                          ('~rowbell_insert', 'after insert', 'insert', 4, false, true, false),
                          ('~rowbell_delete', 'after delete', 'delete', 8, true, false, false),

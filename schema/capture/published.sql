@@ -36,7 +36,7 @@ language sql stable
 begin atomic
   select f.relation::regclass, t.name, t.key, t.scope, t.soft_delete, t.watch, case when f.known then t.attnums else '{}' end, t.webhook, t.id,
          t.relation_schema, t.relation_name, case when f.known then t.relation_oid end, case when f.known then t.function_oid end, t.parts, t.capture, t.lastval,
-         t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant
+         t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant, t.include, t.context
     from rowbell.published t
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;
@@ -89,7 +89,8 @@ create or replace function rowbell.published_columns(p rowbell.published) return
 language sql stable
 begin atomic
   select w.name, coalesce(same.attname, moved.attname)
-    from (select distinct c as name from unnest((p).key || (p).scope || (p).subscope || (p).soft_delete || (p).watch) as c where c is not null) w
+    from (select distinct c as name from unnest((p).key || (p).scope || (p).subscope || (p).soft_delete || (p).watch || (p).include) as c
+           where c is not null) w
     left join pg_attribute same on same.attrelid = (p).relation and same.attname = w.name and same.attnum > 0 and not same.attisdropped
     left join pg_attribute moved on moved.attrelid = (p).relation and moved.attnum = ((p).attnums ->> w.name)::int and not moved.attisdropped;
 end;

@@ -107,6 +107,9 @@ begin
   insert into rowbell.events (xact, type_id, scope, subject, data)
     values (xact, declared, rowbell.scope_named(scope), subject, coalesce(data, '{}'))
     returning rowbell.event_id(occurred_at, seq) into recorded;
+  if rowbell.context_now() is not null or rowbell.traceparent_now() is not null then
+    insert into rowbell.event_values (event_seq, context, traceparent) values (rowbell.event_seq(recorded), rowbell.context_now(), rowbell.traceparent_now());
+  end if;
   kept := rowbell.lastval_put(kept);
   if rowbell.relays_sleep() then
     perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify';

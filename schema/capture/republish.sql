@@ -17,6 +17,8 @@ begin atomic
            'watch', case when (p).watch is not null
                          then coalesce(array_agg(c.now::text order by array_position((p).watch, c.was))
                                          filter (where c.was = any ((p).watch) and c.now is not null), '{}') end,
+           'include', array_agg(c.now::text order by array_position((p).include, c.was)) filter (where c.was = any ((p).include) and c.now is not null),
+           'context', nullif((p).context, false),
            'webhook', (p).webhook, 'capture', (p).capture, 'lastval', (p).lastval,
            'lost', array_agg(c.was::text) filter (where c.now is null))
     from rowbell.published_columns(p) c;
@@ -100,7 +102,7 @@ declare
 begin
   -- capture has a default of its own, so its absence cannot be seen.
   select string_agg(format('%s %s', o.name, before -> o.name), ', ' order by o.name) into dropped
-    from unnest('{capture,key,lastval,name,schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
+    from unnest('{capture,context,include,key,lastval,name,schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
    where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope') or o.name = 'capture' and p.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
@@ -115,6 +117,28 @@ begin
   if silenced <> '' then
     raise warning 'rowbell.publish: these subscriptions get no more events of table %: %', p.relation, silenced;
   end if;
+
+  if not was.include <@ coalesce(p.include, '{}') then
+    select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
+                     nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
+      into silenced from rowbell.subscriptions s
+     where s.id = any (subscribers) and rowbell.values_columns(s) && array(select unnest(was.include::text[]) except select unnest(p.include::text[]));
+    if silenced <> '' then
+      raise warning 'rowbell.publish: these subscriptions receive or filter by a column that table % no longer includes: %', p.relation, silenced;
+    end if;
+  end if;
+end $$;
+
+-- A table that is made again continues its publication, and the rights on it decide who gets the stored values. If another role has made
+-- it, nobody gets those values.
+create or replace function rowbell.publish_keep_values(caller name, was rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if was.id is not null and rowbell.values_relation(was.id) is null
+     and not exists (select from rowbell.event_types t join pg_roles r on r.rolname = t.owner
+                      where t.type = was.name || '.update' and pg_has_role(caller, r.oid, 'usage')) then
+    update rowbell.event_values v set published_id = null where v.published_id = was.id;
+  end if;
 end $$;
 
 -- True if no event would tell an index of the table's rows: the table is new to it, its rows have other addresses now, or columns are
@@ -122,7 +146,7 @@ end $$;
 create or replace function rowbell.publish_needs_walk(was rowbell.published, p rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost}'::text[];
+  unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost,include,context}'::text[];
 begin
   return was.relation_oid is distinct from p.relation_oid or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
      or rowbell.published_settings(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]

@@ -1,7 +1,8 @@
 -- For the tests of an application (docs/application-tests.md).
 
 -- PUBLIC
--- The events that the application has caused, oldest first, including those of this transaction. data is what a webhook gets.
+-- The events that the application has caused, oldest first, including those of this transaction. data is what a webhook gets by
+-- default, without row values.
 create or replace function rowbell.recorded_events()
 returns table (type text, scope text, key text, op text, data jsonb, subject text, id uuid)
 language sql stable security definer set search_path = pg_catalog, pg_temp
@@ -33,6 +34,7 @@ begin
   -- Events go first: that waits for a running relay, whose jobs are then visible.
   delete from rowbell.events e where e.seq <> all (walks);
   get diagnostics cleared = row_count;
+  delete from rowbell.event_values;
   delete from rowbell.events_set_aside;
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);

@@ -22,7 +22,9 @@ begin
     rate := previous.rows_per_second + ((inserted - previous.inserted) / seconds - previous.rows_per_second)
                                        * least(seconds / least(extract(epoch from now() - previous.first_at), 86400), 1);
     width := case table_name
-      when 'events' then (select avg(pg_column_size(n)) from (select * from rowbell.events e order by e.seq desc limit 100) n)
+      when 'events' then (select avg(pg_column_size(n) + coalesce((select pg_column_size(v) from rowbell.event_values v
+                                                                     where v.event_seq = n.seq and v.subscription_id = 0), 0))
+                            from (select * from rowbell.events e order by e.seq desc limit 100) n)
       when 'attempts_stored' then (select avg(pg_column_size(n)) from (select * from rowbell.attempts_stored a order by a.event_seq desc limit 100) n)
       when 'stream_log' then (select avg(pg_column_size(n))
                                 from (select * from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 100) n) end;

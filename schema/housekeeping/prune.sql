@@ -9,6 +9,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp set enab
 #variable_conflict use_variable
 declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
+  highest bigint;
 begin
   -- Written so that each step can only be an index probe for one event, whatever the statistics say (docs/decisions/0006).
   delete from rowbell.jobs_waiting w
@@ -37,8 +38,15 @@ begin
        and e.fanned_out_at < before
     returning 1)
   select (select count(*) from gone),
-         case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end
-    into pruned, last_seq from looked l;
+         case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end,
+         case when count(*) = most then max(l.seq) else 9223372036854775807 end
+    into pruned, last_seq, highest from looked l;
+  -- Also the values of events that were deleted by hand.
+  delete from rowbell.event_values v
+   where v.ctid = any (array(
+           select k.ctid from rowbell.event_values k
+            where k.event_seq > after_seq and k.event_seq <= highest and (select true from rowbell.events e where e.seq = k.event_seq) is null
+            order by k.event_seq limit 10::bigint * most for update skip locked));
   return next;
 end $$;
 

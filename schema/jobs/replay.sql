@@ -46,6 +46,7 @@ declare
   start_at  constant timestamptz := greatest((arguments ->> 'start_at')::timestamptz, now());
   -- Times rise with seq only roughly, so the end has a margin.
   end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
+  on_values constant boolean     := rowbell.condition_may_read_values(target.condition);
   first_seq bigint;
   wanted    bigint[];
   queued    bigint;
@@ -88,6 +89,7 @@ begin
                           where r.type_id = l.type_id and r.subscription_id = target.id
                             and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1) or l.scope = '*'))
              and case when target.condition is null then true
+                      when on_values then rowbell.condition_on_values(target.id, l.seq) is not distinct from 'true'
                       else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
                              'table', (select left(t.type, -1 - length(l.op)) from rowbell.event_types t where t.id = l.type_id),
                              'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)

@@ -140,7 +140,8 @@ begin
   chosen as materialized (
     select w.ctid as at,
            case when w.state = 'poisoned' and w.last_class = 'condition' and target.condition is not null
-                then (select rowbell.condition_alone(rowbell.condition_data(e), target.condition) in ('false', 'null')
+                then (select case when rowbell.condition_may_read_values(target.condition) then rowbell.condition_on_values(target.id, e.seq)
+                                  else rowbell.condition_alone(rowbell.condition_data(e), target.condition) end in ('false', 'null')
                         from rowbell.events e where e.seq = w.event_seq limit 1) end is true as unwanted
       from rowbell.jobs_waiting w
      where not dry_run and w.ctid = any (array(select s.at from selected s)) for update of w skip locked),

@@ -55,12 +55,12 @@ begin
                 then 'it has a foreign table below, and a statement that reaches it fails'
               when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t
+    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name <> '~rowbell'
   union all
   select 'lastval() is not kept', t.target::text, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t
+    from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
    where p.relation is not null and not t.is_there and t.name = '~rowbell'
   union all
   select 'partitions changed', p.relation::text,
@@ -74,7 +74,7 @@ begin
     from rowbell.published_tables() p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
-     and not exists (select from rowbell.publish_triggers(p.id, p.relation, p.capture, p.lastval) t where t.target = p.relation and not t.is_there)
+     and not exists (select from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where t.target = p.relation and not t.is_there)
   union all
   -- The function remembers how its table was published.
   select 'not published', r.relation::regclass::text, 'it has the triggers of ' || coalesce(n.name, 'a table') || ', but rowbell.published was not restored',

@@ -18,6 +18,8 @@ begin atomic
               else format('rowbell job list --subscription %s --state poisoned --class condition', s.name) end,
          format('The condition %s had no result for these events. ', left(s.condition::text, 200))
          || case when c.bare_member then 'This command skips every event in which that member is not true.'
+                 when rowbell.values_columns(s) <> '{}' and exists (select from rowbell.values_tables(s) p where p.include is not null) then
+                   format('`rowbell job show` says if a row value was missing. If it still is, `%s` sends the job.', c.requeue)
                  else format('Correct it with `rowbell subscription set`, and only then run `%s`.', c.requeue) end
     from rowbell.subscriptions s
     left join rowbell.subscription_state h on h.subscription_id = s.id
@@ -91,6 +93,16 @@ begin atomic
          coalesce(rowbell.condition_problem(s.condition), 'it was too slow') || ': ' || left(s.condition::text, 200),
          'rowbell subscription show ' || s.name
     from rowbell.subscriptions s where s.condition_aside
+  union all
+  select 'values are not read', 'subscription ' || s.name, p.problem, 'rowbell subscription show ' || s.name
+    from rowbell.values_readers() s cross join rowbell.values_problem(s) as p (problem) where p.problem is not null
+  union all
+  select 'column is not included', 'subscription ' || s.name, 'none of its tables includes ' || array_to_string(u.columns, ', '),
+         'rowbell subscription show ' || s.name
+    from rowbell.values_readers() s cross join rowbell.values_unknown(s) as u (columns)
+   where u.columns <> '{}'
+     and (s.settings ? 'include' or not exists (select from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
+                                                 where r.subscription_id = s.id and t.published_id is null))
   union all
   select 'secret has blanks', 'subscription ' || s.name,
          'a space, line end or byte order mark at its start or end is part of the secret, so a receiver without it rejects each signature',

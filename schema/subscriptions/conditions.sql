@@ -143,7 +143,12 @@ create or replace function rowbell.condition_warn(s rowbell.subscriptions) retur
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   member  constant text := (select m[1] from regexp_matches(s.condition::text, '(\$\."(?:[^"\\]|\\.)*")|"(?:[^"\\]|\\.)*"', 'g') m
-                             where m[1] not in ('$."table"', '$."key"', '$."op"') limit 1);
+                             where m[1] not in ('$."table"', '$."key"', '$."op"')
+                               and not (m[1] in ('$."old"', '$."new"', '$."changed"', '$."omitted"', '$."version"')
+                                        and exists (select from rowbell.published p join rowbell.event_types t on t.type = any (array[
+                                                      p.name || '.create', p.name || '.update', p.name || '.delete'])
+                                                     where p.include is not null and rowbell.route_wanted(s, t)))
+                               and not (m[1] in ('$."context"', '$."traceparent"') and s.settings -> 'context' is not distinct from 'true') limit 1);
   operation constant text := (select m[1] from regexp_matches(s.condition::text, '\$\."op" [=!]= ("\w*")', 'g') m
                                where m[1] not in ('"create"', '"update"', '"delete"') limit 1);
 begin
@@ -151,7 +156,8 @@ begin
      or (select bool_and(t.published_id is not null) from rowbell.event_types t where rowbell.route_wanted(s, t)) is not true then
     return;
   elsif member is not null then
-    raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member;
+    raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member
+      using hint = 'A table adds old, new and changed with --include. A subscription adds context with --context.';
   else
     raise warning 'rowbell: in the condition of %, op is create, update or delete, and never %', s.name, operation;
   end if;
@@ -229,7 +235,8 @@ begin
     condition_key := one.key;
     began := clock_timestamp();
     begin
-      perform rowbell.condition_alone(event_data, one.condition);
+      perform case when rowbell.condition_may_read_values(one.condition) then rowbell.condition_on_values(one.id, event_seq)
+                   else rowbell.condition_alone(event_data, one.condition) end;
       slow := clock_timestamp() - began > interval '100 ms';
     exception when query_canceled then
       slow := clock_timestamp() - began > interval '100 ms';

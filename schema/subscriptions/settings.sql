@@ -58,8 +58,13 @@ declare
     "ca": {"type": "certificates"},
     "client_certificate": {"type": "certificates"},
     "client_key": {"type": "sealed"},
-    "allow_http": {"type": "boolean"}}'::jsonb;
+    "allow_http": {"type": "boolean"},
+    "include": {"type": "names"},
+    "numbers": {"type": "text", "choices": ["json", "strings"]},
+    "context": {"type": "boolean"},
+    "format": {"type": "text", "choices": ["rowbell", "cloudevents", "supabase", "hasura"]}}'::jsonb;
   max_delays       constant int := 50;
+  max_names        constant int := 100;
   max_pem_bytes    constant int := 65536;
   max_statuses     constant int := 50;
   max_headers      constant int := 32;
@@ -101,6 +106,15 @@ begin
     when 'text' then
       if setting.json_type <> 'string' or setting.text <> all (setting.choices) then
         return format('%s must be %s', setting.key, coalesce('one of ' || array_to_string(setting.choices, ', '), 'a text'));
+      end if;
+    when 'names' then
+      if (case when setting.json_type <> 'array' then true
+               else jsonb_array_length(setting.value) not between 1 and max_names
+                    or exists (select from jsonb_array_elements(setting.value) as n
+                                where jsonb_typeof(n) <> 'string' or octet_length(n #>> '{}') not between 1 and 63 or n = '"*"') end) then
+        return format('%s must be an array of 1 to %s column names; there is no *', setting.key, max_names);
+      elsif (select count(distinct n) < count(*) from jsonb_array_elements(setting.value) as n) then
+        return format('%s names a column twice', setting.key);
       end if;
     when 'certificates' then
       if setting.json_type <> 'string' or length(setting.text) > max_pem_bytes or setting.text !~ '-----BEGIN CERTIFICATE-----' then
@@ -165,6 +179,8 @@ declare
 begin
   if jsonb_typeof(settings -> 'url') is distinct from 'string' or rowbell.url_problem(url) is not null then
     return format('%s is not a URL for a webhook: %s', rowbell.url_shown(url), rowbell.url_problem(url));
+  elsif settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include' then
+    return format('the format %s carries row values: name their columns with include', settings ->> 'format');
   end if;
   return rowbell.settings_problem(settings);
 end $$;

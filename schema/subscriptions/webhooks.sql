@@ -55,6 +55,7 @@ begin
             array[coalesce(options ->> 'secret', 'plain:' || secret)], caller)
     returning s.id into added;
   insert into rowbell.subscription_state (subscription_id) values (added);
+  perform rowbell.values_check(caller, null, added);
   return jsonb_build_object('subscription_id', added, 'secret', secret);
 exception
   when unique_violation then
@@ -136,5 +137,6 @@ begin
          ordered = case when changes ? 'ordered' then coalesce((changes ->> 'ordered')::boolean, false) else s.ordered end,
          settings = new_settings
    where s.id = found_row.id;
+  perform rowbell.values_check(caller, found_row, found_row.id);
   return to_jsonb(true);
 end $$;

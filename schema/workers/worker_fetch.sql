@@ -84,6 +84,16 @@ begin
   return heads;
 end $$;
 
+-- Poisons a locked job whose values its owner may not have, and records that as an attempt.
+create or replace function rowbell.worker_refuse(job rowbell.jobs, reason text, stamp bigint, kept bigint) returns void
+language plpgsql as $$
+begin
+  job.attempts := least(job.attempts + 1, 32000);
+  job.lease_token := stamp;
+  perform rowbell.worker_note_failure(job, 'rejected', reason);
+  perform rowbell.worker_set_aside(job, 'rejected', null, kept);
+end $$;
+
 -- PUBLIC
 -- worker_complete(done, strict => false) and then worker_fetch, at the cost of one call. Stale tokens are ignored.
 create or replace function rowbell.worker_next(subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
@@ -116,11 +126,13 @@ declare
   expired   boolean;
   type_id   int;
   named_id  int;   -- the id of `type`
+  reader    rowbell.subscriptions;   -- only if it takes values or the context
+  denied    text;
 begin
   if (qty between 1 and 1000) is not true then
     raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
   end if;
-  select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight,
+  select s.id, s.state, s.ordered, (s.settings -> 'max_in_flight')::int as max_in_flight, s.settings ?| '{include,context}' as takes_values,
          (select true from rowbell.jobs_waiting w
            where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
            order by w.subscription_id, w.event_seq limit 1) as has_held
@@ -129,6 +141,11 @@ begin
   if not found then
     raise exception 'rowbell: role % has no worker subscription named %', quote_ident(caller), quote_nullable(subscription)
       using errcode = 'undefined_object', hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
+  elsif worker.takes_values then
+    select * into reader from rowbell.subscriptions s where s.id = worker.id;
+    if reader.settings ? 'include' and reader.owner <> caller then
+      perform rowbell.values_require_member(caller, reader);
+    end if;
   end if;
 
   -- A single token of this subscription needs no grouping, and no second check of the caller's rights.
@@ -175,6 +192,9 @@ begin
     if expired then
       lost := lost + 1;
     end if;
+    if worker.takes_values and id is not null then
+      select v.data, v.denied into data, denied from rowbell.values_of_job(reader, rowbell.event_seq(id)) v;
+    end if;
     if qty > 1 then
       bytes := bytes + case when lost >= lost_before_poison then 0
                             when lost >= lost_before_alone then max_bytes
@@ -186,6 +206,9 @@ begin
     end if;
     if lost >= lost_before_poison or id is null then   -- id is NULL if the event was deleted by hand
       perform rowbell.worker_set_aside(j, case when id is null then 'rejected' else 'lost' end, null, kept) from rowbell.jobs j where j.ctid = at;
+      continue;
+    elsif denied is not null then
+      perform rowbell.worker_refuse(j, denied, stamp, kept) from rowbell.jobs j where j.ctid = at;
       continue;
     elsif type_id is distinct from named_id then
       select t.id, t.type into named_id, type from rowbell.event_types t where t.id = type_id;

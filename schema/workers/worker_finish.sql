@@ -203,6 +203,10 @@ begin
   if not found then
     return null;
   end if;
+  -- Operators read attempts, and may have no right to the values.
+  if (select s.settings ? 'include' from rowbell.subscriptions s where s.id = job.subscription_id) then
+    error := 'the worker failed; its message is not kept, because it may quote row values';
+  end if;
   perform rowbell.worker_note_failure(job, 'failed', left(coalesce(error, ''), 1000));
   if final then
     delay := null;

@@ -14,10 +14,11 @@ begin
   end if;
   for change in select * from jsonb_each(changes) loop
     problem := case
-      when change.key in ('retry', 'max_in_flight') then
+      when change.key in ('retry', 'max_in_flight', 'include', 'numbers', 'context') then
         rowbell.settings_problem(jsonb_strip_nulls(jsonb_build_object(change.key, change.value)))
       when not columns ? change.key then
-        format('a worker has no option %L: options are coalesce, condition, max_in_flight, ordered, retry', left(change.key, 60))
+        format('a worker has no option %L: options are coalesce, condition, context, include, max_in_flight, numbers, ordered, retry',
+               left(change.key, 60))
       when jsonb_typeof(change.value) not in (columns ->> change.key, 'null') then
         format('%s must be a JSON %s', change.key, columns ->> change.key)
       when change.key = 'all_scopes' and change.value <> 'true' and changes ->> 'scope' is null then
@@ -77,7 +78,8 @@ end;
 
 -- PUBLIC
 -- Adds a worker subscription that the caller owns, and returns its id. `scope` and `all_scopes` are as in add_webhook. `options` takes
--- ordered and coalesce (booleans), condition (a jsonpath), retry (delays in milliseconds) and max_in_flight (for all workers together).
+-- ordered and coalesce (booleans), condition (a jsonpath), retry (delays in milliseconds), max_in_flight (for all workers together),
+-- and include, numbers and context (docs/row-values.md).
 create or replace function rowbell.add_worker(name text, types text[], scope text default null, options jsonb default '{}',
                                              all_scopes boolean default false) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -109,6 +111,7 @@ begin
     returning s.* into worker;
   insert into rowbell.subscription_state (subscription_id) values (worker.id);
   perform rowbell.worker_slots_add(worker);
+  perform rowbell.values_check(caller, null, worker.id);
   return to_jsonb(worker.id);
 exception
   when unique_violation then
@@ -134,7 +137,8 @@ end $$;
 create or replace function rowbell.set_worker_as(caller name, arguments jsonb) returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  worker rowbell.subscriptions := rowbell.subscription_find(caller, arguments ->> 'name', true);
+  was    constant rowbell.subscriptions := rowbell.subscription_find(caller, arguments ->> 'name', true);
+  worker rowbell.subscriptions := was;
 begin
   if worker.kind is distinct from 'worker' then
     return to_jsonb(false);
@@ -145,5 +149,6 @@ begin
          ordered = worker.ordered, "coalesce" = worker."coalesce", settings = worker.settings
    where s.id = worker.id;
   perform rowbell.worker_slots_add(worker);
+  perform rowbell.values_check(caller, was, worker.id);
   return to_jsonb(true);
 end $$;

@@ -46,6 +46,19 @@ test_programs += {'upgrade-e2e': {
   'sources': files('cli/test_upgrade.c', 'cli/world.c'),
 }}
 
+test_programs += {'values-e2e': {
+  'sources': files(
+    'values/main.c',
+    'values/world.c',
+    'values/test_capture.c',
+    'values/test_subscriptions.c',
+    'values/test_versions.c',
+    'worker/world.c',
+  ),
+  'suites': ['capture'],
+  'logins': 'long',
+}}
+
 test_programs += {'worker-e2e': {
   'sources': files(
     'worker/main.c',

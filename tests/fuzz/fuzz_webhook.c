@@ -10,8 +10,10 @@ static void check_call(const struct webhook_settings *endpoint) {
     struct error error;
     struct buffer body = {0}, headers = {0};
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
-    webhook_body_write(&body, &(struct webhook_event){"id", "type", "1970-01-01T00:00:00Z", "s\"\n\xff", "{}"});
-    struct http_call call = webhook_settings_call(endpoint, "id", 1700000000, &body, &headers, list);
+    const struct webhook_event event = {
+        .id = "id", .type = "type", .timestamp = "1970-01-01T00:00:00Z", .subject = "s\"\n\xff", .data = "{}"};
+    webhook_body_write(&body, endpoint->values.format, &event);
+    struct http_call call = webhook_settings_call(endpoint, &event, 1700000000, &body, &headers, list);
     require(call.url && http_url_check(call.url, endpoint->values.allow_http, &error));
     size_t count = 0;
     for (; list[count]; count++) {

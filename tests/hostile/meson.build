@@ -92,6 +92,15 @@ test_programs += {'hostile_seal-e2e': {
   'suites': ['hostile'],
 }}
 
+test_programs += {'hostile_values-e2e': {
+  'sources': files(
+    'test_values.c',
+    '../e2e/values/world.c',
+    '../e2e/worker/world.c',
+  ),
+  'suites': ['hostile', 'values'],
+}}
+
 test_programs += {'portal-e2e': {
   'sources': files('test_portal.c'),
   'suites': ['hostile'],

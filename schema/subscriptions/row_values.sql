@@ -1,0 +1,398 @@
+-- Gives a subscription its share of rowbell.event_values (docs/row-values.md). No role is granted that table. Relays, dispatchers and
+-- workers call the functions here, which check the owner's rights each time. No message of this file quotes a value.
+
+-- ---- what a subscription reads
+
+-- The values that a condition reads: the side (old, new or changed) and the column. The column is NULL where the condition reads a side
+-- as a whole. The last alternatives skip tests for a side's presence, and texts.
+create or replace function rowbell.condition_reads(condition jsonpath) returns table (side text, name text)
+language sql immutable strict
+begin atomic
+  select coalesce(m[1], m[3], m[5], 'any'), coalesce(m[2], m[4])::jsonb #>> '{}'
+    from regexp_matches(condition::text,
+           $re$\$\."(old|new)"\.("(?:[^"\\]|\\.)*")|\$\."(changed)"(?:\[\*\])? [=!]= ("(?:[^"\\]|\\.)*")|\."(old|new|changed)"|(\$\.\*)$re$
+           || $re$|exists \(\$\."(?:old|new|changed)"\)|"(?:[^"\\]|\\.)*"$re$, 'g') as m
+   where coalesce(m[1], m[3], m[5], m[6]) is not null;
+end;
+
+-- The columns that a subscription receives or filters by.
+create or replace function rowbell.values_columns(s rowbell.subscriptions) returns text[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select jsonb_array_elements_text(s.settings -> 'include')
+               union select r.name from rowbell.condition_reads(s.condition) r where r.name is not null);
+end $$;
+
+-- The subscriptions that have such columns.
+create or replace function rowbell.values_readers() returns setof rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query select s.* from rowbell.subscriptions s
+                where case when s.settings ? 'include' or s.condition is not null then rowbell.values_columns(s) <> '{}' end;
+end $$;
+
+-- The publications whose events a subscription gets.
+create or replace function rowbell.values_tables(s rowbell.subscriptions) returns setof rowbell.published
+language sql stable
+begin atomic
+  select p.* from rowbell.published p
+   where (p.tenant is null or (s).scope is null or rowbell.scope_of(p.tenant::text) = (s).scope)
+     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
+                  where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
+end;
+
+-- The table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
+create or replace function rowbell.values_relation(published_id int) returns oid
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  relation oid;
+begin
+  select g.tgrelid into relation
+    from rowbell.published p join pg_trigger g on g.tgrelid = p.relation_oid and g.tgname = '~rowbell_truncate' join pg_proc f on f.oid = g.tgfoid
+   where p.id = published_id and f.proname = 'capture_' || published_id || '_truncate' and f.pronamespace = 'rowbell'::regnamespace;
+  if not found then
+    select t.relation into relation from rowbell.published_tables() t where t.id = published_id;
+  end if;
+  return relation;
+end $$;
+
+-- Returns why a role may not receive these columns of a table, or NULL if it may. It is the rule of indexes, without the key and the scope.
+create or replace function rowbell.values_denied(reader name, relation oid, columns text[]) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  p rowbell.published;
+begin
+  p.relation := relation;
+  return rowbell.index_denied(reader, p, columns);
+end $$;
+
+-- ---- checks when a subscription is added or changed
+
+-- Returns why the owner of a subscription may not have its columns, or NULL if it may.
+create or replace function rowbell.values_problem(s rowbell.subscriptions) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  columns constant text[] := rowbell.values_columns(s);
+begin
+  return (select d.problem
+            from (select p.id, array(select unnest(p.include::text[]) intersect select unnest(columns)) as columns
+                    from rowbell.values_tables(s) p where p.include::text[] && columns) t
+           cross join rowbell.values_relation(t.id) as r (relation)
+           cross join rowbell.values_denied(s.owner, r.relation, t.columns) as d (problem)
+           where r.relation is not null and d.problem is not null limit 1);
+end $$;
+
+-- The columns of a subscription that none of its tables includes.
+create or replace function rowbell.values_unknown(s rowbell.subscriptions) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select unnest(rowbell.values_columns(s)) except select unnest(p.include::text[]) from rowbell.values_tables(s) p order by 1);
+end $$;
+
+-- Raises an error unless the caller has the rights of a subscription's owner. Operators may manage every subscription, but must not send
+-- the values that it reads to themselves.
+create or replace function rowbell.values_require_member(caller name, s rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if not exists (select from pg_roles r where r.rolname = s.owner and pg_has_role(caller, r.oid, 'usage')) then
+    raise exception 'rowbell: must be a member of role %, with whose rights subscription % reads row values', quote_ident(s.owner), s.name
+      using errcode = 'insufficient_privilege';
+  end if;
+end $$;
+
+-- Checks a subscription that was just stored. `was` is its row before that, or NULL.
+create or replace function rowbell.values_check(caller name, was rowbell.subscriptions, subscription_id int) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  pace    constant text[] := '{retry,deadline_ms,connect_timeout_ms,max_in_flight,rate,resume_rate,statuses}'::text[];
+  s       rowbell.subscriptions;
+  problem text;
+  unknown text[];
+begin
+  select * into s from rowbell.subscriptions x where x.id = subscription_id;
+  if s.condition::text is distinct from was.condition::text and not s.settings ? 'include'
+     and exists (select from rowbell.condition_reads(s.condition) r where r.name is null and r.side <> 'any')
+     and exists (select from rowbell.values_tables(s) p where p.include is not null) then
+    raise warning 'rowbell: the condition of % sees only the columns that it names as in $.new.COLUMN, or that the subscription includes', s.name;
+  end if;
+  if rowbell.values_columns(s) = '{}' or not s.settings ? 'include' and not exists (select from rowbell.values_tables(s))
+     or (s.owner, s.types, s.scope, s.condition::text, s.settings - pace)
+        is not distinct from (was.owner, was.types, was.scope, was.condition::text, was.settings - pace) then
+    return;
+  end if;
+  perform rowbell.values_require_member(caller, s);
+  problem := rowbell.values_problem(s);
+  if problem is not null then
+    raise exception 'rowbell: %', problem using errcode = 'insufficient_privilege';
+  end if;
+  unknown := array(select c from unnest(rowbell.values_unknown(s)) c
+                    where s.settings -> 'include' ? c and (was.settings -> 'include' ? c) is not true);
+  if unknown <> '{}' and exists (select from rowbell.values_tables(s)) then
+    raise exception 'rowbell: no table of subscription % includes the column %', s.name, array_to_string(unknown, ', ')
+      using errcode = 'invalid_parameter_value', hint = 'Its owner adds it first: rowbell published set TABLE --include COLUMN,...';
+  end if;
+  if s.condition::text is distinct from was.condition::text and rowbell.values_unknown(s) <> '{}'
+     and exists (select from rowbell.values_tables(s) p where p.include is not null) then
+    raise warning 'rowbell: no table of % includes the column %, so a condition that needs it poisons its jobs', s.name,
+      array_to_string(rowbell.values_unknown(s), ', ');
+  end if;
+  -- Such a relay would skip the events that the condition wants, and such a dispatcher would send only their addresses.
+  if exists (select from rowbell.processes h where h.program <> 'rowbell-gateway' and starts_with(h.version, '0.1.'))
+     and (s.settings ? 'include' or rowbell.values_unknown(s) <> rowbell.values_columns(s)) then
+    raise exception 'rowbell: a relay or dispatcher of version 0.1 is running, which cannot read row values'
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Upgrade it first. rowbell status lists the processes.';
+  end if;
+end $$;
+
+-- ---- reading
+
+-- The version of an event. A writer can change the setting that holds the mark, but cannot raise it above its own event.
+create or replace function rowbell.values_version(seq bigint, v rowbell.event_values) returns text
+language sql immutable
+return rowbell.row_version(greatest(least((v).mark, seq - 1), 0), greatest(coalesce((v).place, 1), 0), coalesce((v).turn, 0));
+
+-- Parses JSON. Returns NULL if it is invalid, or if jsonb cannot hold it.
+create or replace function rowbell.json_or_null(source text) returns jsonb
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return source::jsonb;
+exception when data_exception or program_limit_exceeded or feature_not_supported then
+  return null;
+end $$;
+
+-- An event's context and traceparent, as members of its data. A context that is no small JSON object is null. The second test keeps a short
+-- number from becoming a long one.
+create or replace function rowbell.values_context(v rowbell.event_values) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when v.context is null then '{}'
+              else jsonb_build_object('context', case when v.context ~ '^[[:space:]]*[{]' and v.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
+                                                      then rowbell.json_or_null(v.context) end) end
+      || case when v.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
+              then jsonb_build_object('traceparent', v.traceparent) else '{}' end;
+end $$;
+
+-- The data of an event for a subscription, with these of its columns.
+--   unknown   those for which the event cannot tell whether they changed
+--   denied    why the owner may not have it; data is NULL then
+-- A column that the event lacks is named in `omitted`, unless it belongs to other tables of the subscription. The rights on a column that
+-- is gone cannot be checked, so it is kept only for an owner who may read the whole table.
+create or replace function rowbell.values_read(s rowbell.subscriptions, seq bigint, columns text[],
+                                               out data jsonb, out unknown text[], out denied text, out relation oid)
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+#variable_conflict use_variable
+declare
+  e        rowbell.events;
+  v        rowbell.event_values;
+  readable text[] := '{}';
+  has_old  boolean;
+  has_new  boolean;
+  sides    record;
+begin
+  select * into e from rowbell.events x where x.seq = seq;
+  select * into v from rowbell.event_values x where x.event_seq = seq and x.subscription_id = any (array[0, s.id]) order by x.subscription_id desc limit 1;
+  data := rowbell.condition_data(e);
+  if s.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
+    data := rowbell.values_context(v) || data;
+  end if;
+  if e.op is null or columns = '{}' then
+    return;
+  end if;
+
+  if v.columns && columns then
+    relation := rowbell.values_relation(v.published_id);
+  end if;
+  if relation is not null then
+    denied := case when s.scope is not null and s.scope is distinct from split_part(e.scope, chr(31), 1)
+                   then 'the event is from before the subscription''s scope was changed'
+                   else rowbell.values_denied(s.owner, relation, array(select unnest(v.columns) intersect select unnest(columns))) end;
+    if denied is not null then
+      data := null;
+      return;
+    end if;
+    readable := case when has_table_privilege(s.owner, relation, 'select') then v.columns
+                     else array(select a.attname::text from pg_attribute a where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
+  end if;
+  if not columns <@ coalesce(v.columns, '{}') then
+    columns := array(
+      select c from unnest(columns) c
+       where c = any (v.columns) or exists (select from rowbell.published p where p.name = data ->> 'table' and c = any (p.include))
+          or not exists (select from rowbell.values_tables(s) p where c = any (p.include)));
+  end if;
+
+  -- Coalescing can leave other sides than the operation has.
+  has_old := case when v.subscription_id > 0 then v.old is not null else e.op in ('update', 'delete') end;
+  has_new := case when v.subscription_id > 0 then v.new is not null else e.op <> 'delete' end;
+  select coalesce(jsonb_object_agg(w.name, c.old) filter (where c.old is not null), '{}') as old,
+         coalesce(jsonb_object_agg(w.name, c.new) filter (where c.new is not null), '{}') as new,
+         coalesce(jsonb_agg(w.name order by w.name collate "C") filter (
+           where c.name is not null and coalesce(c.old::text <> c.new::text, (c.name = any (v.unchanged)) is not true)), '[]') as changed,
+         jsonb_agg(w.name order by w.name collate "C") filter (where has_old and c.old is null or has_new and c.new is null) as omitted,
+         array_agg(w.name) filter (where c.name is null) as unknown
+    into sides
+    from unnest(columns) as w (name)
+    left join unnest(v.columns, v.old, v.new) as c (name, old, new) on c.name = w.name and c.name = any (readable);
+  unknown := case when has_old and has_new then sides.unknown end;
+  data := data || (jsonb_build_object('op', case when not has_new then 'delete' when e.op = 'delete' then 'create' else e.op end,
+                                      'old', sides.old, 'new', sides.new, 'changed', sides.changed, 'omitted', sides.omitted,
+                                      'version', rowbell.values_version(seq, v))
+                   - array[case when not has_old then 'old' end, case when not has_new then 'new' end,
+                           case when not (has_old and has_new) or v.columns is null then 'changed' end,
+                           case when sides.omitted is null then 'omitted' end]);
+end $$;
+
+-- ---- conditions
+
+-- False if a condition cannot depend on event_values. It is a quick test of the text.
+create or replace function rowbell.condition_may_read_values(condition jsonpath) returns boolean
+language sql immutable
+return condition::text ~ '[.]"(old|new|changed|omitted|version|context|traceparent)"|[.][*]';
+
+-- What a subscription's condition sees of an event. If it cannot be evaluated, data is NULL and problem says why.
+-- A subscription that includes nothing sees only the address if the table includes nothing either: its condition may be meant for domain
+-- events that have a member `new`.
+create or replace function rowbell.condition_input(s rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  columns constant text[] := rowbell.values_columns(s);
+  got     record;
+begin
+  got := rowbell.values_read(s, seq, columns);
+  data := got.data;
+  problem := got.denied;
+  if (data ? 'omitted' or got.unknown is not null) and exists (select from rowbell.events e where e.seq = seq and e.op is not null) then
+    if not s.settings ? 'include' and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
+       and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
+      data := (rowbell.values_read(s, seq, '{}')).data;
+      return;
+    end if;
+    select format('the event lacks the value of %s, which the condition needs', o.name) into problem
+      from rowbell.condition_reads(s.condition) r
+      join jsonb_array_elements_text(data -> 'omitted') as o (name) on o.name = coalesce(r.name, o.name)
+     where case r.side when 'any' then true when 'changed' then o.name = any (got.unknown) else not data -> r.side ? o.name end limit 1;
+  end if;
+  if problem is not null then
+    data := null;
+  end if;
+end $$;
+
+-- The result of a subscription's condition for an event, as rowbell.condition_alone gives it. The relay learns nothing else of the values.
+create or replace function rowbell.condition_on_values(subscription_id int, seq bigint) returns jsonb
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+declare
+  s       rowbell.subscriptions;
+  verdict jsonb;
+begin
+  select * into s from rowbell.subscriptions x where x.id = subscription_id;
+  verdict := rowbell.condition_alone((rowbell.condition_input(s, seq)).data, s.condition);
+  return case when verdict in ('true', 'false', 'null') then verdict end;   -- a path alone would return a value
+end $$;
+
+-- Why a subscription's condition has no result for an event, as far as row values are the cause. It names only columns and roles.
+create or replace function rowbell.condition_lacks(subscription_id int, seq bigint) returns text
+language sql stable security definer set search_path = pg_catalog, pg_temp
+return (select (rowbell.condition_input(s, seq)).problem from rowbell.subscriptions s
+         where s.id = subscription_id and rowbell.condition_may_read_values(s.condition)
+           and exists (select from rowbell.jobs_waiting w where w.subscription_id = s.id and w.event_seq = seq and w.last_class = 'condition'));
+
+-- ---- coalescing
+
+-- Notes that the jobs `latest` stand for the events `covered`; the arrays are of equal length. For a subscription with values, the job gets
+-- a row of its own, with the first old and the last new values by version. It is a copy, because the covered events can be pruned first.
+create or replace function rowbell.values_coalesce(subscription_ids int[], latest bigint[], covered bigint[]) returns bigint
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  merged bigint;
+begin
+  with pairs as materialized (
+    select u.* from unnest(subscription_ids, latest, covered) as u (subscription_id, latest, seq)
+     where (select s.settings ? 'include' from rowbell.subscriptions s where s.id = u.subscription_id)),
+  members as materialized (
+    select m.subscription_id, m.latest, e.op, v.stored, rowbell.values_version(m.seq, v.stored) as version
+      from (select p.subscription_id, p.latest, p.seq from pairs p union select p.subscription_id, p.latest, p.latest from pairs p) m
+     cross join lateral (select x.op, x.subject, x.scope from rowbell.events x where x.seq = m.seq offset 0) e
+      left join lateral (select x as stored from rowbell.event_values x where x.event_seq = m.seq and x.subscription_id = 0 offset 0) v on true
+     where e.op is not null
+       and (select (x.subject, x.scope) is not distinct from (e.subject, e.scope) from rowbell.events x where x.seq = m.latest)),
+  ends as (
+    select m.subscription_id, m.latest, (array_agg(m.op order by m.version collate "C"))[1] as first_op,
+           (array_agg(m.stored order by m.version collate "C"))[1] as first, (array_agg(m.stored order by m.version collate "C" desc))[1] as last
+      from members m group by m.subscription_id, m.latest)
+  insert into rowbell.event_values (event_seq, subscription_id, published_id, mark, turn, place, columns, old, new, context, traceparent)
+  select g.latest, g.subscription_id, (g.last).published_id, (g.last).mark, (g.last).turn, (g.last).place, (g.last).columns,
+         case when g.first_op in ('update', 'delete') then   -- the table may have included other columns then
+           array(select case when (g.first).published_id = (g.last).published_id then (g.first).old[array_position((g.first).columns, c.name)] end
+                   from unnest((g.last).columns) with ordinality as c (name, i) order by c.i) end,
+         (g.last).new, (g.last).context, (g.last).traceparent
+    from ends g where (g.last).columns is not null
+  on conflict do nothing;
+  get diagnostics merged = row_count;
+  return merged;
+end $$;
+
+-- ---- delivery
+
+-- JSON with each number replaced by a string of its digits.
+create or replace function rowbell.numbers_as_strings(value jsonb) returns jsonb
+language sql immutable strict
+return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' || t.token[1] || '"' else t.token[1] end, '' order by t.i)::jsonb
+          from regexp_matches(value::text, $re$"(?:[^"\\]|\\.)*"|[-0-9.]+|[^-0-9"]+$re$, 'g') with ordinality as t (token, i));
+
+-- What a job delivers as the event's data. If that is not possible, data is NULL and denied says why.
+create or replace function rowbell.values_of_job(s rowbell.subscriptions, seq bigint, out data jsonb, out denied text, out relation oid)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  got record;
+begin
+  got := rowbell.values_read(s, seq, coalesce(rowbell.call_texts(s.settings, 'include'), '{}'));
+  data := got.data;
+  denied := got.denied;
+  relation := got.relation;
+  if relation is not null and s.settings ->> 'numbers' = 'strings' then
+    data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
+  end if;
+  if getdatabaseencoding() <> 'UTF8' then   -- else one value could fail the statement that claims everybody's jobs
+    begin
+      perform convert_to(data::text, 'UTF8');
+    exception when untranslatable_character or character_not_in_repertoire then
+      data := null;
+      denied := 'a value of the event cannot be converted to UTF-8';
+    end;
+  end if;
+end $$;
+
+-- What a webhook sends for a job. is_body: `data` is the whole body (formats.sql).
+create or replace function rowbell.values_to_send(subscription_id int, seq bigint, attempt int)
+returns table (data text, is_body boolean, traceparent text, denied text)
+language plpgsql stable security definer rows 1 set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  s    rowbell.subscriptions;
+  e    rowbell.events;
+  got  record;
+begin
+  select * into s from rowbell.subscriptions x where x.id = subscription_id and x.kind = 'webhook';
+  select * into e from rowbell.events x where x.seq = seq and s.id = any (x.fanout);
+  if not found then
+    return query select null, false, null, 'the event was not fanned out to this webhook';
+    return;
+  end if;
+  got := rowbell.values_of_job(s, seq);
+  is_body := e.op is not null and (s.settings ->> 'format' in ('supabase', 'hasura')) is true;
+  data := case when is_body then rowbell.format_body(s, e, got.data, got.relation, attempt) else got.data end;
+  denied := got.denied;
+  if s.settings -> 'context' = 'true' then
+    select rowbell.values_context(v) ->> 'traceparent' into traceparent
+      from rowbell.event_values v where v.event_seq = seq and v.subscription_id = any (array[0, s.id]) order by v.subscription_id desc limit 1;
+  end if;
+  return next;
+end $$;
+
+-- The stored size of an event's values, for the budget of a claim.
+create or replace function rowbell.values_bytes(seq bigint) returns int
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce((select max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0)) from rowbell.event_values v
+                    where v.event_seq = seq), 0);
+end $$;

@@ -1,0 +1,83 @@
+// The commands of docs/row-values.md and of the formats in docs/webhooks.md, with a real receiver.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { test } from 'node:test';
+import { HTTP } from 'cloudevents';
+import { Webhook } from 'standardwebhooks';
+import { blocks, until, world } from './world.mjs';
+
+const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'open', 6)`;
+const PROGRAMS = [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']];
+const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
+const TRACE = '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01';
+
+/**
+ * `here` points the URLs of a script at the receiver.
+ * @param {import('node:test').TestContext} t
+ */
+async function receiver(t) {
+  /** @type {{path: string, headers: Record<string, string>, body: string}[]} */
+  const requests = [];
+  const server = createServer(async (request, response) => {
+    const chunks = [];
+    for await (const chunk of request) chunks.push(chunk);
+    requests.push({ path: request.url ?? '', headers: /** @type {Record<string, string>} */ (request.headers), body: Buffer.concat(chunks).toString() });
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => server.close().closeAllConnections());
+  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+  return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `http://127.0.0.1:${port}$1 --allow-http`) };
+}
+
+test('docs/row-values.md: a webhook only when an order becomes paid, and who did it', { timeout: 300_000 }, async t => {
+  const { sh, sql } = await world(t, ORDERS, PROGRAMS);
+  const { requests, here } = await receiver(t);
+  const [wish, context, ...others] = blocks('docs/row-values.md', 'sh');
+  assert.equal(others.length, 0, 'each block is run here');
+  assert.ok(wish.trim().split('\n').length < 10);
+  sh(here(wish));
+  sql(`update orders set total = 9; update orders set status = 'paid' where id = 7; update orders set total = 10`);
+  await until('the order is sent', () => requests.length === 1 && sql(IDLE) === 't');
+  sh(context);
+  await until('the second order is sent', () => requests.length >= 2 && sql(IDLE) === 't');
+
+  assert.equal(requests.length, 2);
+  const [paid, traced] = requests;
+  const { data } = JSON.parse(paid.body), printed = JSON.parse(blocks('docs/row-values.md', 'json')[0]);
+  assert.equal(data.version.length, printed.version.length);
+  assert.deepEqual(data, { ...printed, version: data.version });
+  assert.deepEqual(JSON.parse(traced.body).data.context, { actor: 'ann' });
+  assert.equal(traced.headers.traceparent, TRACE);
+});
+
+test('docs/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 300_000 }, async t => {
+  const { sh, sql } = await world(t, ORDERS, PROGRAMS);
+  const { requests, here } = await receiver(t);
+  const [secret] = sh(`rowbell publish orders --include id,status --context
+    ${here(blocks('docs/webhooks.md', 'sh').find(block => block.includes('--format')) ?? '')}`).match(/whsec_\S+/) ?? [''];
+  sql(`select rowbell.declare_type('ping', webhook => true)`);
+  sh(here(`rowbell subscription add webhook all https://bus.example/all --type '*' --format cloudevents --include status --context`));
+  sql(`set local rowbell.traceparent = '${TRACE}'; update orders set status = 'paid' where id = 7; select rowbell.record('ping', '', '[1]')`);
+  await until('all are sent', () => requests.length === 4);
+
+  /** @type {(path: string, type: string) => import('cloudevents').CloudEvent<any>} */
+  const read = (path, type) => {
+    const request = requests.find(it => it.path === path && JSON.parse(it.body).type === type);
+    assert.ok(request && HTTP.isEvent(request));
+    const event = /** @type {import('cloudevents').CloudEvent<any>} */ (HTTP.toEvent(request));
+    assert.ok(event.validate());
+    assert.deepEqual([event.id, event.source, event.specversion], [request.headers['webhook-id'], 'rowbell', '1.0']);
+    if (path === '/events') new Webhook(secret).verify(request.body, request.headers);
+    return event;
+  };
+  const address = read('/events', 'orders.update'), values = read('/all', 'orders.update'), ping = read('/all', 'ping');
+  assert.deepEqual([address.subject, address.data, address.traceparent], ['orders/7', { table: 'orders', key: '7', op: 'update' }, undefined]);
+  assert.equal(Date.parse(address.time ?? ''), Number(sql(`select floor(extract(epoch from occurred_at) * 1000) from rowbell.events where key = '7'`)));
+  assert.deepEqual([values.data.new, values.traceparent], [{ status: 'paid' }, TRACE]);
+  assert.deepEqual([ping.subject, ping.data, ping.traceparent], [undefined, [1], TRACE]);
+  const { rowbell, ...supabase } = JSON.parse(requests.find(it => it.path === '/hook')?.body ?? '');
+  assert.deepEqual(supabase, { type: 'UPDATE', schema: 'public', table: 'orders', record: { id: 7, status: 'paid' }, old_record: { id: 7, status: 'open' } });
+  assert.deepEqual(rowbell.changed, ['status']);
+});
