@@ -12,6 +12,7 @@ while [ $# -gt 0 ]; do
     esac
     shift 2
 done
+# shellcheck disable=SC2119 # it takes the server's settings, not ours
 bench_start
 {
     echo 'tables:'

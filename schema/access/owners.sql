@@ -9,13 +9,17 @@ create or replace function rowbell.all_scopes() returns void
 language sql immutable set search_path = pg_catalog, pg_temp return null;
 
 create or replace function rowbell.is_operator(caller name) returns boolean
-language sql stable set search_path = pg_catalog, pg_temp
-return has_function_privilege(caller, 'rowbell.administer()', 'execute');
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return has_function_privilege(caller, 'rowbell.administer()', 'execute');
+end $$;
 
 -- Members of the owner and operators may change an object. If the owner was dropped, only operators may.
 create or replace function rowbell.may_manage(caller name, owner name) returns boolean
-language sql stable set search_path = pg_catalog, pg_temp
-return rowbell.is_operator(caller) or exists (select from pg_roles r where r.rolname = owner and pg_has_role(caller, r.oid, 'usage'));
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.is_operator(caller) or exists (select from pg_roles r where r.rolname = owner and pg_has_role(caller, r.oid, 'usage'));
+end $$;
 
 -- Returns the named subscription if the caller may manage it, otherwise NULL. change: also locks its row. Subscriptions of other owners
 -- are never revealed or locked.
@@ -53,8 +57,10 @@ end $$;
 
 -- Reads a text array from the arguments of a call. Returns NULL if it is absent.
 create or replace function rowbell.call_texts(arguments jsonb, key text) returns text[]
-language sql immutable set search_path = pg_catalog, pg_temp
-return case when jsonb_typeof(arguments -> key) = 'array' then array(select jsonb_array_elements_text(arguments -> key)) end;
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when jsonb_typeof(arguments -> key) = 'array' then array(select jsonb_array_elements_text(arguments -> key)) end;
+end $$;
 
 -- Raises an error if the owner has reached its limit of subscriptions.
 create or replace function rowbell.owner_limit_check(owner name) returns void

@@ -21,16 +21,20 @@ begin
 end $$;
 
 create or replace function rowbell.subscription_declared(s rowbell.subscriptions) returns jsonb
-language sql stable
-return rowbell.subscription_normal((s).settings || jsonb_build_object(
-  'kind', (s).kind, 'types', (s).types, 'scope', (s).scope, 'condition', (s).condition::text, 'ordered', (s).ordered, 'coalesce', (s)."coalesce"));
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.subscription_normal((s).settings || jsonb_build_object(
+    'kind', (s).kind, 'types', (s).types, 'scope', (s).scope, 'condition', (s).condition::text, 'ordered', (s).ordered, 'coalesce', (s)."coalesce"));
+end $$;
 
 -- An endpoint that the application added for one of its tenants. A file does not get it by accident.
 create or replace function rowbell.subscription_is_customers(caller name, s rowbell.subscriptions) returns boolean
-language sql stable
-return (s).scope is not null and (s).owner <> caller
-       and not exists (select from pg_roles r where r.rolname = (s).owner and rowbell.is_operator(r.rolname))
-       and not exists (select from rowbell.managed m where m.subscription_id = (s).id);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (s).scope is not null and (s).owner <> caller
+         and not exists (select from pg_roles r where r.rolname = (s).owner and rowbell.is_operator(r.rolname))
+         and not exists (select from rowbell.managed m where m.subscription_id = (s).id);
+end $$;
 
 create or replace function rowbell.export_of(name text, ticket text) returns jsonb
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$

@@ -8,14 +8,16 @@
 
 -- One line for each option that differs. The values of `hidden` are not shown.
 create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]
-language sql immutable set search_path = pg_catalog, pg_temp
-return array(
-  select format('%s: %s', k, case
-           when k = any (hidden) then case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
-           when before is null then (after -> k)::text
-           else format('%s -> %s', coalesce((before -> k)::text, 'default'), coalesce((after -> k)::text, 'default')) end)
-    from jsonb_object_keys(coalesce(before, '{}') || after) k
-   where before -> k is distinct from after -> k order by k collate "C");
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(
+    select format('%s: %s', k, case
+             when k = any (hidden) then case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
+             when before is null then (after -> k)::text
+             else format('%s -> %s', coalesce((before -> k)::text, 'default'), coalesce((after -> k)::text, 'default')) end)
+      from jsonb_object_keys(coalesce(before, '{}') || after) k
+     where before -> k is distinct from after -> k order by k collate "C");
+end $$;
 
 -- Raises the problem, if there is one. It is volatile, or the planner would call it early.
 create or replace function rowbell.plan_refuse(problem text) returns void
@@ -39,9 +41,11 @@ begin
 end $$;
 
 create or replace function rowbell.plan_check_manager(manager text, file text, adopt boolean) returns void
-language sql set search_path = pg_catalog, pg_temp
-return rowbell.plan_refuse(case when manager <> file and not adopt
-                                then format('the file named %L manages it: remove it there, and apply this one with adopt', manager) end);
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.plan_refuse(case when manager <> file and not adopt
+                                   then format('the file named %L manages it: remove it there, and apply this one with adopt', manager) end);
+end $$;
 
 create or replace function rowbell.plan_type(caller name, type text, options jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

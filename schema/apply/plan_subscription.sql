@@ -20,17 +20,21 @@ end $$;
 
 -- The secrets among the options that are not the ones which were applied last. So a rotation by hand stays until the file's secret changes.
 create or replace function rowbell.plan_new_secrets(s rowbell.subscriptions, applied jsonb, options jsonb) returns text[]
-language sql immutable set search_path = pg_catalog, pg_temp
-return array(select k from unnest('{client_key,secret}'::text[]) k
-              where options ? k and (options -> 'fingerprints' -> k ? (applied ->> k)) is not true
-                and (options ->> k = case k when 'secret' then (s).secrets[1] else (s).settings ->> k end) is not true
-                 or options ? k and k = 'client_key' and not (s).settings ? k);
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select k from unnest('{client_key,secret}'::text[]) k
+                where options ? k and (options -> 'fingerprints' -> k ? (applied ->> k)) is not true
+                  and (options ->> k = case k when 'secret' then (s).secrets[1] else (s).settings ->> k end) is not true
+                   or options ? k and k = 'client_key' and not (s).settings ? k);
+end $$;
 
 -- The fingerprints to keep after these options are applied. `sealed:` alone stands for a secret that the CLI passes later.
 create or replace function rowbell.apply_fingerprints(applied jsonb, options jsonb) returns jsonb
-language sql immutable set search_path = pg_catalog, pg_temp
-return coalesce(applied, '{}') || (select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f
-                                    where options ->> f.key <> 'sealed:' or f.value ? (applied ->> f.key));
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce(applied, '{}') || (select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f
+                                      where options ->> f.key <> 'sealed:' or f.value ? (applied ->> f.key));
+end $$;
 
 -- The options as they are stored. Each secret has a list of fingerprints; the CLI brings those of the secrets that it seals.
 create or replace function rowbell.plan_read_subscription(options jsonb) returns jsonb
@@ -63,16 +67,18 @@ return array(select format('drops %s undelivered job%s%s', n, case when n > 1 th
        || array(select 'deletes its documents' where (s).settings ->> 'target' = 'postgres');
 
 create or replace function rowbell.plan_subscription_effects(before jsonb, after jsonb) returns text[]
-language sql immutable set search_path = pg_catalog, pg_temp
-return array_remove(array[
-  case when before ? 'scope' and not after ? 'scope' then 'wider access: it gets the events of every scope'
-       when before -> 'scope' <> after -> 'scope' then 'wider access: it gets the events of another scope' end,
-  case when exists (select from jsonb_array_elements_text(after -> 'types') n where before is not null and not exists (
-         select from jsonb_array_elements_text(before -> 'types') o where rowbell.type_matches(o, n))) then 'wider access: it gets more types' end,
-  case when before -> 'owner' <> after -> 'owner' then 'wider access: another role may manage it' end,
-  case when before ? 'condition' and not after ? 'condition' then 'wider access: no condition limits its events' end,
-  case when rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then 'wider access: its events go to another host' end],
-  null);
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array_remove(array[
+    case when before ? 'scope' and not after ? 'scope' then 'wider access: it gets the events of every scope'
+         when before -> 'scope' <> after -> 'scope' then 'wider access: it gets the events of another scope' end,
+    case when exists (select from jsonb_array_elements_text(after -> 'types') n where before is not null and not exists (
+           select from jsonb_array_elements_text(before -> 'types') o where rowbell.type_matches(o, n))) then 'wider access: it gets more types' end,
+    case when before -> 'owner' <> after -> 'owner' then 'wider access: another role may manage it' end,
+    case when before ? 'condition' and not after ? 'condition' then 'wider access: no condition limits its events' end,
+    case when rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then 'wider access: its events go to another host' end],
+    null);
+end $$;
 
 create or replace function rowbell.plan_subscription(caller name, file text, name text, given jsonb, prune boolean, adopt boolean) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

@@ -69,12 +69,14 @@ return array(select format('%s subscription%s no more of its events', count(*), 
              having count(*) > 0);
 
 create or replace function rowbell.plan_table_wider(was rowbell.published, p rowbell.published) returns text[]
-language sql stable
-return array_remove(array[
-  case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
-       then 'wider access: without a scope, its changes reach subscribers of all tenants'
-       when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0) then 'wider access: its scope has fewer columns' end,
-  case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array_remove(array[
+    case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
+         then 'wider access: without a scope, its changes reach subscribers of all tenants'
+         when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0) then 'wider access: its scope has fewer columns' end,
+    case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
+end $$;
 
 create or replace function rowbell.plan_table(caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

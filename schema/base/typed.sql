@@ -3,9 +3,11 @@
 -- Removes white space, line ends, byte order marks, no-break and zero-width spaces from both ends. It works on the bytes of UTF-8,
 -- because the database's encoding may lack these characters. Patterns are anchored at the start, so the time is linear.
 create or replace function rowbell.trimmed(value text) returns text
-language sql immutable strict parallel safe set search_path = pg_catalog, pg_temp
-return convert_from(decode(reverse(regexp_replace(reverse(regexp_replace(encode(convert_to(value, 'UTF8'), 'hex'),
-         '^(?:20|0[9a-d]|c2a0|e2808b|efbbbf)+', '')), '^(?:02|[9a-d]0|0a2c|b8082e|fbbbfe)+', '')), 'hex'), 'UTF8');
+language plpgsql immutable strict parallel safe set search_path = pg_catalog, pg_temp as $$
+begin
+  return convert_from(decode(reverse(regexp_replace(reverse(regexp_replace(encode(convert_to(value, 'UTF8'), 'hex'),
+           '^(?:20|0[9a-d]|c2a0|e2808b|efbbbf)+', '')), '^(?:02|[9a-d]0|0a2c|b8082e|fbbbfe)+', '')), 'hex'), 'UTF8');
+end $$;
 
 -- A URL in quotes for a message, without the parts that may be credentials: all before an @, and the query.
 create or replace function rowbell.url_shown(url text) returns text

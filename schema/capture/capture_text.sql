@@ -87,6 +87,8 @@ end $$;
 
 -- True if the soft-delete column marks every row as deleted.
 create or replace function rowbell.capture_all_gone(p rowbell.published) returns boolean
-language sql stable
-return exists (select from pg_attribute a join pg_type t on t.oid = a.atttypid
-                where a.attrelid = (p).relation and a.attname = (p).soft_delete and (a.attnotnull or t.typnotnull) and t.typcategory <> 'B');
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (select from pg_attribute a join pg_type t on t.oid = a.atttypid
+                  where a.attrelid = (p).relation and a.attname = (p).soft_delete and (a.attnotnull or t.typnotnull) and t.typcategory <> 'B');
+end $$;

@@ -62,11 +62,11 @@ end $$;
 -- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of owner. The second
 -- test reads the current catalog: only an owner has the grant option, or a role that got it from an owner.
 create or replace function rowbell.owns(caller name, relation oid) returns boolean
-language sql stable set search_path = pg_catalog, pg_temp
-begin atomic
-  select coalesce((select pg_has_role(caller, c.relowner, 'usage') and has_table_privilege(caller, c.oid, 'trigger with grant option')
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce((select pg_has_role(caller, c.relowner, 'usage') and has_table_privilege(caller, c.oid, 'trigger with grant option')
                      from pg_class c where c.oid = relation), false);
-end;
+end $$;
 
 -- Takes the publication lock and locks all of these tables, or none. Other sessions queue behind a waiting lock request, so it makes
 -- short attempts with pauses between them: up to 0.4 s if writers would wait, 0.1 s if readers would. Raises 55P03 after lock_timeout,

@@ -97,15 +97,19 @@ end;
 
 -- The OIDs and names of a table's descendants, including foreign tables.
 create or replace function rowbell.published_parts(root oid) returns jsonb
-language sql stable
-begin atomic
-  with recursive below as (
-    select i.inhrelid from pg_inherits i where i.inhparent = root and not i.inhdetachpending
-    union select i.inhrelid from pg_inherits i join below b on i.inhparent = b.inhrelid where not i.inhdetachpending)
-  select coalesce(jsonb_object_agg(c.oid::bigint, format('%I.%I', n.nspname, c.relname)), '{}')
-    from below b join pg_class c on c.oid = b.inhrelid join pg_namespace n on n.oid = c.relnamespace
-   where c.relkind in ('r', 'p', 'f') and c.relpersistence <> 't';
-end;
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if not exists (select from pg_inherits i where i.inhparent = root) then
+    return '{}'::jsonb;
+  end if;
+  return (
+    with recursive below as (
+      select i.inhrelid from pg_inherits i where i.inhparent = root and not i.inhdetachpending
+      union select i.inhrelid from pg_inherits i join below b on i.inhparent = b.inhrelid where not i.inhdetachpending)
+    select coalesce(jsonb_object_agg(c.oid::bigint, format('%I.%I', n.nspname, c.relname)), '{}')
+      from below b join pg_class c on c.oid = b.inhrelid join pg_namespace n on n.oid = c.relnamespace
+     where c.relkind in ('r', 'p', 'f') and c.relpersistence <> 't');
+end $$;
 
 -- The descendants that were added (create) or removed (delete) since the last report. Compares names if the stored OIDs are not valid.
 create or replace function rowbell.published_parts_changed(p rowbell.published) returns table (part oid, name text, op text)

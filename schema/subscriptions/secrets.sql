@@ -13,12 +13,14 @@ end $$;
 
 -- The options of a webhook or index, with their URL and secrets as they are stored, and our own words in lower case.
 create or replace function rowbell.options_read(given jsonb) returns jsonb
-language sql immutable set search_path = pg_catalog, pg_temp
-return coalesce(given || (
-  select jsonb_object_agg(n, case when n = 'secret' then rowbell.secret_read(given ->> n)
-                                  when n in ('signature', 'target', 'language', 'format') then lower(rowbell.trimmed(given ->> n) collate "C")
-                                  else rowbell.trimmed(given ->> n) end collate "C")
-    from unnest('{url,secret,authorization,signature,target,language,format}'::text[]) as n where jsonb_typeof(given -> n) = 'string'), given);
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce(given || (
+    select jsonb_object_agg(n, case when n = 'secret' then rowbell.secret_read(given ->> n)
+                                    when n in ('signature', 'target', 'language', 'format') then lower(rowbell.trimmed(given ->> n) collate "C")
+                                    else rowbell.trimmed(given ->> n) end collate "C")
+      from unnest('{url,secret,authorization,signature,target,language,format}'::text[]) as n where jsonb_typeof(given -> n) = 'string'), given);
+end $$;
 
 -- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
