@@ -6,7 +6,7 @@ create or replace function rowbell.subscription_normal(options jsonb) returns js
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   defaults constant jsonb := case when options ->> 'kind' = 'index'
-    then '{"coalesce": true, "max_in_flight": 200, "index": "{table}", "language": "simple"}' else '{"signature": "standard"}' end;
+    then '{"coalesce": true, "max_in_flight": 200, "index": "{table}", "language": "simple"}' else '{"signature": "standard"}' end::jsonb;
 begin
   options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,resume_rate,retry_forever}'::text[]
              || jsonb_build_object('types', array(select distinct t collate "C" from unnest(rowbell.call_texts(options, 'types')) t order by 1));

@@ -26,8 +26,8 @@ set search_path = pg_catalog, pg_temp set jit = off set client_min_messages = er
 declare
   caller constant name := rowbell.caller_of(ticket);
   manager text;
-  steps  jsonb[] := '{}';
-  chosen oid[] := '{}';
+  steps  jsonb[] := '{}'::jsonb[];
+  chosen oid[] := '{}'::oid[];
   item   record;
 begin
   document := document - 'name' || jsonb_strip_nulls(jsonb_build_object('name', document -> 'name'));

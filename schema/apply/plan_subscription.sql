@@ -42,7 +42,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   common constant jsonb := '{"kind": "string", "types": "array", "scope": "string", "condition": "string", "secret": "string",
     "authorization": "string", "client_key": "string", "ordered": "boolean", "renamed_from": "string", "replace": "boolean",
-    "owner": "string", "references": "object", "fingerprints": "object"}';
+    "owner": "string", "references": "object", "fingerprints": "object"}'::jsonb;
   secret text;
 begin
   perform rowbell.plan_check_keys(case when jsonb_typeof(options) = 'object'
@@ -74,6 +74,7 @@ begin
          when before -> 'scope' <> after -> 'scope' then 'wider access: it gets the events of another scope' end,
     case when exists (select from jsonb_array_elements_text(after -> 'types') n where before is not null and not exists (
            select from jsonb_array_elements_text(before -> 'types') o where rowbell.type_matches(o, n))) then 'wider access: it gets more types' end,
+    case when before is not null and not coalesce(before -> 'include', '[]') @> (after -> 'include') then 'wider access: it gets the values of more columns' end,
     case when before -> 'owner' <> after -> 'owner' then 'wider access: another role may manage it' end,
     case when before ? 'condition' and not after ? 'condition' then 'wider access: no condition limits its events' end,
     case when rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then 'wider access: its events go to another host' end],
@@ -92,7 +93,7 @@ declare
   secrets text[];
   hidden  text[];
   changes text[];
-  effects text[] := '{}';
+  effects text[] := '{}'::text[];
   passed  jsonb;
   action  text;
 begin

@@ -75,6 +75,7 @@ begin
     case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
          then 'wider access: without a scope, its changes reach subscribers of all tenants'
          when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0) then 'wider access: its scope has fewer columns' end,
+    case when (was).id is not null and not (p).include <@ coalesce((was).include, '{}') then 'wider access: its events carry the values of more columns' end,
     case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
 end $$;
 
@@ -85,7 +86,7 @@ declare
   is_owner constant boolean := rowbell.owns(caller, relation);
   rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller) where not is_owner);
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
-  noted    constant text[] := '{function_oid,shape,former_names}';
+  noted    constant text[] := '{function_oid,shape,former_names}'::text[];
   class    pg_class;
   p        rowbell.published;
   options  jsonb;

@@ -26,13 +26,14 @@ const OTHER_BLOCKS = {
 };
 
 const serveUntil = text => `exec 3< <(exec env $& --listen 127.0.0.1:0 2>&1); grep -q ${text} <&3; kill $!`;
-// Placeholders, servers, a doctor without processes, and a test of an endpoint that does not exist.
+// Placeholders, servers, a doctor without processes, and deliveries to an endpoint that does not exist.
 const REPLACEMENTS = [
   [/event show ID/, 'event show 1'],
   [/JWT_SECRET=\.\.\./, `JWT_SECRET=${'0123456789abcdef'.repeat(4)}`],
   [/^.*rowbell-gateway .*/gm, serveUntil('gateway_started')],
   [/^rowbell console.*/gm, serveUntil('http://')],
   [/^rowbell doctor/m, '$& || [ $? = 5 ]'],
+  [/^rowbell deliver/m, '{ $& || [ $? = 5 ]; } 2>&1 | grep partner'],
   [/rowbell subscription test partner/, '{ $& || true; } 2>&1 | grep "no such name"'],
 ];
 

@@ -64,7 +64,7 @@ execFileSync(`${bin}/cli/rowbell`, ['migrate', '--database-url', `${server}/migr
 // A database of its own with programs on it; what a document prints is run with these in the environment, as a person
 // has them.
 export async function world(t, schema, programs = [], { migrated = true } = {}) {
-  const name = `t_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
+  const name = `test_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
   const url = `${server}/${name}`;
   psql(`${server}/postgres`, `create database ${name} template ${migrated ? 'migrated' : 'template1'}`);
   const { hostname, port, username, password } = new URL(url);

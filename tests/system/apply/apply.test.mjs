@@ -96,22 +96,23 @@ subscriptions:
   search: {kind: index, target: postgres, types: posts.*}`);
   addJob(p);
   p.sql('create table more (id int primary key)');
-  p.write(`tables: {posts: , users: {name: people}, more: }
+  p.write(`tables: {posts: , users: {name: people, include: name}, more: }
 subscriptions:
-  hook: {kind: webhook, url: 'https://b.example', types: posts.*}
+  hook: {kind: webhook, url: 'https://b.example', types: [posts.*, people.*], include: name}
   search: {kind: index, target: postgres, types: posts.*}`);
   assert.deepEqual(Object.fromEntries((await p.plan('--prune')).map(step => [step.name, step.effects])), {
     'public.more': ['writes wait while its triggers are created'],
     'public.posts': ['wider access: without a scope, its changes reach subscribers of all tenants', 'rebuilds the index search',
       '1 subscription gets no more of its events'],
-    'public.users': ['wider access: its events may be sent to webhooks'],
-    hook: ['wider access: it gets the events of every scope', 'wider access: it gets more types',
+    'public.users': ['writes wait while its triggers are created', 'wider access: its events carry the values of more columns',
+      'wider access: its events may be sent to webhooks'],
+    hook: ['wider access: it gets the events of every scope', 'wider access: it gets more types', 'wider access: it gets the values of more columns',
       'wider access: no condition limits its events', 'wider access: its events go to another host'],
     mail: ['drops 1 undelivered job'],
   });
   await p.exits(0, 'apply', '--prune');
   assert.deepEqual(await p.plan('--prune'), []);
-  assert.equal(stored(p, 'scope, condition, types'), '||{posts.*}');
+  assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
 
 test('apply: only what the file manages is pruned, and only on request', HANG, async t => {
