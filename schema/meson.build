@@ -55,6 +55,7 @@ function_files = files(
   'index/index_write.sql',
   'index/index_options.sql',
   'index/indexes.sql',
+  'index/set_index.sql',
   'index/failover.sql',
   'index/index_verify.sql',
   'index/index_repair.sql',

@@ -112,6 +112,9 @@ static const struct command_option set_options[] = {
     FLAG("add-header", "'NAME: VALUE'", "add or change one header, and keep the others; can be repeated"),
     FLAG("remove-header", "NAME", "remove one header; can be repeated"),
     FLAG("coalesce", NULL, "for a worker: skip an event if a later one of its subject is queued with it"),
+    FLAG("no-coalesce", NULL, "for an index: make a job for every change"),
+    FLAG("columns", "A,B", "for an index: the columns to index; it is rebuilt online"),
+    FLAG("language", "NAME", "for an index in postgres: its text search configuration; it is rebuilt online"),
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, rate, header, ordered, ..."),
     {0},
 };
@@ -354,7 +357,7 @@ const struct command commands[] = {
     {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
     {"subscription pause", "NAME", 1, 1, "Hold its jobs until it is resumed", NULL, run_subscription_pause},
-    {"subscription set", "NAME", 1, 1, "Change the given settings of a webhook or worker", set_options,
+    {"subscription set", "NAME", 1, 1, "Change the given settings of a subscription", set_options,
      run_subscription_set},
     {"subscription set-owner", "NAME ROLE", 2, 2,
      "Give a subscription to another role, whose members may then change it", NULL, run_subscription_set_owner},

@@ -184,7 +184,7 @@ bool run_subscription_add_worker(struct cli *cli, struct error *ret_error) {
 
 static bool print_changed(struct cli *cli, const PGresult *result, struct error *ret_error) {
     if (!db_bool(result, 0, 0)) {
-        return error_set(ret_error, ERROR_SQL, "there is no webhook or worker %s: see rowbell subscription list",
+        return error_set(ret_error, ERROR_SQL, "there is no webhook, worker or index %s: see rowbell subscription list",
                          cli->arguments[0]);
     }
     output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
@@ -200,7 +200,7 @@ static const char *key_to_unset(const char *flag) {
             return setting->key;
         }
     }
-    static const char *const columns[] = {"scope", "condition", "ordered", "coalesce", NULL};
+    static const char *const columns[] = {"scope", "condition", "ordered", "coalesce", "columns", "language", NULL};
     return option_check_choice("unset", flag, columns, NULL) ? flag : NULL;
 }
 
@@ -237,6 +237,25 @@ static bool read_header_changes(const struct cli *cli, json_object *changes, str
     return option_each(cli, "remove-header", ',', read_text, &names);
 }
 
+static void copy_list(const struct cli *cli, const char *flag, json_object *changes) {
+    if (option_given(cli, flag)) {
+        struct reading list = {.json = json_object_new_array()};
+        json_object_object_add(changes, flag, list.json);
+        option_each(cli, flag, ',', read_text, &list);
+    }
+}
+
+static bool read_index_changes(const struct cli *cli, json_object *changes, struct error *ret_error) {
+    copy_list(cli, "columns", changes);
+    copy_option(cli, "language", changes);
+    if (!option_given(cli, "no-coalesce")) {
+        return true;
+    }
+    json_object_object_add(changes, "coalesce", json_object_new_boolean(false));
+    return !option_given(cli, "coalesce") ||
+           error_set(ret_error, ERROR_USAGE, "give --coalesce or --no-coalesce, not both");
+}
+
 bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     struct seal_keys keys;
     if (!secrets_keys(&keys, ret_error)) {
@@ -253,7 +272,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
         types.json = json_object_new_array();
         json_object_object_add(changes, "types", types.json);
     }
-    ok = ok && read_header_changes(cli, changes, ret_error);
+    ok = ok && read_header_changes(cli, changes, ret_error) && read_index_changes(cli, changes, ret_error);
     struct reading unset = {.json = changes, .error = ret_error};
     ok = ok && option_each(cli, "unset", ',', read_unset, &unset);
     if (ok && json_object_object_length(changes) == 0) {

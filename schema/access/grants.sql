@@ -24,12 +24,13 @@ grant execute on function rowbell.set_subscription_state, rowbell.remove_subscri
   rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.cancel_jobs, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_next, rowbell.worker_extend, rowbell.worker_release to rowbell_subscribe, rowbell_operator;
-grant execute on function rowbell.add_index, rowbell.rebuild_index to rowbell_index, rowbell_operator;
+grant execute on function rowbell.add_index, rowbell.set_index, rowbell.rebuild_index to rowbell_index, rowbell_operator;
 -- These show and change only what the caller may manage. Each change also needs the right to its own function.
 grant execute on function rowbell.plan, rowbell.plan_steps, rowbell.plan_checked, rowbell.apply, rowbell.apply_subscription, rowbell.export,
   rowbell.export_of to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index, rowbell_operator;
 -- These search only indexes that belong to one of the caller's roles.
-grant execute on function rowbell.search_documents, rowbell.search_documents_of to rowbell_app, rowbell_index, rowbell_operator;
+grant execute on function rowbell.search_documents, rowbell.search_documents_of, rowbell.search_prefix, rowbell.search_prefix_of
+  to rowbell_app, rowbell_index, rowbell_operator;
 
 grant select on rowbell.migrations to rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 grant execute on function rowbell.seal_place to rowbell_subscribe, rowbell_index, rowbell_operator;

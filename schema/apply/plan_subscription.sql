@@ -14,7 +14,7 @@ begin
   case options ->> 'kind'
   when 'webhook' then perform rowbell.plan_refuse(rowbell.webhook_settings_problem(own - '{ordered,condition}'::text[]));
   when 'worker' then perform rowbell.plan_refuse(rowbell.worker_changes_problem(own));
-  when 'index' then perform rowbell.index_options_check(own);
+  when 'index' then perform rowbell.index_options_check('add_index', own);
   end case;
 end $$;
 
@@ -139,6 +139,8 @@ begin
 
   action := case when s.id is null then 'add'
                  when s.kind <> after ->> 'kind' or before - 'owner' <> after - 'owner' and to_regproc('rowbell.set_' || s.kind) is null then 'replace'
+                 when s.kind = 'index' and exists (select from unnest(rowbell.index_fixed_options()) k
+                                                    where before -> k is distinct from after -> k) then 'replace'
                  else 'change' end;
   if action = 'change' then
     passed := (select coalesce(jsonb_object_agg(k, options -> k), '{}') from jsonb_object_keys(before || after) k
@@ -155,6 +157,16 @@ begin
     end if;
     perform rowbell.plan_refuse(rowbell.redirect_problem(s.settings, after, passed || case when options ? 'client_key' then '{"client_key": ""}' else '{}' end::jsonb));
     effects := array(select 'the old secret also signs for 24 hours' where 'secret' = any (secrets) and rowbell.kind_secret(s.kind) = 'signing');
+    if s.kind = 'index' then
+      effects := array_remove(array[
+        case when rowbell.index_change_rebuilds(before, after) then 'rebuilds the index online: reads all rows of its tables'
+             when passed ? 'types' then 'reads all rows of the tables that it gains' end,
+        case when exists (select from rowbell.index_tables(s.id) p where not exists (
+               select from jsonb_array_elements_text(after -> 'types') t cross join unnest('{.create,.update,.delete}'::text[]) op
+                where rowbell.type_matches(t, p.name || op)))
+             then case after ->> 'target' when 'postgres' then 'deletes the documents of the tables that it loses'
+                                          else 'the engine keeps the documents of the tables that it loses' end end], null);
+    end if;
   else
     perform rowbell.plan_refuse('a new subscription cannot keep the values of headers: give them') where kept <> '{}';
     passed := (select jsonb_object_agg(k, options -> k) from jsonb_object_keys(after) k);

@@ -72,6 +72,13 @@ begin
   return query select r.name, r.event from jsonb_to_recordset(done) as r(name text, event bigint);
 end $$;
 
+-- The stored settings for the options of an index. An unavailable target is retried forever. A rejected document is poisoned at once.
+create or replace function rowbell.index_settings(options jsonb) returns jsonb
+language sql immutable
+return '{"max_in_flight": 200}'::jsonb || case options ->> 'target' when 'postgres' then '{}' else '{"index": "{table}"}' end::jsonb
+       || (options - '{authorization,secret,coalesce}'::text[])
+       || '{"retry": [1000, 1000, 2000, 2000, 5000, 5000, 10000, 10000, 30000], "retry_forever": true}';
+
 -- The worker of add_index.
 create or replace function rowbell.add_index_as(caller name, arguments jsonb) returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -81,23 +88,16 @@ declare
   types    constant text[] := array(select jsonb_array_elements_text(nullif(arguments -> 'types', 'null')));
   scope    constant text := arguments ->> 'scope';
   options  constant jsonb := rowbell.options_read(coalesce(nullif(arguments -> 'options', 'null'), '{}'));
-  target   constant text := options ->> 'target';
   walked   text[];
   fault    text;
   settings jsonb;
   added    rowbell.subscriptions;
 begin
-  perform rowbell.index_options_check(options);
+  perform rowbell.index_options_check('add_index', options);
   perform rowbell.owner_limit_check(caller);
   perform rowbell.subscription_types_check(types, 'index');
-  perform rowbell.index_tables_check(caller, types, options);
-  -- An unavailable target is retried forever. A rejected document is poisoned at once.
-  settings := options - 'authorization' - 'secret' - 'coalesce' || jsonb_build_object(
-    'max_in_flight', coalesce(options -> 'max_in_flight', '200'),
-    'retry', '[1000, 1000, 2000, 2000, 5000, 5000, 10000, 10000, 30000]'::jsonb, 'retry_forever', true);
-  if target <> 'postgres' and not settings ? 'index' then
-    settings := settings || '{"index": "{table}"}';
-  end if;
+  perform rowbell.index_tables_check('add_index', caller, types, options);
+  settings := rowbell.index_settings(options);
   begin
     insert into rowbell.subscriptions as s (name, kind, types, scope, owner, "coalesce", settings, secrets)
       values (name, 'index', types, rowbell.subscription_scope(caller, scope, (arguments ->> 'all_scopes')::boolean), caller,

@@ -1,10 +1,26 @@
 -- Full-text search over rowbell.search.
 
+-- The query for a text that is still being typed: all its words, the last as a prefix unless a blank follows it. That word counts both as
+-- typed and as its stem. A stop word is in no document, so it is a prefix only if it stands alone.
+create or replace function rowbell.search_prefix_query(language regconfig, typed text) returns tsquery
+language plpgsql stable strict set search_path = pg_catalog, pg_temp set client_min_messages = warning as $$
+declare
+  last     constant text := substring(typed from '[^[:space:]]*$');
+  finished constant tsquery := plainto_tsquery(language, left(typed, length(typed) - length(last)));
+  stem     constant tsquery := plainto_tsquery(language, last);
+begin
+  if numnode(stem) = 0 and numnode(finished) > 0 then
+    return finished;
+  end if;
+  return finished && coalesce((select string_agg(distinct replace(q::text, ' & ', ':* & ') || ':*', ' | ')
+                                 from unnest(array[stem, plainto_tsquery('simple', last)]) as q where numnode(q) > 0), '')::tsquery;
+end $$;
+
 -- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
 -- Indexes of other owners are left out without a word.
-create or replace function rowbell.search_documents_of(caller name, ticket text, query text, scope text, "limit" int)
+create or replace function rowbell.search_for(called text, caller name, ticket text, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 #variable_conflict use_column
 declare
   ids    int[];
@@ -13,14 +29,14 @@ declare
   hides  boolean;   -- documents exist that may not be read
 begin
   if not rowbell.caller_is(caller, ticket) then
-    raise exception 'permission denied for function rowbell.search_documents' using errcode = 'insufficient_privilege';
+    raise exception 'permission denied for function rowbell.%', called using errcode = 'insufficient_privilege';
   elsif length(query) > 1000 then
-    raise exception 'rowbell.search_documents: the query has % characters, more than 1000', length(query) using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.%: the query has % characters, more than 1000', called, length(query) using errcode = 'invalid_parameter_value';
   elsif scope in ('', '*') then
-    raise exception 'rowbell.search_documents: % is not the name of a scope', quote_literal(scope)
+    raise exception 'rowbell.%: % is not the name of a scope', called, quote_literal(scope)
       using errcode = 'invalid_parameter_value', hint = 'Leave it out (NULL) for every scope.';
   elsif "limit" is null or "limit" not between 0 and 1000 then
-    raise exception 'rowbell.search_documents: limit must be 0 to 1000' using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.%: limit must be 0 to 1000', called using errcode = 'invalid_parameter_value';
   end if;
   select array_agg(i.id) filter (where i.denied is null), array_agg(i.name) filter (where i.denied is null), min(i.denied),
          bool_or(i.denied is not null and exists (select from rowbell.search d where d.subscription_id = i.id and d.name = i.name))
@@ -40,20 +56,22 @@ begin
        and not exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'));
   end if;
   if denied is not null and (ids is null or hides) then
-    raise exception 'rowbell.search_documents: %', denied using errcode = 'insufficient_privilege';
+    raise exception 'rowbell.%: %', called, denied using errcode = 'insufficient_privilege';
   elsif denied is not null then   -- a pattern such as * also matches a stranger's table, which must not stop the search
-    raise warning 'rowbell.search_documents: %', denied;
+    raise warning 'rowbell.%: %', called, denied;
   end if;
   return query
   with readable as materialized (
     select i.id, i.name, (select rowbell.index_language(s.settings) from rowbell.subscriptions s where s.id = i.id) as language
       from unnest(ids, names) as i (id, name)),
   queries as materialized (
-    select l.language, websearch_to_tsquery(l.language, query) as words from (select distinct r.language from readable r) as l),
+    select l.language, case called when 'search_prefix' then rowbell.search_prefix_query(l.language, query)
+                                   else websearch_to_tsquery(l.language, query) end as words
+      from (select distinct r.language from readable r) as l),
   best as materialized (
     select d.name, d.key, d.document, q.language, q.words, ts_rank_cd(d.content, q.words, 1) as rank
       from queries q join rowbell.search d on d.content @@ q.words
-     where (search_documents_of.scope is null or d.scope = rowbell.scope_of(search_documents_of.scope))
+     where (search_for.scope is null or d.scope = rowbell.scope_of(search_for.scope))
        and exists (select from readable r where r.id = d.subscription_id and r.name = d.name and r.language = q.language)
      order by ts_rank_cd(d.content, q.words, 1) desc, d.name, d.key limit "limit")
   select b.name, b.key, b.document, b.rank,
@@ -66,6 +84,20 @@ begin
     from best b order by b.rank desc, b.name, b.key;
 end $$;
 
+create or replace function rowbell.search_documents_of(caller name, ticket text, query text, scope text, "limit" int)
+returns table (name text, key text, document jsonb, rank real, headline text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  select f.* from rowbell.search_for('search_documents', caller, ticket, query, scope, "limit") as f;
+end;
+
+create or replace function rowbell.search_prefix_of(caller name, ticket text, query text, scope text, "limit" int)
+returns table (name text, key text, document jsonb, rank real, headline text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  select f.* from rowbell.search_for('search_prefix', caller, ticket, query, scope, "limit") as f;
+end;
+
 -- PUBLIC
 -- Searches the documents of target postgres, in the indexes of the caller's roles, best match first. query has web search syntax:
 -- words, "a phrase", or, -not. scope NULL searches all scopes, so an application should pass its user's scope. headline is escaped HTML
@@ -75,4 +107,14 @@ returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select f.* from rowbell.caller c cross join lateral rowbell.search_documents_of(c.name, c.ticket, query, scope, "limit") as f;
+end;
+
+-- PUBLIC
+-- The same for search as you type. query is plain words, which must all match. The last may be the beginning of a word, unless a blank
+-- follows it.
+create or replace function rowbell.search_prefix(query text, scope text default null, "limit" int default 20)
+returns table (name text, key text, document jsonb, rank real, headline text)
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  select f.* from rowbell.caller c cross join lateral rowbell.search_prefix_of(c.name, c.ticket, query, scope, "limit") as f;
 end;

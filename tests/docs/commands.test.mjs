@@ -76,9 +76,9 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']]);
-  const [first, engines, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
+  const [first, engines, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
-  const [search, ...grants] = blocks('docs/indexing.md', 'sql');
+  const [search, prefix, ...grants] = blocks('docs/indexing.md', 'sql');
   sh(first);
   await until('what was there is found', () => sql(search) !== '');
   sql(`insert into posts values (3, 'tenant-7', 'The hare', 'runs')`);
@@ -93,6 +93,9 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   sh(rebuild);
   assert.equal(sql(search).split('\n').length, 2);
   assert.match(sh(verify), /^posts: 3 rows, 3 documents, 0 missing/m);
+  assert.match(sql(prefix), /^1\|.*<mark>quick<\/mark> <mark>fox<\/mark>$/);
+  sh(change);
+  await until('the body is no longer searched', () => sql(prefix) === '');
 });
 
 test('docs/workers.md: the runner, Node, Python and SQL', { timeout: 300_000 }, async t => {

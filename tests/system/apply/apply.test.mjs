@@ -115,6 +115,24 @@ subscriptions:
   assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
 
+test('apply: an index changes online, unless it moves', HANG, async t => {
+  const p = await project(t);
+  const file = keys => `tables: {posts: , users: }\nsubscriptions:\n  search: {kind: index, ${keys}}`;
+  const planned = async keys => {
+    p.write(file(keys));
+    return (await p.plan('--prune')).map(step => [step.action, ...step.effects]);
+  };
+  await p.apply(file('target: postgres, types: [posts.*, users.*], max_in_flight: 7'));
+  const id = stored(p, 'id', 'search');
+  assert.deepEqual(await planned('target: postgres, types: [posts.*, users.*]'), [['change']]);
+  assert.deepEqual(await planned('target: postgres, types: posts.*, columns: id, coalesce: false'),
+    [['change', 'rebuilds the index online: reads all rows of its tables', 'deletes the documents of the tables that it loses']]);
+  await p.exits(0, 'apply');
+  assert.deepEqual(await p.plan(), []);
+  assert.equal(stored(p, `id, types, "coalesce", settings -> 'columns', settings -> 'max_in_flight'`, 'search'), `${id}|{posts.*}|f|["id"]|200`);
+  assert.equal((await planned(`target: meilisearch, url: 'https://m.example', types: posts.*`))[0][0], 'replace');
+});
+
 test('apply: only what the file manages is pruned, and only on request', HANG, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role shop in role rowbell_app; grant shop to you');
