@@ -140,6 +140,8 @@ create table rowbell.routes (
   subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
                                                         -- The subscription.
   scope           text,                                 -- A copy of its scope; NULL for all.
+  joined          boolean not null default false,       -- The type is of a table that an index joins, and whose rows are no documents of
+                                                        -- it.
   primary key (type_id, subscription_id)
 );
 create index routes_match on rowbell.routes (type_id, scope);

@@ -20,9 +20,17 @@
 
 enum { AUTHORIZATION_MAX_BYTES = 4096, LOOK_MS = 300 };
 
-static bool add_column(void *arg, const char *value) {
+static bool add_item(void *arg, const char *value) {
     json_object_array_add(arg, json_object_new_string(value));
     return true;
+}
+
+static void add_list(const struct cli *cli, const char *flag, json_object *options) {
+    if (option_given(cli, flag)) {
+        json_object *list = json_object_new_array();
+        json_object_object_add(options, flag, list);
+        option_each(cli, flag, ',', add_item, list);
+    }
 }
 
 static bool wrong_authorization(const char *path, struct error *ret_error) {
@@ -61,11 +69,8 @@ static bool read_options(struct cli *cli, json_object *options, struct error *re
     if (option_given(cli, "no-coalesce")) {
         json_object_object_add(options, "coalesce", json_object_new_boolean(false));
     }
-    if (option_given(cli, "columns")) {
-        json_object *columns = json_object_new_array();
-        json_object_object_add(options, "columns", columns);
-        option_each(cli, "columns", ',', add_column, columns);
-    }
+    add_list(cli, "columns", options);
+    add_list(cli, "join", options);
     int64_t max_in_flight = 0;
     if (!option_integer(cli, "max-in-flight", 1, SETTINGS_BATCH_MOST, &max_in_flight, ret_error)) {
         return false;

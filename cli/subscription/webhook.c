@@ -200,7 +200,8 @@ static const char *key_to_unset(const char *flag) {
             return setting->key;
         }
     }
-    static const char *const columns[] = {"scope", "condition", "ordered", "coalesce", "columns", "language", NULL};
+    static const char *const columns[] = {"scope",   "condition", "ordered",  "coalesce",
+                                          "columns", "join",      "language", NULL};
     return option_check_choice("unset", flag, columns, NULL) ? flag : NULL;
 }
 
@@ -247,6 +248,7 @@ static void copy_list(const struct cli *cli, const char *flag, json_object *chan
 
 static bool read_index_changes(const struct cli *cli, json_object *changes, struct error *ret_error) {
     copy_list(cli, "columns", changes);
+    copy_list(cli, "join", changes);
     copy_option(cli, "language", changes);
     if (!option_given(cli, "no-coalesce")) {
         return true;

@@ -15,7 +15,7 @@
 #include <utlist.h>
 
 // Of index_read.sql. index_write.sql has the first three, and returns only failures.
-enum { COLUMN_SEQ, COLUMN_STATE, COLUMN_PROBLEM, COLUMN_TABLE, COLUMN_KEY, COLUMN_SCOPE, COLUMN_BODY };
+enum { COLUMN_SEQ, COLUMN_STATE, COLUMN_PROBLEM, COLUMN_TABLE, COLUMN_KEY, COLUMN_SCOPE, COLUMN_BODY, COLUMN_VERSION };
 
 struct batch {
     struct index_queue *queue;
@@ -78,7 +78,7 @@ static int compare_documents(const void *left, const void *right) {
     return order != 0 ? order : strcmp(a->key, b->key);
 }
 
-// Several events of one row become one document. The latest event is its version.
+// Several events of one row become one document. It takes their highest version.
 static void merge_documents(struct batch *batch) {
     qsort(batch->documents, batch->document_count, sizeof *batch->documents, compare_documents);
     size_t count = 1;
@@ -96,6 +96,9 @@ static void merge_documents(struct batch *batch) {
 }
 
 static struct attempt_outcome outcome_of_problem(const char *state, const char *problem) {
+    if (strcmp(state, "done") == 0) {
+        return index_outcome_delivered();
+    }
     if (strcmp(state, "later") == 0) { // the statement reached its byte limit
         return (struct attempt_outcome){.verdict = VERDICT_RETRY, .class = CLASS_LOST, .unsent = true};
     }
@@ -123,7 +126,7 @@ static void take_row(struct batch *batch, const PGresult *rows, int row) {
                                 .key = memory_copy_text(db_text(rows, row, COLUMN_KEY)),
                                 .scope = memory_copy_text(db_text(rows, row, COLUMN_SCOPE)),
                                 .body = memory_copy_text(db_text(rows, row, COLUMN_BODY)),
-                                .version = seq,
+                                .version = db_int64(rows, row, COLUMN_VERSION),
                                 .items = taken};
 }
 

@@ -2,6 +2,7 @@
 #include "common/base/log.h"
 #include "common/base/memory.h"
 #include "common/base/random.h"
+#include "dispatcher/index/index_target.h"
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,7 +29,9 @@ static bool names_whole_table(const struct delivery *delivery) {
 void index_queue_add(struct index_queue *queue, const struct delivery *delivery, sink_done *done, void *done_arg) {
     struct index_item *item = memory_alloc(sizeof *item);
     *item = (struct index_item){.delivery = delivery, .done = done, .done_arg = done_arg};
-    struct index_item **list = names_whole_table(delivery) ? &queue->tables : &queue->rows;
+    bool walks = names_whole_table(delivery) &&
+                 index_target_has_documents(delivery->subscription->sink_state, delivery->subject);
+    struct index_item **list = walks ? &queue->tables : &queue->rows;
     DL_APPEND(*list, item);
     queue->io->queues_changed = true;
 }

@@ -110,6 +110,7 @@ static bool read_settings(struct index_target *target, struct json_object *setti
     if (!read_engine(target, text_setting(settings, "target"), ret_error)) {
         return false;
     }
+    target->unindexed = json_object_get(json_object_object_get(settings, "unindexed"));
     if (target->engine->in_database) {
         return true;
     }
@@ -143,6 +144,18 @@ struct index_target *index_target_new(const struct subscription *subscription, c
     return NULL;
 }
 
+bool index_target_has_documents(const struct index_target *target, const char *table) {
+    size_t count =
+        json_object_is_type(target->unindexed, json_type_array) ? json_object_array_length(target->unindexed) : 0;
+    for (size_t i = 0; i < count; i++) {
+        const char *name = json_object_get_string(json_object_array_get_idx(target->unindexed, i));
+        if (name && strcmp(name, table) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 struct index_target *index_target_ref(struct index_target *target) {
     target->uses++;
     return target;
@@ -156,6 +169,7 @@ void index_target_unref(struct index_target *target) {
         explicit_bzero(target->authorization, strlen(target->authorization));
     }
     free_checked(target);
+    json_object_put(target->unindexed);
     free(target->authorization);
     free(target->url);
     free(target->index);

@@ -14,3 +14,6 @@ void index_target_unref(struct index_target *target); // NULL is allowed
 bool index_target_mapping_is_due(const struct index_target *target, const char *table);
 void index_target_note_mapping(struct index_target *target, const char *table);   // it was checked now
 void index_target_forget_mapping(struct index_target *target, const char *table); // makes it due
+
+// False for a table that the index only joins, or no longer covers. Such a table is never walked.
+bool index_target_has_documents(const struct index_target *target, const char *table);

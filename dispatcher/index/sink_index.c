@@ -4,7 +4,8 @@
 // Settings of a subscription (JSON; made by rowbell.add_index):
 //   target       "postgres" (rowbell.search of this database), "opensearch", "elasticsearch" or "meilisearch"
 //   url, index, allow_http   of a search engine; the authorization is in the secrets
-//   columns, language        read by the database
+//   unindexed    tables whose events have jobs, but whose rows are no documents (schema/index/join_declare.sql)
+//   columns, language, joined   read by the database
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "dispatcher/index/index_batch.h"

@@ -132,3 +132,8 @@ grant execute on function rowbell.index_read_rows(rowbell.subscriptions, rowbell
 grant execute on function rowbell.verify_subscription, rowbell.verify_table, rowbell.verify_keys, rowbell.verify_digest, rowbell.verify_digests_of,
   rowbell.verify_rounded, rowbell.verify_pending, rowbell.verify_compare, rowbell.repair_index, rowbell.index_unusable,
   rowbell.index_tables to rowbell_operator;
+-- Joined tables.
+grant execute on function rowbell.join_lock, rowbell.join_unreadable, rowbell.join_fits, rowbell.join_list_sql, rowbell.join_object_sql
+  to rowbell_dispatcher, rowbell_operator;
+grant execute on function rowbell.join_take, rowbell.join_parents, rowbell.join_queue, rowbell.join_step_rows, rowbell.join_version to rowbell_dispatcher;
+grant execute on function rowbell.verify_lock, rowbell.verify_joined, rowbell.join_unusable, rowbell.index_problem to rowbell_operator;

@@ -11,7 +11,7 @@ begin
   options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,resume_rate,retry_forever}'::text[]
              || jsonb_build_object('types', array(select distinct t collate "C" from unnest(rowbell.call_texts(options, 'types')) t order by 1));
   if options ->> 'kind' = 'index' then
-    options := options - 'retry';
+    options := options - '{retry,joined,unindexed}'::text[] - case when options -> 'join' <> 'null' then 'coalesce' else '' end;
   end if;
   if jsonb_typeof(options -> 'rate') = 'number' then   -- a rate such as 1/m has no last digit
     options := options || jsonb_build_object('rate', trim_scale(round((options -> 'rate')::numeric, 9)));

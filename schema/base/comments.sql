@@ -124,6 +124,7 @@ begin
       ('routes', 'type_id', 'A type that matches the subscription''s patterns.'),
       ('routes', 'subscription_id', 'The subscription.'),
       ('routes', 'scope', 'A copy of its scope; NULL for all.'),
+      ('routes', 'joined', 'The type is of a table that an index joins, and whose rows are no documents of it.'),
 
       ('subscription_state', null, 'What changes often about a subscription: its health, and where its ordered claims start.'),
       ('subscription_state', 'subscription_id', 'The subscription.'),

@@ -64,15 +64,20 @@ begin
   select s.* from rowbell.subscriptions s
    where cardinality(p.key) > 0 and s.kind = 'index'
      and s.id in (select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                   where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
+                   where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete') and not r.joined);
 end $$;
 
--- The indexes whose documents have other fields in this shape, because a column was added, dropped or renamed.
+-- The columns that were added, dropped or renamed between the stored shape and this one.
+create or replace function rowbell.shape_changed_columns(p rowbell.published, shape jsonb) returns text[]
+language sql immutable
+return array(select c from jsonb_object_keys(((p).shape -> 'columns') || (shape -> 'columns')) c
+              where ((p).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
+
+-- The indexes whose documents have other fields in this shape.
 create or replace function rowbell.shape_stale_indexes(p rowbell.published, shape jsonb) returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  changed constant text[] := array(select c from jsonb_object_keys((p.shape -> 'columns') || (shape -> 'columns')) c
-                                    where (p.shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
+  changed constant text[] := rowbell.shape_changed_columns(p, shape);
 begin
   if changed <> '{}' then
     return query select s.* from rowbell.published_indexes(p) s where coalesce(rowbell.index_columns(s.settings) && changed, true);
@@ -100,6 +105,7 @@ begin
     perform rowbell.published_tell(p, 'update');
   else
     perform rowbell.queue_walk(s, p.name) from rowbell.shape_stale_indexes(p, present) s;
+    perform rowbell.join_follow_table(p, rowbell.shape_changed_columns(p, present));
   end if;
   update rowbell.published o set shape = present where o.id = p.id and o.shape is distinct from present;
 end $$;

@@ -131,7 +131,12 @@ begin
         where q.kind = lane.kind
           and ((select true from rowbell.jobs j where j.subscription_id = q.subscription_id and j.event_seq = q.seq)
                or (select w.state = 'waiting' from rowbell.jobs_waiting w where w.subscription_id = q.subscription_id and w.event_seq = q.seq))
-        limit 1000) as few)
+        limit 1000) as few
+    union all   -- the job of a joined table ends before the jobs of its parents
+    select 'index'
+      from (select q.subscription_id, min(q.seq) as first, max(q.seq) as last from jobs q where q.kind = 'index' group by q.subscription_id) i
+     where case when (select s.settings ? 'joined' from rowbell.subscriptions s where s.id = i.subscription_id)
+                then rowbell.join_is_open(i.subscription_id, i.first, i.last) end)
   select * into events, pending, poisoned, first_seq, webhook, index, sse
     from (select count(*), count(*) filter (where m.fanned_out_at is null and m.poisoned_at is null),
                  count(*) filter (where m.fanned_out_at is null and m.poisoned_at is not null), min(m.seq) from mine m) as of_events,

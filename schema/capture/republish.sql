@@ -158,6 +158,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if rowbell.publish_needs_walk(was, p) then
     perform rowbell.queue_walk(s, p.name) from rowbell.published_indexes(p) s;
+    perform rowbell.join_follow_table(p);
   end if;
 end $$;
 

@@ -1,5 +1,29 @@
 -- Why an index cannot do its work. add_index, doctor and an upgrade ask.
 
+-- Why the joins of an index cannot work, or cannot follow each change by its parents; NULL if they can.
+create or replace function rowbell.join_unusable(p rowbell.published, settings jsonb) returns text
+language sql stable set search_path = pg_catalog, pg_temp
+begin atomic
+  with sources as materialized (select j.* from rowbell.join_sources(p, settings) j)
+  select f.fault
+    from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
+   cross join lateral (select array(select unnest(n.theirs) except select unnest((j.source).key || (j.source).include)::text order by 1)) as lacks (columns)
+   cross join lateral (select coalesce(
+     rowbell.join_unreadable(j.node, j.source, j.reads, settings),
+     case when (j.source).scope is not null and (p).scope is null
+          then format('table %s has a scope and %s has none, so a document would mix the rows of tenants', (j.source).name, (p).name) end,
+     case when lacks.columns <> '{}' and (j.source).capture = 'rows'
+          then format('the events of table %s do not tell which parent a row had: run rowbell published set %s --include %s', (j.source).name,
+                      (j.source).relation, array_to_string((j.source).include::text[] || lacks.columns, ',')) end,
+     (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)
+        from rowbell.join_nodes(settings) m cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
+       where (j.source).watch is not null and (c = any ((j.source).watch || (j.source).key || (j.source).scope)) is not true limit 1),
+     (select format('the field %1$s is also a column of table %2$s: name the join, as in other=%1$s', m.field, (j.source).name)
+        from rowbell.join_nodes(settings) m join pg_attribute a on a.attrelid = (j.source).relation and a.attname = m.field and a.attnum > 0
+       where m.parent = j.node and coalesce(m.field = any (coalesce(n.columns, rowbell.index_columns(settings))), true) limit 1))) as f (fault)
+   where f.fault is not null order by j.node limit 1;
+end;
+
 -- Why an index with these settings can never hold a table, whatever the rights; NULL if it can.
 create or replace function rowbell.index_unusable(p rowbell.published, settings jsonb) returns text
 language sql stable set search_path = pg_catalog, pg_temp
@@ -13,7 +37,8 @@ return coalesce(
     where case settings ->> 'target'
             when 'postgres' then false
             when 'meilisearch' then name !~ '^[A-Za-z0-9_-]+$' or length(name) > 400
-            else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0 or octet_length(name) > 255 end));
+            else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0 or octet_length(name) > 255 end),
+  case when settings ? 'joined' then rowbell.join_unusable(p, settings) end);
 
 -- Why indexes may not read their tables: a row for each missing right, and for each object whose owner (`untrusted`) is not trusted.
 create or replace function rowbell.index_faults() returns table (subscription text, state text, relation regclass, fault text, untrusted name)
@@ -22,9 +47,12 @@ begin atomic
   select s.name, s.state, p.relation, f.fault, f.untrusted
     from rowbell.subscriptions s cross join rowbell.published_tables() p
    cross join lateral (
-     select rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)) as fault, null::name as untrusted
+     select rowbell.documents_denied(s.owner, p, s.settings) as fault, null::name as untrusted
      union all
-     select format('the owner of %s, %s, is not trusted', c.what, c.owner), c.owner from rowbell.index_risks(p.relation) as c where not c.accepted) f
+     select format('the owner of %s, %s, is not trusted', c.what, c.owner), c.owner
+       from (select p.relation union select (j.source).relation from rowbell.join_sources(p, s.settings) j) t
+      cross join rowbell.index_risks(t.relation) as c where not c.accepted) f
    where s.kind = 'index' and f.fault is not null
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id);
+     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined);
 end;

@@ -3,7 +3,7 @@
 create or replace function rowbell.index_option_names_check(called text, options jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  known  constant text[] := '{target,url,authorization,secret,columns,language,index,allow_http,max_in_flight,coalesce}'::text[];
+  known  constant text[] := '{target,url,authorization,secret,columns,join,language,index,allow_http,max_in_flight,coalesce}'::text[];
   option text;
 begin
   for option in select jsonb_object_keys(options - known) loop
@@ -49,6 +49,19 @@ begin
   if options ? 'columns' and (jsonb_typeof(options -> 'columns') <> 'array' or jsonb_array_length(options -> 'columns') not between 1 and 200
       or exists (select from jsonb_array_elements(options -> 'columns') as c where jsonb_typeof(c) <> 'string' or c #>> '{}' = '')) then
     raise exception 'rowbell.%: columns must be an array of 1 to 200 column names', called using errcode = 'invalid_parameter_value';
+  end if;
+  if options ? 'join' and (jsonb_typeof(options -> 'join') <> 'array' or jsonb_array_length(options -> 'join') not between 1 and 200
+      or exists (select from jsonb_array_elements(options -> 'join') as c where jsonb_typeof(c) <> 'string' or length(c #>> '{}') > 1000)) then
+    raise exception 'rowbell.%: join must be an array of 1 to 200 paths such as actors.name', called using errcode = 'invalid_parameter_value';
+  end if;
+  for option in select p from jsonb_array_elements_text(options -> 'join') as p where not exists (select from rowbell.join_path(p)) loop
+    raise exception 'rowbell.%: join % is not a path of one to five tables and then a column', called, quote_literal(option)
+      using errcode = 'invalid_parameter_value',
+            hint = 'For example actors.name, studios.countries.name or dubbed=languages(dub_id).name. Put a name with other characters in double quotes.';
+  end loop;
+  if options ? 'join' and options -> 'coalesce' = 'true' then
+    raise exception 'rowbell.%: an index with joins does not coalesce, because each change of a row can name another parent', called
+      using errcode = 'invalid_parameter_value';
   end if;
   if target <> 'postgres' and options ? 'language' then
     raise exception 'rowbell.%: only target postgres has a language', called using errcode = 'invalid_parameter_value',
@@ -98,10 +111,10 @@ begin
     raise exception 'rowbell.%: table % has no key, so its rows cannot be documents', called, quote_literal(keyless)
       using errcode = 'invalid_parameter_value', hint = 'Publish it with a primary key, or with key => ''{...}''.';
   end if;
-  select rowbell.index_denied(caller, p, rowbell.index_columns(options)) into fault from rowbell.published_tables() p
+  select rowbell.documents_denied(caller, p, options) into fault from rowbell.published_tables() p
    where exists (select from rowbell.event_types t cross join unnest(types) as pattern
                   where t.published_id = p.id and rowbell.type_matches(pattern, t.type))
-     and rowbell.index_denied(caller, p, rowbell.index_columns(options)) is not null limit 1;
+     and rowbell.documents_denied(caller, p, options) is not null limit 1;
   if found then
     raise exception 'rowbell.%: %', called, fault using errcode = 'insufficient_privilege', hint = 'An index reads what its owner may read.';
   end if;

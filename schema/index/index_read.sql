@@ -147,6 +147,10 @@ begin
     raise exception 'rowbell: the owner of % is not trusted: grant rowbell_trusted to %, if its code may run with the rights of a dispatcher',
       code.what, quote_ident(code.owner) using errcode = 'object_not_in_prerequisite_state';
   end if;
+  -- A dispatcher with earlier settings may begin a walk of a joined table. Its next attempt has the new ones.
+  if s.settings ? 'unindexed' and not rowbell.index_covers(s.types, p.name) then
+    raise exception 'the rows of table % are no documents of this index', p.name using errcode = 'serialization_failure';
+  end if;
   fault := rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings));
   if fault is not null then
     raise exception '%', fault using errcode = 'insufficient_privilege';
@@ -223,6 +227,13 @@ return case when p.scope is null then 'null::text'
                  from pg_attribute a where a.attrelid = p.relation and a.attname = p.scope and not a.attisdropped),
               format('"rowbell$r".%I', p.scope))) end;
 
+-- The SQL expression for the size of a column of varying length. It does not fetch the value, where that is possible.
+create or replace function rowbell.index_bytes_sql(type oid, reference text) returns text
+language sql stable
+return format(case when rowbell.index_base_type(type) in ('text'::regtype, 'varchar'::regtype, 'bytea'::regtype) then 'coalesce(octet_length(%s), 0)'
+                   when rowbell.index_base_type(type) = 'json'::regtype then 'coalesce(octet_length(%s::text), 0)'
+                   else 'coalesce(pg_column_size(%s), 0)' end, reference) || '::bigint';
+
 create or replace function rowbell.index_document_max_bytes() returns int language sql immutable return 1048576;
 -- Bounds a dispatcher's memory: after this many bytes, one read returns no more documents.
 create or replace function rowbell.index_reading_max_bytes() returns int language sql immutable return 16777216;
@@ -244,11 +255,7 @@ return (
     'where $2::text is null or r.scope = $2::text offset 0) as s) as x on true',
     rowbell.index_scope_sql(p), string_agg(format('%s as %I', coalesce(rowbell.index_column_sql(a.atttypid, u.reference), u.reference), u.c), ', ' order by u.i),
     source, rowbell.index_key_columns_sql(p), rowbell.index_key_values_sql(p, 'k.key'), rowbell.index_alive_sql(p), rowbell.index_document_max_bytes(),
-    coalesce(string_agg(format(case when rowbell.index_base_type(a.atttypid) in ('text'::regtype, 'varchar'::regtype, 'bytea'::regtype)
-                                    then 'coalesce(octet_length(%s), 0)'
-                                    when rowbell.index_base_type(a.atttypid) = 'json'::regtype then 'coalesce(octet_length(%s::text), 0)'
-                                    else 'coalesce(pg_column_size(%s), 0)' end, u.reference), '::bigint + ')
-               filter (where a.attlen < 0), '0') || '::bigint',
+    coalesce(string_agg(rowbell.index_bytes_sql(a.atttypid, u.reference), ' + ') filter (where a.attlen < 0), '0::bigint'),
     rowbell.capture_key_sql(p.relation, p.key, '"rowbell$r"'))
     from unnest(coalesce(columns, array(select a.attname::text from pg_attribute a where a.attrelid = p.relation and a.attnum > 0
                                            and not a.attisdropped order by a.attnum))) with ordinality as v(c, i)
@@ -291,7 +298,7 @@ declare
     'select r.key, r.scope, case when r.before < %1$s then r.document end, r.problem, r.before >= %1$s and r.document is not null '
     'from (select d.*, coalesce(sum(octet_length(d.document)) over (order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
     'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%2$s) as r offset 0) as d) as r order by r.i',
-    rowbell.index_reading_max_bytes(), rowbell.index_rows_sql(p, rowbell.index_columns(s.settings), source));
+    rowbell.index_reading_max_bytes(), rowbell.index_documents_sql(s, p, source));
   ranges int[] := array[1, cardinality(keys)];
   first  int;
   last   int;

@@ -1,7 +1,24 @@
 -- `rowbell index verify --repair` queues ordinary jobs, so that dispatchers stay the only writers of an index.
 
--- The worker of repair_index. The event of a repair looks like an update of the row, but it goes only to this index. Its data tells it
--- from a change, so that replay leaves it out.
+-- Queues a job for each of these keys. The event of a repair looks like an update of the row, but it goes only to this index. Its data tells
+-- it from a change, so that replay leaves it out. `noted` is added to the data.
+create or replace function rowbell.queue_repairs(s rowbell.subscriptions, p rowbell.published, keys text[], noted jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  update_type constant int := rowbell.capture_type_id(p, 'update');
+  lowest      bigint;
+begin
+  perform pg_current_xact_id();
+  with repairs as (
+    insert into rowbell.events (type_id, key, op, subject, data, fanned_out_at, fanout)
+      select update_type, k, 'update', p.name || '/' || k, noted || jsonb_build_object('repair', s.name), now(), array[s.id] from unnest(keys) as k
+      returning seq),
+  queued as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from repairs r)
+  select min(r.seq) into lowest from repairs r;
+  perform rowbell.jobs_announce(s, lowest);
+end $$;
+
+-- The worker of repair_index.
 create or replace function rowbell.repair_index_as(caller name, arguments jsonb) returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -9,7 +26,6 @@ declare
   table_name constant text := arguments ->> 'table';
   keys       constant text[] := rowbell.call_texts(arguments, 'keys');
   p          rowbell.published;
-  lowest     bigint;
 begin
   select * into p from rowbell.index_tables(s.id) o where o.name = table_name;
   if s.kind <> 'index' or not found then
@@ -20,15 +36,7 @@ begin
     perform rowbell.queue_walk(s, table_name);
     return null;
   end if;
-  perform pg_current_xact_id();
-  with repairs as (
-    insert into rowbell.events (type_id, key, op, subject, data, fanned_out_at, fanout)
-      select rowbell.capture_type_id(p, 'update'), k, 'update', table_name || '/' || k, jsonb_build_object('repair', s.name), now(), array[s.id]
-        from unnest(keys) as k
-      returning seq),
-  queued as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from repairs r)
-  select min(r.seq) into lowest from repairs r;
-  perform rowbell.jobs_announce(s, lowest);
+  perform rowbell.queue_repairs(s, p, keys, '{}');
   return null;
 end $$;
 

@@ -7,7 +7,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   s rowbell.subscriptions;
 begin
-  select o.id, o.name, o.scope, o.owner, o.seal_id, rowbell.subscription_settings(o.name) into s.id, s.name, s.scope, s.owner, s.seal_id, s.settings
+  select o.id, o.name, o.scope, o.owner, o.seal_id, o.types, rowbell.subscription_settings(o.name)
+    into s.id, s.name, s.scope, s.owner, s.seal_id, s.types, s.settings
     from rowbell.subscriptions o where o.name = subscription and o.kind = 'index';
   if not found then
     raise exception 'rowbell: there is no index named %', quote_literal(subscription) using errcode = 'undefined_object',
@@ -20,17 +21,12 @@ end $$;
 
 -- Locks a table and checks that the caller may read it for this index. Membership of rowbell_trusted is not enough here, because an
 -- operator has more rights than a dispatcher. trusted: the owners whose code may run with the caller's rights.
-create or replace function rowbell.verify_table(s rowbell.subscriptions, table_name text, trusted text[]) returns rowbell.published
+create or replace function rowbell.verify_lock(s rowbell.subscriptions, p rowbell.published, trusted text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  p     rowbell.published;
-  risk  record;
-  fault text;
+  risk record;
 begin
-  select * into p from rowbell.published_tables() o where o.name = table_name and o.tenant is null and cardinality(o.key) > 0;
-  if not found then
-    raise exception 'rowbell: table % is not published with a key', table_name using errcode = 'object_not_in_prerequisite_state';
-  elsif p.relation is not null and rowbell.index_denied(current_user, p, rowbell.index_columns(s.settings)) is not null then
+  if p.relation is not null and rowbell.index_denied(current_user, p, rowbell.index_columns(s.settings)) is not null then
     raise exception 'rowbell: role % may not read all indexed columns and rows of table %', quote_ident(current_user), p.relation
       using errcode = 'insufficient_privilege', hint = 'Connect as an operator who has SELECT on it, and from whom row security hides nothing.';
   end if;
@@ -40,6 +36,37 @@ begin
     raise exception 'rowbell: the owner of %, %, could run code with the rights of %', risk.what, quote_ident(risk.owner), quote_ident(current_user)
       using errcode = 'insufficient_privilege', hint = format('If you accept that, add --trust %s.', risk.owner);
   end if;
+end $$;
+
+-- The same for the tables that are joined to p. Returns the subscription, whose reads then accept only these tables (join_lock).
+create or replace function rowbell.verify_joined(s rowbell.subscriptions, p rowbell.published, trusted text[]) returns rowbell.subscriptions
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  reader  rowbell.subscriptions := s;
+  j       record;
+  checked oid[];
+begin
+  for j in select * from rowbell.join_sources(p, s.settings) loop
+    reader.settings := jsonb_build_object('columns', j.reads);
+    perform rowbell.verify_lock(reader, j.source, trusted);
+    checked := checked || (j.source).relation::oid;
+  end loop;
+  s.settings := s.settings || jsonb_build_object('checked', checked);
+  return s;
+end $$;
+
+-- Finds a table of an index, and locks and checks it.
+create or replace function rowbell.verify_table(s rowbell.subscriptions, table_name text, trusted text[]) returns rowbell.published
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  p     rowbell.published;
+  fault text;
+begin
+  select * into p from rowbell.published_tables() o where o.name = table_name and o.tenant is null and cardinality(o.key) > 0;
+  if not found then
+    raise exception 'rowbell: table % is not published with a key', table_name using errcode = 'object_not_in_prerequisite_state';
+  end if;
+  perform rowbell.verify_lock(s, p, trusted);
   fault := rowbell.index_unusable(p, s.settings);
   if fault is not null then
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
@@ -57,6 +84,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   s    constant rowbell.subscriptions := rowbell.verify_subscription(subscription);
   p    constant rowbell.published := rowbell.verify_table(s, table_name, trusted);
+  joined constant rowbell.subscriptions := rowbell.verify_joined(s, p, trusted);
   keys constant text[] := case when side = 'rows' then rowbell.index_next_keys(s, p, after_key, "limit") else coalesce(listed, array(
     select d.key from rowbell.search d
      where d.subscription_id = s.id and d.name = p.name and d.key >= coalesce(after_key, '') and d.key is distinct from after_key
@@ -68,7 +96,7 @@ begin
   end if;
   return query
   with found as materialized (
-    select r.key, r.document is not null or r.postponed as indexed, r.problem from rowbell.index_read_rows(s, p, keys) as r)
+    select r.key, r.document is not null or r.postponed as indexed, r.problem from rowbell.index_read_rows(joined, p, keys) as r)
   select o.key, bool_or(case side when 'rows' then f.indexed or f.problem is not null else not f.indexed end)
     from unnest(keys) with ordinality as o(key, i) left join found f on f.key = o.key group by o.i, o.key order by o.i;
 end $$;
@@ -87,7 +115,7 @@ declare
 begin
   if not exists (
        select from rowbell.subscriptions s cross join rowbell.published_tables() p
-        where s.id = subscription and p.name = table_name and rowbell.index_denied(caller, p, rowbell.index_columns(s.settings)) is null) then
+        where s.id = subscription and p.name = table_name and rowbell.documents_denied(caller, p, s.settings) is null) then
     raise exception 'permission denied for function rowbell.verify_digests_of' using errcode = 'insufficient_privilege';
   end if;
   return query
@@ -120,11 +148,13 @@ end;
 
 -- Those of some keys whose documents are about to change, or have changed since the event `mark`. It reads all queues with one
 -- snapshot, so it misses no work that moves between them. Poisoned and cancelled work will change nothing. No index finds a subject,
--- so behind a backlog of more than 10,000 it returns all keys.
+-- so behind a backlog of more than 10,000 it returns all keys. So it does for a change of a joined table, whose parents are not known yet.
 create or replace function rowbell.verify_pending(subscription int, table_name text, keys text[], mark bigint) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  most constant int := 10000;
+  most   constant int := 10000;
+  joined constant text[] := array(select n.name from rowbell.subscriptions s cross join rowbell.join_nodes(rowbell.subscription_settings(s.name)) n
+                                   where s.id = subscription);
 begin
   return (
   with work as materialized (
@@ -139,7 +169,8 @@ begin
     union all
     select e.subject from rowbell.events e where e.seq > mark and e.fanned_out_at is not null
     limit most + 1)
-  select case when count(*) > most or bool_or(w.subject = table_name) then keys
+  select case when count(*) > most or bool_or(w.subject = table_name)
+                   or bool_or(exists (select from unnest(joined) as j where starts_with(w.subject || '/', j || '/'))) then keys
               else array(select k from unnest(keys) as k where table_name || '/' || k in (select o.subject from work o)) end
     from work w);
 end $$;
@@ -155,6 +186,7 @@ declare
   s      constant rowbell.subscriptions := rowbell.verify_subscription(subscription);
   ticket constant text := rowbell.caller_ticket();   -- it comes from a view, and index_lock forbids views
   p      constant rowbell.published := rowbell.verify_table(s, table_name, trusted);
+  joined constant rowbell.subscriptions := rowbell.verify_joined(s, p, trusted);
   rounds constant boolean := s.settings ->> 'target' = 'meilisearch';
   added  constant text := case when rounds then 'rowbell_id' else 'rowbell_seq' end;   -- a field that the row does not decide
   differ record;
@@ -174,7 +206,7 @@ begin
                 when answer is null then case when r.document is not null and h.digest <> rowbell.verify_digest(r.scope, r.document::jsonb) then 'stale' end
                 when w.source <> h.source then case when not rounds or not rowbell.verify_rounded(w.source, h.source) then 'stale' end
            end as difference
-      from rowbell.index_read_rows(s, p, keys) with ordinality as r(key, scope, document, problem, postponed, i)
+      from rowbell.index_read_rows(joined, p, keys) with ordinality as r(key, scope, document, problem, postponed, i)
      cross join lateral (select r.document::jsonb - added || jsonb_build_object('rowbell_key', r.key, 'rowbell_scope', r.scope) as source) as w
       left join held h on h.key = r.key)
   select array_agg(j.key order by j.i) as keys, array_agg(j.difference order by j.i) as differences, array_agg(j.problem order by j.i) as problems,

@@ -30,7 +30,7 @@ language plpgsql set search_path = pg_catalog, pg_temp set datestyle = 'ISO, YMD
 set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
 #variable_conflict use_column
 declare
-  columns  constant text[] := rowbell.index_columns(s.settings);
+  columns  constant text[] := rowbell.index_fields(s.settings);
   language constant regconfig := rowbell.index_language(s.settings);
   source   constant text := rowbell.index_lock(s, p);
 begin
@@ -49,7 +49,7 @@ begin
     '   set scope = excluded.scope, document = excluded.document, content = excluded.content, '
     '       event_seq = greatest(d.event_seq, excluded.event_seq), indexed_at = now()) '
     'select f.key, f.problem from found f where f.problem is not null',
-    rowbell.index_rows_sql(p, columns, source))
+    rowbell.index_documents_sql(s, p, source))
     using array(select distinct k from unnest(keys) as k), s.scope, s.id, p.name, language, columns, seqs, keys;
 end $$;
 
@@ -96,6 +96,11 @@ begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
   if not found then
     return;   -- it was removed, with its jobs and documents
+  elsif s.settings ? 'unindexed' then
+    for g in select * from rowbell.join_follow(s, seqs) loop
+      seqs := array_remove(seqs, g.seq);
+      return query select g.seq, g.state, g.problem where g.state <> 'done';
+    end loop;
   end if;
   for g in select t.published_id, array_agg(e.seq order by e.seq) as seqs, array_agg(e.key order by e.seq) as keys,
                   min(left(t.type, -length(e.op) - 1)) as name

@@ -21,7 +21,7 @@ language sql stable
 begin atomic
   select p.* from rowbell.published_tables() p
    where cardinality(p.key) > 0 and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                                             where t.published_id = p.id and r.subscription_id = subscription);
+                                             where t.published_id = p.id and r.subscription_id = subscription and not r.joined);
 end;
 
 -- Queues a walk for each table of an index subscription. Rows: table and event.
@@ -90,18 +90,20 @@ declare
   options  constant jsonb := rowbell.options_read(coalesce(nullif(arguments -> 'options', 'null'), '{}'));
   walked   text[];
   fault    text;
-  settings jsonb;
   added    rowbell.subscriptions;
 begin
   perform rowbell.index_options_check('add_index', options);
   perform rowbell.owner_limit_check(caller);
   perform rowbell.subscription_types_check(types, 'index');
-  perform rowbell.index_tables_check('add_index', caller, types, options);
-  settings := rowbell.index_settings(options);
+  added.types := types;
+  added."coalesce" := options -> 'coalesce' is distinct from 'false';
+  added.settings := rowbell.index_settings(options);
+  added := rowbell.join_declare('add_index', null, added, true);
+  perform rowbell.index_tables_check('add_index', caller, types, added.settings);
   begin
     insert into rowbell.subscriptions as s (name, kind, types, scope, owner, "coalesce", settings, secrets)
       values (name, 'index', types, rowbell.subscription_scope(caller, scope, (arguments ->> 'all_scopes')::boolean), caller,
-              options -> 'coalesce' is distinct from 'false', settings,
+              added."coalesce", added.settings,
               case when options ? 'secret' then array[options ->> 'secret']
                    when options ? 'authorization' then array['plain:' || (options ->> 'authorization')] else '{}' end)
       returning s.* into added;
@@ -132,6 +134,7 @@ end $$;
 --   authorization  the value of the Authorization header, kept as a secret
 --   secret         the authorization in stored form, plain:... Pass a sealed one to rotate_secret afterwards
 --   columns        array of column names; without it every column
+--   join           array of paths to columns of related tables, such as actors.name (docs/indexing.md)
 --   language       text search configuration (postgres); default simple
 --   index          name of the index of each table at the engine, such as app-{table}; default {table}. No other
 --                  subscription may write to it

@@ -41,12 +41,12 @@ begin
   select array_agg(i.id) filter (where i.denied is null), array_agg(i.name) filter (where i.denied is null), min(i.denied),
          bool_or(i.denied is not null and exists (select from rowbell.search d where d.subscription_id = i.id and d.name = i.name))
     into ids, names, denied, hides
-    from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.index_denied(s.owner, p, rowbell.index_columns(s.settings)) as denied
+    from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.documents_denied(s.owner, p, s.settings) as denied
             from rowbell.subscriptions s cross join rowbell.published_tables() p
            where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and p.relation is not null
              and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))
              and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                          where t.published_id = p.id and r.subscription_id = s.id) offset 0) i;
+                          where t.published_id = p.id and r.subscription_id = s.id and not r.joined) offset 0) i;
   if ids is null and denied is null then
     perform rowbell.refuse_unowned(s.name) from rowbell.subscriptions s where s.kind = 'index' and s.settings ->> 'target' = 'postgres';
     -- Operators can list every index, so this reveals nothing.

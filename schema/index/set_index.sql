@@ -77,12 +77,13 @@ begin
   end if;
   s."coalesce" := options -> 'coalesce' is distinct from 'false';
   s.settings := rowbell.index_settings(options);
+  s := rowbell.join_declare('set_index', was, s, changes ?| '{types,join}');
   after := rowbell.subscription_declared(s);
   problem := rowbell.index_change_denied(caller, was, before, after);
   if problem is not null then
     raise exception 'rowbell.set_index: %', problem using errcode = 'insufficient_privilege';
   end if;
-  if changes ?| '{types,scope,all_scopes,columns}' then
+  if changes ?| '{types,scope,all_scopes,columns,join}' then
     perform rowbell.index_tables_check('set_index', s.owner, s.types, s.settings);
   end if;
 
@@ -92,7 +93,7 @@ begin
   perform rowbell.index_drop_tables(s, array(select unnest(had) except select unnest(has) order by 1));
   -- With more types, a table gets changes that it has missed until now.
   perform rowbell.queue_walk(s, n) from unnest(has) as n
-    where rowbell.index_change_rebuilds(before, after) or exists (
+    where rowbell.index_change_rebuilds(before, after) or s.settings -> 'joined' <> was.settings -> 'joined' or exists (
       select from unnest(array[n || '.create', n || '.update', n || '.delete']) as t
        where exists (select from unnest(s.types) as p where rowbell.type_matches(p, t))
          and not exists (select from unnest(was.types) as p where rowbell.type_matches(p, t)));

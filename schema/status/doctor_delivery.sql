@@ -123,7 +123,8 @@ begin atomic
     from rowbell.subscriptions s cross join rowbell.published_tables() p
    cross join lateral (select rowbell.index_unusable(p, s.settings) as fault) f
    where s.kind = 'index' and p.relation is not null and cardinality(p.key) > 0 and f.fault is not null
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
+     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
+                  where t.published_id = p.id and r.subscription_id = s.id and not r.joined)
   union all
   select 'index cannot work', 'subscription ' || s.name, format('the tables named %s have schema_scope, so they are not indexed', n.name),
          'rowbell index status ' || s.name

@@ -91,6 +91,9 @@ begin
   insert into rowbell.routes (type_id, subscription_id, scope)
     select distinct t.id, new.id, new.scope from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
      where rowbell.route_allowed(new, t);
+  if new.settings ? 'joined' then
+    perform rowbell.join_routes(new);
+  end if;
   return null;
 end $$;
 
@@ -102,6 +105,7 @@ begin
   insert into rowbell.routes (type_id, subscription_id, scope)
     select new.id, s.id, s.scope from rowbell.subscriptions s
      where exists (select from unnest(s.types) p where rowbell.type_matches(p, new.type)) and rowbell.route_allowed(s, new);
+  perform rowbell.join_routes(s) from rowbell.subscriptions s where new.published_id <> 0 and s.kind = 'index' and s.settings ? 'joined';
   return null;
 end $$;
 

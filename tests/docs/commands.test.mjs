@@ -76,7 +76,7 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
     [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']]);
-  const [first, engines, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
+  const [first, engines, films, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
   const [search, prefix, ...grants] = blocks('docs/indexing.md', 'sql');
   sh(first);
@@ -93,7 +93,17 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   sh(rebuild);
   assert.equal(sql(search).split('\n').length, 2);
   assert.match(sh(verify), /^posts: 3 rows, 3 documents, 0 missing/m);
-  assert.match(sql(prefix), /^1\|.*<mark>quick<\/mark> <mark>fox<\/mark>$/);
+  assert.match(sql(prefix), /^1\|<mark>quick<\/mark> <mark>fox<\/mark> … Animals$/);
+  sql(`create table films (id int primary key, title text); create table actors (id int primary key, name text);
+    create table film_actors (film_id int references films, actor_id int references actors, primary key (film_id, actor_id));
+    insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
+  assert.ok(films.trim().split('\n').length < 10);
+  sh(films);
+  const cast = name => sql(`select document from rowbell.search_documents('${name}')`);
+  await until('a film is found by its actor', () => cast('weaver') !== '');
+  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/indexing.md', 'json')[0]));
+  sql(`update actors set name = 'Tom Skerritt'`);
+  await until('the film follows its actor', () => cast('skerritt') !== '');
   sh(change);
   await until('the body is no longer searched', () => sql(prefix) === '');
 });

@@ -9,6 +9,7 @@ test_programs += {'cli-e2e': {
     'cli/test_lists.c',
     'cli/test_operating.c',
     'cli/test_index_follows.c',
+    'cli/test_index_joins.c',
     'cli/test_index_set.c',
     'cli/test_options.c',
     'cli/test_publish.c',

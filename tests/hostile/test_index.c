@@ -567,9 +567,109 @@ START_TEST(a_walk_waits_for_writers_and_writes_each_row_once) {
 }
 END_TEST
 
+// Posts and notes of two tenants. Note 2 is of t2, but refers to a post of t1.
+static void create_joined_tables(PGconn *admin) {
+    sql_run(admin, "create table people (id int primary key, name text, pay int);"
+                   "create table posts (id int primary key, tenant text, author int references people);"
+                   "create table notes (id int primary key, tenant text, post int references posts, body text);"
+                   "select rowbell.publish('people'), rowbell.publish('posts', 'tenant'),"
+                   "  rowbell.publish_table('notes', '{\"scope\": \"tenant\", \"include\": [\"post\", \"body\"]}');"
+                   "grant select on people, posts, notes to rowbell_dispatcher;"
+                   "insert into people values (1, 'ada', 100000); insert into posts values (1, 't1', 1), (2, 't2', 1);"
+                   "insert into notes values (1, 't1', 1, 'own'), (2, 't2', 1, 'foreign'), (3, null, 1, 'nobody')");
+}
+#define ADD_JOINED(paths)                                                                                                   \
+    "select rowbell.add_index('i', '{posts.*}', 't1', '{\"target\": \"postgres\", \"columns\": [\"id\"], \"join\": [" paths \
+    "]}')"
+
+START_TEST(a_joined_column_needs_its_owner_s_right_now_and_later) {
+    static const char add[] = ADD_JOINED("\"people.name\""),
+                      search[] = "select document from rowbell.search_documents('ada')";
+    static const char *const losses[][2] = {
+        {"revoke select (name) on people from %s", "grant select (name) on people to %s"},
+        {"revoke select (id) on people from %s", "grant select (id) on people to %s"},
+        {"revoke select (author) on posts from %s", "grant select (author) on posts to %s"},
+        {"alter table people enable row level security -- %s", "alter table people disable row level security -- %s"},
+    };
+    fixture_database();
+    PGconn *admin = fixture_admin(), *mallory = login("rowbell_index"), *dispatcher = login("rowbell_dispatcher"),
+           *operator_ = login("rowbell_operator");
+    create_joined_tables(admin);
+    give(admin, "grant select (id, tenant, author) on posts to %s", mallory);
+    give(admin, "grant select (id, name) on people to %s", mallory);
+    give(admin, losses[_i][0], mallory);
+    ck_assert_str_eq(sql_error(mallory, add), "42501");
+    give(admin, losses[_i][1], mallory);
+    sql_run(mallory, add);
+    ck_assert_str_eq(sql_error(mallory, "select rowbell.set_index('i', '{\"join\": [\"people.pay\"]}')"), "42501");
+    ck_assert_str_eq(
+        sql_error(mallory, "select rowbell.set_index('i', '{\"join\": [\"people.name\", \"notes.body\"]}')"), "42501");
+    ck_assert_str_eq(sql_error(mallory, "select rowbell.set_index('i', '{\"joined\": []}')"), "22023");
+    ck_assert_str_eq(index_all(dispatcher), "");
+    ck_assert_str_eq(sql_text(mallory, search), "{\"id\": 1, \"people\": {\"name\": \"ada\"}}");
+
+    // An operator may neither choose what is read with these rights, nor learn of it by verifying.
+    ck_assert_str_eq(sql_error(operator_, "select rowbell.set_index('i', '{\"scope\": \"t2\"}')"), "42501");
+    sql_run(operator_, "select rowbell.set_index('i', '{\"max_in_flight\": 5}')");
+    give(admin, "grant select on posts to %s", operator_);
+    ck_assert_str_eq(
+        sql_error(operator_, "select rowbell.verify_digests_of(rowbell.caller_ticket(), " INDEX ", 'posts', '{1}')"),
+        "42501");
+    ck_assert_str_eq(sql_error(operator_, "select rowbell.verify_compare('i', 'posts', null, 'rows', '{1}', null, 0)"),
+                     "42501");
+    give(admin, "grant select on people to %s", operator_);
+    ck_assert_str_eq(sql_text(operator_, "select rowbell.verify_compare('i', 'posts', null, 'rows', '{1}', null, 0)"),
+                     "");
+
+    give(admin, losses[_i][0], mallory);
+    sql_run(admin, "update people set name = 'secret'");
+    ck_assert_ptr_nonnull(strstr(index_all(dispatcher), "who owns the subscription"));
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.search where document::text like '%secret%'"), 0);
+    ck_assert_str_eq(sql_error(mallory, search), "42501");
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.doctor() where problem = 'index is not read'"), 1);
+}
+END_TEST
+
+START_TEST(a_tenant_gets_no_joined_row_and_no_job_of_another) {
+    const char *url = fixture_database(), *out, *err;
+    PGconn *admin = fixture_admin(), *dispatcher = login("rowbell_dispatcher");
+    create_joined_tables(admin);
+    sql_run(admin, ADD_JOINED("\"people.name\", \"notes.body\""));
+    ck_assert_int_eq(program_run("rowbell-relay", WITH("--once", "--database-url", url), &out, &err), 0);
+    ck_assert_str_eq(index_all(dispatcher), "");
+    ck_assert_str_eq(sql_text(admin, "select string_agg(document ->> 'notes', ' ') from rowbell.search"),
+                     "[{\"body\": \"own\"}]");
+    ck_assert_str_eq(
+        sql_text(admin, "select string_agg(distinct subject, ' ') from rowbell.events where " INDEX " = any (fanout)"),
+        "notes/1 people/1 posts posts/1");
+    // The dispatcher learns only links, and only of this index's events.
+    ck_assert_str_eq(sql_text(dispatcher, "select string_agg(links::text, ' ') from rowbell.join_take(" INDEX
+                                          ", array(select seq from rowbell.events where subject like 'notes/%'))"),
+                     "{\"[\\\"1\\\"]\"}");
+}
+END_TEST
+
+START_TEST(a_joined_table_of_a_stranger_is_not_read) {
+    fixture_database();
+    PGconn *admin = fixture_admin(), *hostile = hostile_connect(admin, "rowbell_publish"),
+           *dispatcher = login("rowbell_dispatcher");
+    create_joined_tables(admin);
+    sql_run(admin, ADD_JOINED("\"notes.body\""));
+    give(admin, "alter table notes owner to %s", hostile);
+    sql_run(admin, "create index on notes (id) where own.spring(1)");
+    arm(hostile);
+    ck_assert_ptr_nonnull(strstr(index_all(dispatcher), "the owner of table public.notes is not trusted"));
+    assert_no_loot(admin);
+    ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.doctor() where problem = 'index is not read'"), 1);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_index", 60);
     tcase_add_test(tcase, a_table_that_its_owner_may_not_read_becomes_no_document);
+    tcase_add_loop_test(tcase, a_joined_column_needs_its_owner_s_right_now_and_later, 0, 4);
+    tcase_add_test(tcase, a_tenant_gets_no_joined_row_and_no_job_of_another);
+    tcase_add_test(tcase, a_joined_table_of_a_stranger_is_not_read);
     tcase_add_test(tcase, documents_are_found_by_members_of_their_owner);
     tcase_add_test(tcase, a_table_of_a_stranger_is_not_read_for_an_index);
     tcase_add_loop_test(tcase, a_stranger_s_function_does_not_run_while_a_trusted_table_is_read, 0,

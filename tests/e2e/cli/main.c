@@ -5,6 +5,7 @@ static void add_tests(Suite *suite) {
     publish_tests(suite);
     options_tests(suite);
     index_follows_tests(suite);
+    index_joins_tests(suite);
     index_set_tests(suite);
     subscription_tests(suite);
     secrets_tests(suite);

@@ -50,10 +50,10 @@ END_TEST
 START_TEST(a_change_that_an_index_cannot_take_is_refused) {
     static const char *const refused[][3] = {
         {"--url", "https://search.example", "url cannot change while the index is online"},
-        {"--columns", "a,c", "rowbell.set_index: table public.t has no column c"},
+        {"--columns", "a,c", "table public.t has no column c"},
         {"--language", "klingon", "'klingon' is not a text search configuration"},
-        {"--rate", "5", "rowbell.set_index: there is no option 'rate'"},
-        {"--unset", "rate", "rowbell.set_index: there is no option 'rate'"},
+        {"--rate", "5", "there is no option 'rate'"},
+        {"--unset", "rate", "there is no option 'rate'"},
     };
     add_index();
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {

@@ -228,6 +228,78 @@ START_TEST(an_index_that_was_never_written_has_no_documents) {
 }
 END_TEST
 
+// Each transaction makes two random changes with a pause between them, so that seqs commit out of order.
+static const char joined_writer[] =
+    "do $$ declare a int; b int; begin while not exists (select from posts) loop begin"
+    "  for i in 1 .. 2 loop a := random() * 11; b := random() * 11;"
+    "    execute format((array["
+    "      'insert into t values (%1$s, ''x'', ''new'', %2$s)', 'update t set title = random() where id = %1$s',"
+    "      'update t set maker = %2$s where id = %1$s', 'delete from t where id = %1$s and %2$s < 4',"
+    "      'update t set id = %2$s where id = %1$s', 'update t set tenant = case when %2$s < 3 then ''y'' else ''x'' end where id = %1$s',"
+    "      'insert into people values (%1$s, ''new'')', 'update people set name = random(), gone = %2$s < 2 where id = %1$s',"
+    "      'delete from people where id = %1$s and %2$s < 4', 'update people set id = %2$s where id = %1$s',"
+    "      'insert into parts values (%1$s, %2$s)', 'insert into parts values (%2$s, %1$s)', 'delete from parts where person = %1$s and t < %2$s',"
+    "      'insert into notes values (%1$s, ''x'', %2$s, %1$s, ''new'')', 'update notes set t = %2$s where id = %1$s',"
+    "      'update notes set author = %2$s, body = random() where id = %1$s', 'delete from notes where id = %1$s and %2$s < 4',"
+    "      'update notes set tenant = case when %2$s < 3 then ''y'' else ''x'' end where id = %1$s'])[1 + floor(random() * 18)], a, b);"
+    "    perform pg_sleep(random() / 20); end loop;"
+    "  exception when integrity_constraint_violation or deadlock_detected then null; end;"
+    "  commit; end loop; end $$";
+
+static void wait_for_writes(void) {
+    char sql[200];
+    snprintf(sql, sizeof sql, "select count(*) > %lld from rowbell.events where data is null",
+             (long long)sql_int(conn, "select count(*) + 60 from rowbell.events where data is null"));
+    sql_wait(conn, HANG_MS, sql);
+}
+
+START_TEST(joined_documents_mirror_their_tables_under_writers_and_kills) {
+    index_table(
+        _i,
+        "create table people (id int primary key, name text, gone boolean);"
+        "create table t (id int primary key, tenant text, title text, maker int references people on update cascade on delete set null);"
+        "create table parts (t int references t on update cascade on delete cascade,"
+        "  person int references people on update cascade on delete cascade, primary key (t, person));"
+        "create table notes (id int primary key, tenant text, t int references t on update cascade on delete cascade,"
+        "  author int references people on update cascade on delete set null, body text);"
+        "insert into people select generate_series(0, 9), 'p'; insert into t select i, 'x', 't', i from generate_series(0, 9) i;"
+        "insert into parts select t.id, p.id from t, people p where (t.id + p.id) % 3 = 0; insert into notes select id, 'x', id, id, 'n' from t;"
+        "select rowbell.publish('t', 'tenant'), rowbell.publish('people', soft_delete => 'gone'), rowbell.publish('parts'),"
+        "  rowbell.publish_table('notes', '{\"scope\": \"tenant\", \"include\": [\"t\"]}')",
+        "x");
+    PGconn *writers[4];
+    for (size_t i = 0; i < sizeof writers / sizeof *writers; i++) {
+        writers[i] = fixture_connect();
+        ck_assert(PQsendQuery(writers[i], joined_writer));
+    }
+    expect_status(RUN("subscription", "set", "i", "--join",
+                      "made_by=people(maker).name,people[parts].name,notes.body,notes.people.name"),
+                  0);
+    for (int kill = 0; kill < 3; kill++) {
+        wait_for_writes();
+        struct daemon *victim = kill == 1 ? relay : dispatcher;
+        daemon_signal(victim, SIGKILL);
+        daemon_wait_exit(victim, HANG_MS);
+        (kill == 1 ? start_relay : start_dispatcher)();
+    }
+    sql_wait(conn, HANG_MS,
+             "select bool_and(phase = 'done') from rowbell.index_walks"); // a late walk would hide every fault
+    wait_for_writes();
+    sql_run(conn, "insert into posts values ('stop')");
+    for (size_t i = 0; i < sizeof writers / sizeof *writers; i++) {
+        PGresult *result = PQgetResult(writers[i]);
+        ck_assert_msg(PQresultStatus(result) == PGRES_COMMAND_OK, "%s", PQresultErrorMessage(result));
+        PQclear(result);
+    }
+    settle();
+    expect_status(VERIFY(), 0);
+    expect_text(out, " 0 missing, 0 stale, 0 extra, 0 pending");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.job_states"), 0);
+    ck_assert_int_gt(sql_int(conn, "select count(*) from rowbell.events where data ? 'causes' and key is not null"), 0);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events where data ? 'causes' and key is null"), 0);
+}
+END_TEST
+
 void verify_cases_add(Suite *suite, const char *target, const char *url) {
     int i = target_count++;
     targets[i] = (struct target){target, url};
@@ -237,6 +309,7 @@ void verify_cases_add(Suite *suite, const char *target, const char *url) {
     tcase_add_loop_test(tcase, differences_are_listed_and_repaired, i, i + 1);
     tcase_add_loop_test(tcase, pending_work_is_no_difference_but_poisoned_work_is, i, i + 1);
     tcase_add_loop_test(tcase, a_writer_causes_no_false_difference, i, i + 1);
+    tcase_add_loop_test(tcase, joined_documents_mirror_their_tables_under_writers_and_kills, i, i + 1);
     tcase_add_loop_test(tcase, a_walk_repairs_many_differences, i, i + 1);
     tcase_add_loop_test(tcase, a_document_whose_key_no_longer_fits_its_type_is_removed, i, i + 1);
     tcase_add_loop_test(tcase, values_of_every_kind_equal_their_documents, i, i + 1);

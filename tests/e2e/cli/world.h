@@ -25,6 +25,7 @@ void add_endpoint(const char *name, const char *url); // a webhook for everythin
 void publish_tests(Suite *suite);
 void options_tests(Suite *suite);
 void index_follows_tests(Suite *suite);
+void index_joins_tests(Suite *suite);
 void index_set_tests(Suite *suite);
 void subscription_tests(Suite *suite);
 void secrets_tests(Suite *suite);

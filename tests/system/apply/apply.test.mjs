@@ -133,6 +133,24 @@ test('apply: an index changes online, unless it moves', HANG, async t => {
   assert.equal((await planned(`target: meilisearch, url: 'https://m.example', types: posts.*`))[0][0], 'replace');
 });
 
+test('apply: the joins of an index are declared, exported and changed', HANG, async t => {
+  const p = await project(t, `create table actors (id int primary key, name text, born date); create table films (id int primary key);
+    create table roles (film int references films, actor int references actors, primary key (film, actor))`);
+  const file = paths => `tables: {films: , actors: , roles: }\nsubscriptions:\n  search: {kind: index, target: postgres, types: films.*, join: [${paths}]}`;
+  await p.apply(file(`'cast=actors[roles].name'`));
+  assert.deepEqual(await p.plan(), []);
+  const { out } = await p.exits(0, 'export');
+  assert.doesNotMatch(out, /joined|unindexed|coalesce/);
+  p.write(out);
+  assert.deepEqual(await p.plan(), []);
+  p.write(file('actors.name, actors.born'));
+  assert.deepEqual((await p.plan()).map(step => [step.action, ...step.effects]), [['change', 'rebuilds the index online: reads all rows of its tables']]);
+  await p.exits(0, 'apply');
+  assert.equal(stored(p, `settings -> 'joined' -> 2 -> 'columns'`, 'search'), '["name", "born"]');
+  await p.refuses(file('actors'), /is not a path/);
+  assert.match((await p.exits(0, 'generate', 'schema')).out, /"join"/);
+});
+
 test('apply: only what the file manages is pruned, and only on request', HANG, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role shop in role rowbell_app; grant shop to you');

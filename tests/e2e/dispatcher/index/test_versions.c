@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 
 #define LAST_SEQ "select last_value from rowbell.events_seq_seq"
 
@@ -124,6 +125,37 @@ START_TEST(a_stalled_dispatcher_revives_no_document) {
 }
 END_TEST
 
+// The change of a post takes its seq, and commits after the change of its joined row was indexed. Or the other way
+// round.
+START_TEST(a_late_commit_reaches_a_document_with_joins) {
+    static const char *const changes[] = {"update posts set title = 'new'", "update tags set name = 'new'"};
+    int target = _i / 2 ? MEILISEARCH : OPENSEARCH;
+    PGconn *conn = fresh(), *late = fixture_connect();
+    sql_run(
+        conn,
+        "create table tags (id int8 primary key, name text); insert into tags values (1, 'old'); select rowbell.publish('tags');"
+        "alter table posts add foreign key (n) references tags; insert into posts values ('a', 'old', 't', null, 1)");
+    struct search_fake *fake = add_index(conn, target, "'t'", ", \"join\": [\"tags.name\"]");
+    start_relay();
+    start_dispatcher();
+    sql_wait(conn, WAIT_MS, QUIET);
+    sql_run(late, "begin");
+    sql_run(late, changes[_i % 2]);
+    sql_run(conn, changes[1 - _i % 2]);
+    sql_wait(conn, WAIT_MS, QUIET);
+    sql_run(late, "commit");
+    sql_wait(conn, WAIT_MS, QUIET);
+    ck_assert_str_eq(search_fake_field(fake, "posts", "a", "title"), "new");
+    ck_assert_ptr_nonnull(strstr(search_fake_field(fake, "posts", "a", "tags"), "\"new\""));
+
+    sql_run(conn, "set local rowbell.capture = 'collection'; update tags set name = 'newer'");
+    sql_wait(conn, WAIT_MS, QUIET);
+    ck_assert_ptr_nonnull(strstr(search_fake_field(fake, "posts", "a", "tags"), "\"newer\""));
+    ck_assert_int_eq(search_fake_count(fake, "tags"), 0);
+    ck_assert_int_eq(sql_int(conn, POISONED), 0);
+}
+END_TEST
+
 void versions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "versions", 150);
     tcase_add_loop_test(tcase, a_reused_index_is_taken_over, 0, 3);
@@ -131,4 +163,5 @@ void versions_tests(Suite *suite) {
     tcase_add_test(tcase, a_conflict_with_a_newer_write_of_ours_rebuilds_nothing);
     tcase_add_loop_test(tcase, an_engine_cannot_use_up_the_event_sequence, 0, 2);
     tcase_add_test(superuser_case(suite_long_case(suite, "stall", 150)), a_stalled_dispatcher_revives_no_document);
+    tcase_add_loop_test(tcase, a_late_commit_reaches_a_document_with_joins, 0, 4);
 }

@@ -1,0 +1,211 @@
+-- Turns the option `join` of an index into the tree of join_read.sql, by the foreign keys. The tree is stored, so a later foreign key changes
+-- no document.
+
+-- The parts of a path such as actors.name, in order: its steps, and last its column, which has only `name`. No rows if it is no such path.
+-- A step is [FIELD=]TABLE, and then perhaps (outward) or [inward] to choose a foreign key.
+create or replace function rowbell.join_path(path text) returns table (field text, name text, outward text, inward text, is_column boolean)
+language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  word constant text := '("(?:[^"]|"")+"|[^][().=",*[:space:]]+)';
+  step constant text := format('(?:%1$s=)?%1$s(?:\(%1$s\)|\[%1$s\])?', word);
+begin
+  if path !~ format('^(?:%s\.){1,5}%s$', step, word) then
+    return;
+  end if;
+  return query
+  select coalesce(u.words[1], u.words[2]), u.words[2], u.words[3], u.words[4], m.i = count(*) over ()
+    from regexp_matches(path, step, 'g') with ordinality as m (words, i)
+   cross join lateral (select array(select case when starts_with(w, '"') then replace(substr(w, 2, length(w) - 2), '""', '"') else w end
+                                      from unnest(m.words) as w) as words) as u
+   order by m.i;
+end $$;
+
+-- The foreign keys of a table and to it. outward: it refers to the other table. many: several rows of the other can match.
+create or replace function rowbell.join_links(relation oid) returns table (other oid, outward boolean, ours text[], theirs text[], many boolean)
+language sql stable
+begin atomic
+  select distinct d.other, d.outward,
+         array(select a.attname::text from unnest(d.ours) with ordinality as k (number, i)
+                 join pg_attribute a on a.attrelid = relation and a.attnum = k.number order by k.i),
+         array(select a.attname::text from unnest(d.theirs) with ordinality as k (number, i)
+                 join pg_attribute a on a.attrelid = d.other and a.attnum = k.number order by k.i),
+         not d.outward and not exists (select from pg_index x where x.indrelid = d.other and x.indisunique and x.indisvalid and x.indpred is null
+                                                                and (x.indkey::int2[])[0:x.indnkeyatts - 1] <@ d.theirs)
+    from pg_constraint c
+   cross join lateral (values (c.conrelid, c.confrelid, true, c.conkey, c.confkey), (c.confrelid, c.conrelid, false, c.confkey, c.conkey))
+      as d (own, other, outward, ours, theirs)
+   where c.contype = 'f' and c.conparentid = 0 and d.own = relation;
+end;
+
+-- The ways from one table to another: the foreign keys between them, or else the join tables. `nodes` lack id, parent, field and columns.
+-- `choice` is how a path names the way. outward and inward are those of the step.
+create or replace function rowbell.join_ways(origin rowbell.published, goal rowbell.published, outward text, inward text)
+returns table (nodes jsonb, choice text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+begin
+  return query
+  select jsonb_build_array(jsonb_build_object('name', goal.name, 'ours', l.ours, 'theirs', l.theirs, 'many', l.many)),
+         case when l.outward then format('%s(%s)', goal.name, l.ours[cardinality(l.ours)]) else format('%s[%s]', goal.name, l.theirs[cardinality(l.theirs)]) end
+    from rowbell.join_links(origin.relation) l
+   where l.other = goal.relation
+     and (coalesce(outward, inward) is null or case when l.outward then outward = any (l.ours) else inward = any (l.theirs) end);
+  if found or outward is not null then
+    return;
+  end if;
+  return query
+  select jsonb_build_array(jsonb_build_object('name', t.name, 'ours', a.ours, 'theirs', a.theirs, 'many', true, 'through', true),
+                           jsonb_build_object('name', goal.name, 'ours', b.ours, 'theirs', b.theirs, 'many', false)),
+         format('%s[%s]', goal.name, t.name)
+    from rowbell.join_links(origin.relation) a cross join rowbell.join_links(a.other) b join pg_class c on c.oid = a.other
+   cross join lateral (select coalesce((rowbell.published_of(a.other)).name, c.relname) as name offset 0) t
+   where not a.outward and b.outward and b.other = goal.relation and b.ours <> a.theirs and a.other not in (origin.relation, goal.relation)
+     and t.name = coalesce(inward, t.name);
+end $$;
+
+-- The tree for some paths. Raises an error for a step that names no table, or not exactly one way to it.
+create or replace function rowbell.join_tree(called text, root rowbell.published, paths text[]) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  most_nodes constant int := 20;
+  tree    jsonb := jsonb_build_array(jsonb_build_object('id', 1, 'name', root.name));
+  path    text;
+  step    record;
+  origin  rowbell.published;
+  goal    rowbell.published;
+  at      int;
+  ways    record;
+  node    jsonb;
+  known   jsonb;
+  problem text;
+begin
+  <<each_path>>
+  foreach path in array paths loop
+    origin := root;
+    at := 1;
+    for step in select * from rowbell.join_path(path) loop
+      if step.is_column then
+        if not tree -> (at - 1) -> 'columns' ? step.name then
+          tree := jsonb_insert(tree, array[(at - 1)::text, 'columns', '-1'], to_jsonb(step.name), true);
+        end if;
+        continue each_path;
+      end if;
+      select * into goal from rowbell.published_tables() o where o.name = step.name and o.tenant is null and o.relation is not null;
+      select count(*) as count, min(w.nodes::text)::jsonb as nodes, string_agg(distinct w.choice, ' or ') as choices into ways
+        from rowbell.join_ways(origin, goal, step.outward, step.inward) w;
+      problem := case
+        when goal.id is null then format('no table is published as %s', step.name)
+        when ways.count = 0 then format('no such foreign key or join table connects %s and %s', origin.name, goal.name)
+        when ways.count > 1 then format('there are %s ways from %s to %s: write %s, or name each table on the way', ways.count, origin.name, goal.name, ways.choices)
+        when octet_length(step.field) > 63 or starts_with(step.field, 'rowbell_') then 'a field has at most 63 bytes, and does not begin with rowbell_' end;
+      exit each_path when problem is not null;
+      for node in select n || jsonb_build_object('field', step.field) from jsonb_array_elements(ways.nodes) as n loop
+        select n into known from jsonb_array_elements(tree) as n where n @> jsonb_build_object('parent', at, 'field', step.field);
+        if known is null then
+          known := node || jsonb_build_object('id', jsonb_array_length(tree) + 1, 'parent', at, 'columns', '[]'::jsonb);
+          tree := tree || known;
+        end if;
+        problem := case
+          when known - '{id,parent,columns}'::text[] <> node then format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
+          when jsonb_array_length(tree) > most_nodes + 1 then format('an index has at most %s joins', most_nodes) end;
+        exit each_path when problem is not null;
+        at := known -> 'id';
+      end loop;
+      origin := goal;
+    end loop;
+  end loop;
+  if problem is not null then
+    raise exception 'rowbell.%: join %: %', called, path, problem using errcode = 'invalid_parameter_value';
+  end if;
+  return tree;
+end $$;
+
+-- Warns of the links that no index can look up. Documents are read in one direction, and parents are found in the other.
+create or replace function rowbell.join_warn(called text, root rowbell.published, settings jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  remedy text;
+begin
+  for remedy in
+      select distinct format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('%1$I', l.columns))
+        from rowbell.join_sources(root, settings) j join rowbell.join_nodes(settings) n on j.node in (n.id, n.parent)
+       cross join lateral (select case j.node when n.id then n.theirs else n.ours end) as l (columns)
+       where (j.source).relation is not null and not exists (
+               select from pg_index x join pg_attribute a on a.attrelid = x.indrelid and a.attnum = x.indkey[0]
+                where x.indrelid = (j.source).relation and x.indisvalid and x.indpred is null and a.attname = any (l.columns)) loop
+    raise warning 'rowbell.%: a join reads a whole table for each change: %', called, remedy;
+  end loop;
+end $$;
+
+-- Completes a subscription that is about to be stored. `was` is its row until now, or NULL. anew: the foreign keys are read again.
+--   settings.joined     the tree
+--   settings.unindexed  the tables whose events can have jobs, but whose rows are no documents: joined ones, and those of earlier settings
+-- An index with joins does not coalesce, because each event of a row can name another parent.
+create or replace function rowbell.join_declare(called text, was rowbell.subscriptions, s rowbell.subscriptions, anew boolean)
+returns rowbell.subscriptions language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  roots     rowbell.published[];
+  unindexed text[];
+begin
+  if s.settings ? 'join' and not anew then
+    s.settings := s.settings || jsonb_build_object('joined', was.settings -> 'joined');
+  elsif s.settings ? 'join' then
+    roots := array(select p from rowbell.published_tables() p
+                    where p.tenant is null and cardinality(p.key) > 0 and rowbell.index_covers(s.types, p.name) limit 2);
+    if cardinality(roots) <> 1 then
+      raise exception 'rowbell.%: with joins, the types must match exactly one published table', called
+        using errcode = 'invalid_parameter_value', hint = 'Name only the table whose rows are the documents, as in films.*.';
+    elsif exists (select from rowbell.processes h where h.program = 'rowbell-dispatcher' and starts_with(h.version, '0.1.')) then
+      raise exception 'rowbell.%: a dispatcher of version 0.1 is running, which cannot follow joins', called
+        using errcode = 'object_not_in_prerequisite_state', hint = 'Upgrade it first. rowbell status lists the processes.';
+    end if;
+    s.settings := s.settings || jsonb_build_object('joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(s.settings, 'join')));
+    perform rowbell.join_warn(called, roots[1], s.settings);
+  end if;
+  s."coalesce" := s."coalesce" and not s.settings ? 'join';
+  unindexed := array(
+    select t.name from (select n.name from rowbell.join_nodes(s.settings) n union select unnest(rowbell.call_texts(was.settings, 'unindexed'))
+                        union select p.name from rowbell.index_tables(was.id) p) t
+     where not rowbell.index_covers(s.types, t.name) order by 1);
+  if unindexed <> '{}' or s.settings ? 'join' then
+    s.settings := s.settings || jsonb_build_object('unindexed', unindexed);
+  end if;
+  return s;
+end $$;
+
+-- The indexes that join a table.
+create or replace function rowbell.join_indexes(table_name text) returns setof rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query select s.* from rowbell.subscriptions s
+                where s.kind = 'index' and s.settings -> 'joined' @> jsonb_build_array(jsonb_build_object('name', table_name))
+                  and rowbell.join_root(s.settings) <> table_name;
+end $$;
+
+-- Routes the events of the joined tables to an index. A table without a scope is shared by all tenants.
+create or replace function rowbell.join_routes(s rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  insert into rowbell.routes as r (type_id, subscription_id, scope, joined)
+    select distinct t.id, s.id, case when p.id is null or p.scope is not null then s.scope end, not rowbell.index_covers(s.types, n.name)
+      from rowbell.join_nodes(s.settings) n
+      join rowbell.event_types t on t.type in (n.name || '.create', n.name || '.update', n.name || '.delete') and t.published_id <> 0
+      left join rowbell.published p on p.name = n.name and p.tenant is null
+    on conflict (type_id, subscription_id) do update set scope = excluded.scope where r.joined and r.scope is distinct from excluded.scope;
+end $$;
+
+-- Rebuilds the indexes that join a table whose publication has changed. columns: only those that read one of these.
+create or replace function rowbell.join_follow_table(p rowbell.published, columns text[] default null) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  s rowbell.subscriptions;
+begin
+  for s in select i.* from rowbell.join_indexes(p.name) i
+            where join_follow_table.columns is null or exists (
+              select from rowbell.join_nodes(i.settings) n
+               where n.name = p.name and (n.columns || n.theirs) && join_follow_table.columns
+                  or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = p.name and n.ours && join_follow_table.columns) loop
+    perform rowbell.join_routes(s);
+    perform rowbell.queue_walk(s, t.name) from rowbell.index_tables(s.id) t where t.name = rowbell.join_root(s.settings);
+  end loop;
+end $$;
