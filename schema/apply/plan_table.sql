@@ -63,6 +63,7 @@ language sql stable
 return array(select format('%s subscription%s no more of its events', count(*), case count(*) when 1 then ' gets' else 's get' end)
                from rowbell.subscriptions s
               where s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
+                and s.id not in (select j.id from rowbell.join_indexes((p).name) j)
                 and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
                                  where rowbell.type_matches(t, (p).name || op) and (s.scope is null or coalesce((p).scope, (p).tenant) is not null)
                                    and ((p).webhook or rowbell.kind_events(s.kind) <> 'exported'))
@@ -137,7 +138,8 @@ begin
     'action', case when was.id is null then 'add' else 'change' end, 'options', options, 'changes', changes,
     'unique_name', case when p.tenant is null then p.name end,
     'effects', array(select 'writes wait while its triggers are created' where locks) || wider
-               || array(select format('rebuilds the index %s', s.name) from rowbell.published_indexes(was) s
+               || array(select format('rebuilds the index %s', s.name)
+                          from (select * from rowbell.published_indexes(was) union all select * from rowbell.join_indexes(was.name)) s
                          where was.id is not null and rowbell.may_manage(caller, s.owner) and rowbell.publish_needs_walk(was, p))
                || case when was.id is not null then rowbell.plan_lost_subscribers(was, p) end || rights);
 end $$;

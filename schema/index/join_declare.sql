@@ -109,7 +109,7 @@ begin
           when known - '{id,parent,columns}'::text[] <> node then format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
           when jsonb_array_length(tree) > most_nodes + 1 then format('an index has at most %s joins', most_nodes) end;
         exit each_path when problem is not null;
-        at := known -> 'id';
+        at := (known -> 'id')::int;
       end loop;
       origin := goal;
     end loop;

@@ -29,26 +29,26 @@ language sql immutable
 return exists (select from unnest(types) as pattern cross join unnest('{.create,.update,.delete}'::text[]) as op
                 where rowbell.type_matches(pattern, table_name || op));
 
--- Each node's table, and the columns that joining reads of it. No rows unless p is the root. Of a table that is not published, only the name is set.
-create or replace function rowbell.join_sources(p rowbell.published, settings jsonb) returns table (node int, source rowbell.published, reads text[])
-language plpgsql stable rows 5 set search_path = pg_catalog, pg_temp as $$
+-- The table with this name. If none is published, only the name is set.
+create or replace function rowbell.join_table(table_name text) returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  wanted text;
+  p rowbell.published;
 begin
-  if rowbell.join_root(settings) is distinct from p.name then
-    return;
-  end if;
-  for node, wanted in select (n -> 'id')::int, n ->> 'name' from jsonb_array_elements(settings -> 'joined') as n loop
-    source := p;
-    if wanted <> p.name then
-      select * into source from rowbell.published_tables() o where o.name = wanted and o.tenant is null;
-      source.name := wanted;
-    end if;
-    reads := array(select distinct c from rowbell.join_nodes(settings) n
-                    cross join unnest(case node when n.id then n.columns || n.theirs when n.parent then n.ours end) as c);
-    return next;
-  end loop;
+  select * into p from rowbell.published_tables() o where o.name = table_name and o.tenant is null;
+  p.name := table_name;
+  return p;
 end $$;
+
+-- Each node's table, and the columns that joining reads of it, in the order of the nodes. No rows unless p is the root.
+create or replace function rowbell.join_sources(p rowbell.published, settings jsonb) returns table (node int, source rowbell.published, reads text[])
+language sql stable rows 5 set search_path = pg_catalog, pg_temp
+begin atomic
+  select t.id, case when t.name = (p).name then p else rowbell.join_table(t.name) end,
+         array(select distinct c from rowbell.join_nodes(settings) n
+                cross join unnest(case t.id when n.id then n.columns || n.theirs when n.parent then n.ours end) as c)
+    from jsonb_to_recordset(settings -> 'joined') as t (id int, name text) where rowbell.join_root(settings) = (p).name order by t.id;
+end;
 
 -- Why a role may not read all that the documents of a table contain, or NULL if it may.
 create or replace function rowbell.documents_denied(reader name, p rowbell.published, settings jsonb) returns text

@@ -147,6 +147,8 @@ test('apply: the joins of an index are declared, exported and changed', HANG, as
   assert.deepEqual((await p.plan()).map(step => [step.action, ...step.effects]), [['change', 'rebuilds the index online: reads all rows of its tables']]);
   await p.exits(0, 'apply');
   assert.equal(stored(p, `settings -> 'joined' -> 2 -> 'columns'`, 'search'), '["name", "born"]');
+  p.write(file('actors.name, actors.born').replace('actors: ,', 'actors: {soft_delete: born},'));
+  assert.deepEqual((await p.plan()).map(step => step.effects), [['rebuilds the index search']]);
   await p.refuses(file('actors'), /is not a path/);
   assert.match((await p.exits(0, 'generate', 'schema')).out, /"join"/);
 });
