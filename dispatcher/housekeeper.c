@@ -46,12 +46,14 @@ enum chore_id {
     ORDER_MARKS,
     BACKLOG,
     LIST_SET_ASIDE,
+    BACKFILL,
     CHORES
 };
 
 enum stepping {
     ONE_STEP,
     WHILE_FULL,      // another step follows if this one handled step_rows rows
+    AS_TOLD,         // each step returns the milliseconds until the next, or NULL at the end
     SCAN_FROM_START, // each step returns the place to continue after, or NULL at the end
     SCAN_SLOWLY,     // the same, with one step a tick
     SCAN_ONWARDS,    // the same, but the next run continues where this one ended
@@ -80,6 +82,7 @@ static const struct chore {
     [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0, false},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0, true},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0, false},
+    [BACKFILL] = {"rows_backfilled", &sql_backfill_step, 2000, AS_TOLD, 0, false},
 };
 
 struct housekeeper {
@@ -156,6 +159,10 @@ static bool is_scan(const struct chore *chore) {
 static bool note_progress(const struct chore *chore, struct chore_state *state, const PGresult *result) {
     int64_t rows = db_int64(result, 0, 0);
     state->rows += rows;
+    if (chore->stepping == AS_TOLD && !PQgetisnull(result, 0, 1)) {
+        state->due_ms = clock_ms() + MIN((uint64_t)db_int64(result, 0, 1), chore->every_ms);
+        return true;
+    }
     if (!is_scan(chore)) {
         return chore->stepping == WHILE_FULL && rows >= chore->step_rows;
     }
@@ -236,6 +243,7 @@ static void on_timer(uv_timer_t *timer) {
             return;
         }
     }
+    uv_timer_start(timer, on_timer, MIN(housekeeper->states[BACKFILL].due_ms - now, TICK_MS), TICK_MS);
 }
 
 static void came_up(void *arg, struct db_conn *conn) {

@@ -12,6 +12,7 @@ dispatcher_sql = custom_target('dispatcher-sql',
   input: files(
     'sql/alert_backlog.sql',
     'sql/alert_pending.sql',
+    'sql/backfill_step.sql',
     'sql/disable_failing.sql',
     'sql/follow_failover.sql',
     'sql/housekeeping_lock.sql',

@@ -71,6 +71,8 @@ function_files = files(
   'workers/workers.sql',
   'workers/worker_finish.sql',
   'workers/worker_fetch.sql',
+  'backfill/backfills.sql',
+  'backfill/backfill_step.sql',
   'housekeeping/stream_keys.sql',
   'base/sequences.sql',
   'status/views.sql',

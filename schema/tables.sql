@@ -90,8 +90,8 @@ create table rowbell.events (
   scope           text,                                 -- The tenant, as rowbell.scope_of stores it; chr(31) joins parts. '*': all tenants.
                                                         -- NULL: none.
   key             text,                                 -- The key of the changed row. NULL: the whole table, or a domain event.
-  op              text,                                 -- create, update or delete; NULL for a domain event. A CHECK would slow every
-                                                        -- write.
+  op              text,                                 -- create, update or delete; NULL for a domain event and in a backfill. A CHECK
+                                                        -- would slow every write.
   subject         text,                                 -- What it is about: table/key for a row. Order and coalescing are by subject.
   data            jsonb,                                -- The payload of a domain event; NULL for a row change, unless it repairs an index.
   fanned_out_at   timestamptz,                          -- When its jobs were created; NULL until then. With poisoned_at: it was cancelled.
@@ -273,11 +273,11 @@ create table rowbell.search (
 );
 create index search_content on rowbell.search using gin (content);
 
--- The progress of indexing a whole table. Each step commits, so that another process can continue.
+-- The progress of an index or a backfill through a table. Each step commits, so that another process can continue.
 create table rowbell.index_walks (
   subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
-                                                        -- The index subscription.
-  name            text not null,                        -- The published name of the table.
+                                                        -- The subscription.
+  name            text not null,                        -- The published name of the table; for a backfill, SCHEMA.TABLE.
   phase           text not null check (phase in ('waiting', 'rows', 'sweep', 'done')),
                                                         -- Waiting for older transactions, indexing the rows, removing stale documents, or
                                                         -- done.
@@ -292,6 +292,11 @@ create table rowbell.index_walks (
   refused         bigint not null default 0,            -- How many rows got no document.
   refused_rows    text[] not null default '{}',         -- Key and reason of the first 20 of them.
   warning         text,                                 -- What is wrong with the mapping of the index in the search engine.
+  published_id    int,                                  -- For a backfill: its table. The phase sweep then waits for the last jobs.
+  version_mark    bigint,                               -- For a backfill: the seq that makes the version of its rows; NULL until it has
+                                                        -- begun.
+  shape           text,                                 -- For a backfill: the options that it began with. It starts again if they change.
+  rows_sent       bigint not null default 0,            -- For a backfill: how many rows got a job.
   primary key (subscription_id, name)
 );
 
@@ -452,6 +457,21 @@ create table rowbell.event_values (
   traceparent     text,                                 -- The setting rowbell.traceparent, unchecked.
   primary key (event_seq, subscription_id)
 );
+
+-- The pace of a subscription's backfill, while one is under way. Its tables are in index_walks.
+create table rowbell.backfills (
+  subscription_id int primary key references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The webhook or worker.
+  paused          boolean not null default false,       -- Whether it is paused.
+  rate            double precision,                     -- The most rows per second; NULL for no limit.
+  due_at          timestamptz not null default now(),   -- When its next step is due.
+  stepped_at      timestamptz not null default now(),   -- When it last read rows.
+  step_rows       int not null default 20,              -- How many rows a step queues. It follows the speed of the receiver.
+  first_seq       bigint not null default 0,            -- The first event of the last step that had rows.
+  last_seq        bigint not null default 0,            -- Its last event.
+  waits_for       text,                                 -- Why the last step read no rows.
+  error           text                                  -- Why the last step failed.
+) with (fillfactor = 50);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

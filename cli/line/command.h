@@ -85,6 +85,7 @@ bool run_prune(struct cli *cli, struct error *ret_error);
 bool run_requeue_events(struct cli *cli, struct error *ret_error);
 bool run_requeue_jobs(struct cli *cli, struct error *ret_error);
 bool run_replay(struct cli *cli, struct error *ret_error);
+bool run_backfill(struct cli *cli, struct error *ret_error);
 bool run_doctor(struct cli *cli, struct error *ret_error);
 bool run_status(struct cli *cli, struct error *ret_error);
 bool run_history(struct cli *cli, struct error *ret_error);

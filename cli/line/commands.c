@@ -50,6 +50,7 @@ static const struct command_option published_set_options[] = {
 #define SECRET_OPTIONS                                                                                                 \
     FLAG("ed25519", NULL, "sign with a new Ed25519 key (v1a) and print its public key"),                               \
         FLAG("secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)")
+#define BACKFILL_OPTION FLAG("backfill", NULL, "also send the rows that exist when it is added")
 #define SETTING_OPTION(key, type, name, argument, help, ...) FLAG(name, argument, help, .setting = #key),
 
 static const struct command_option webhook_options[] = {
@@ -58,6 +59,7 @@ static const struct command_option webhook_options[] = {
 #define STORED(...)
 #include "common/rules/settings.def"
     SECRET_OPTIONS,
+    BACKFILL_OPTION,
     {0},
 };
 
@@ -87,6 +89,7 @@ static const struct command_option add_worker_options[] = {
     FLAG("include", "A,B", "add the old and new values of these columns to the data", .setting = "include"),
     FLAG("numbers", "json|strings", "give the numbers in those values as strings", .setting = "numbers"),
     FLAG("context", NULL, "add the writer's rowbell.context and rowbell.traceparent to the data", .setting = "context"),
+    BACKFILL_OPTION,
     {0},
 };
 
@@ -262,6 +265,17 @@ static const struct command_option replay_options[] = {
     {0},
 };
 
+static const struct command_option backfill_options[] = {
+    FLAG("table", "NAME", "only this table: its published name, or SCHEMA.TABLE"),
+    FLAG("rate", "20|30/m", "rows to send per second, minute (/m) or hour (/h)"),
+    FLAG("no-wait", NULL, "do not wait until the rows are delivered"),
+    FLAG("status", NULL, "only show the last backfill of each table"),
+    FLAG("pause", NULL, "pause the backfill; live events are still sent"),
+    FLAG("resume", NULL, "resume the backfill"),
+    FLAG("cancel", NULL, "cancel the backfill, or its --table"),
+    {0},
+};
+
 static const struct command_option prune_options[] = {
     FLAG("events", "AGE", "retention of fanned-out events that have no jobs left (7d)"),
     FLAG("attempts", "AGE", "retention of attempts (30d)"),
@@ -400,6 +414,8 @@ const struct command commands[] = {
     {"requeue jobs", "", 0, 0, "Queue poisoned jobs again", requeue_jobs_options, run_requeue_jobs},
     {"replay", "SUBSCRIPTION", 1, 1, "Send matching past events that a subscription never received, or has lost",
      replay_options, run_replay},
+    {"backfill", "SUBSCRIPTION", 1, 1, "Send the existing rows of its tables to a webhook or worker", backfill_options,
+     run_backfill},
     {"secrets rekey", "", 0, 0, "Seal all secrets under the first key of ROWBELL_SECRET_KEY", dry_run_options,
      run_secrets_rekey},
     {"prune", "", 0, 0, "Delete expired rows now; dispatchers also do this regularly", prune_options, run_prune},

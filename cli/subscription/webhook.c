@@ -121,6 +121,7 @@ bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error) {
     struct buffer types = {0}, client_key = {0}, form = {0};
     PGresult *added = NULL;
     json_object *certificate = NULL;
+    copy_option(cli, "backfill", options);
     bool ok = read_options(cli, &keys, options, &client_key, ret_error) &&
               new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error);
     const char *patterns = ok ? patterns_array(cli, "type", &types) : NULL;
@@ -161,6 +162,7 @@ bool run_subscription_add_worker(struct cli *cli, struct error *ret_error) {
     PGresult *added = NULL;
     copy_option(cli, "ordered", options);
     copy_option(cli, "coalesce", options);
+    copy_option(cli, "backfill", options);
     copy_option(cli, "condition", options);
     bool ok = check_types(cli, ret_error);
     for (const struct command_option *option = cli->command->options; ok && option->flag; option++) {

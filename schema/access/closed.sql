@@ -26,6 +26,7 @@ grant execute on function rowbell.index_risks, rowbell.capture_gone_sql to publi
 -- The same holds for these. They compute, or read with the caller's rights.
 grant execute on function rowbell.index_bytes_sql, rowbell.index_covers, rowbell.type_matches, rowbell.index_documents_sql, rowbell.index_fields,
   rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.join_table, rowbell.join_sources, rowbell.join_follow to public;
+grant execute on function rowbell.index_walk_estimate, rowbell.index_walk_sql to public;
 -- These run with the caller's rights, so they work only for those who may publish.
 grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.publish_or_set to public;
 grant execute on procedure rowbell.publish_tables to public;

@@ -25,6 +25,8 @@ grant execute on function rowbell.set_subscription_state, rowbell.remove_subscri
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_next, rowbell.worker_extend, rowbell.worker_release to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.add_index, rowbell.set_index, rowbell.rebuild_index to rowbell_index, rowbell_operator;
+grant execute on function rowbell.backfill, rowbell.backfill_status, rowbell.set_backfill_state, rowbell.cancel_backfill
+  to rowbell_subscribe, rowbell_operator;
 -- These show and change only what the caller may manage. Each change also needs the right to its own function.
 grant execute on function rowbell.plan, rowbell.plan_steps, rowbell.plan_checked, rowbell.apply, rowbell.apply_subscription, rowbell.export,
   rowbell.export_of to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index, rowbell_operator;
@@ -137,3 +139,10 @@ grant execute on function rowbell.join_lock, rowbell.join_unreadable, rowbell.jo
   to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.join_take, rowbell.join_parents, rowbell.join_queue, rowbell.join_step_rows, rowbell.join_version to rowbell_dispatcher;
 grant execute on function rowbell.verify_lock, rowbell.verify_joined, rowbell.join_unusable, rowbell.index_problem to rowbell_operator;
+
+-- Backfills. The dispatcher reads the rows, as for an index, and renders them as capture does.
+grant select, update (due_at, waits_for, error) on rowbell.backfills to rowbell_dispatcher;
+grant select on rowbell.backfills to rowbell_operator;
+grant execute on function rowbell.backfill_step, rowbell.backfill_prepare, rowbell.backfill_read, rowbell.backfill_queue,
+  rowbell.capture_scope_sql, rowbell.published_whole_scope, rowbell.capture_values_sql, rowbell.value_way, rowbell.value_of,
+  rowbell.value_of_array to rowbell_dispatcher;

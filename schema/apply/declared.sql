@@ -8,7 +8,7 @@ declare
   defaults constant jsonb := case when options ->> 'kind' = 'index'
     then '{"coalesce": true, "max_in_flight": 200, "index": "{table}", "language": "simple"}' else '{"signature": "standard"}' end::jsonb;
 begin
-  options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,resume_rate,retry_forever}'::text[]
+  options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,backfill,resume_rate,retry_forever}'::text[]
              || jsonb_build_object('types', array(select distinct t collate "C" from unnest(rowbell.call_texts(options, 'types')) t order by 1));
   if options ->> 'kind' = 'index' then
     options := options - '{retry,joined,unindexed}'::text[] - case when options -> 'join' <> 'null' then 'coalesce' else '' end;

@@ -42,7 +42,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   common constant jsonb := '{"kind": "string", "types": "array", "scope": "string", "condition": "string", "secret": "string",
     "authorization": "string", "client_key": "string", "ordered": "boolean", "renamed_from": "string", "replace": "boolean",
-    "owner": "string", "references": "object", "fingerprints": "object"}'::jsonb;
+    "owner": "string", "references": "object", "fingerprints": "object", "backfill": "boolean"}'::jsonb;
   secret text;
 begin
   perform rowbell.plan_check_keys(case when jsonb_typeof(options) = 'object'
@@ -50,6 +50,7 @@ begin
   if rowbell.kind_events(options ->> 'kind') is null or options ->> 'kind' = 'sse' then
     perform rowbell.plan_refuse('kind must be webhook, index or worker');
   end if;
+  perform rowbell.plan_refuse('an index has no key backfill: it always reads the existing rows') where options ? 'backfill' and options ->> 'kind' = 'index';
   options := rowbell.options_read(options);
   secret := coalesce(options ->> 'secret', options ->> 'authorization');
   options := options - 'authorization' || jsonb_strip_nulls(jsonb_build_object(
@@ -169,13 +170,15 @@ begin
     end if;
   else
     perform rowbell.plan_refuse('a new subscription cannot keep the values of headers: give them') where kept <> '{}';
-    passed := (select jsonb_object_agg(k, options -> k) from jsonb_object_keys(after) k);
+    passed := (select jsonb_object_agg(k, options -> k) from jsonb_object_keys(after) k)
+              || case when rowbell.backfill_wanted(options) then '{"backfill": true}' else '{}' end::jsonb;
     secrets := array(select k from unnest('{client_key,secret}'::text[]) k where options ? k);
     effects := case when action = 'replace' then rowbell.plan_dropped_jobs(s) end || array_remove(array[
       case when rowbell.kind_secret(after ->> 'kind') = 'signing' and not options ? 'secret'
            then 'it signs with a secret that nobody knows: give one in the file, or run rowbell subscription rotate-secret' end,
       case when rowbell.kind_secret(after ->> 'kind') = 'authorization' and cardinality(s.secrets) > 0 and not options ? 'secret'
            then 'drops its authorization, which the file does not give' end,
+      case when rowbell.backfill_wanted(options) then 'backfill: it gets all existing rows of its tables' end,
       case when after ->> 'kind' = 'index' then 'reads all rows of its tables' end], null);
   end if;
 

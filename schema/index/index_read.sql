@@ -262,14 +262,20 @@ return (
    cross join lateral (select v.c, v.i, format('"rowbell$r".%I', v.c) as reference) as u
     left join pg_attribute a on a.attrelid = p.relation and a.attname = u.c and not a.attisdropped);
 
--- Builds the query for the next keys of a table, in key order. $1 text the key to begin after (NULL: from the start), $2 int how many.
-create or replace function rowbell.index_next_keys_sql(p rowbell.published, resumed boolean, source text) returns text
+-- Builds the query for the next rows of a table, in key order: their key, and what `more` adds to the select list. A row whose key is NULL
+-- has no address. $1 text the key to begin after (NULL: from the start), $2 int how many.
+create or replace function rowbell.index_walk_sql(p rowbell.published, resumed boolean, source text, more text) returns text
 language sql stable
-return format('select %s as key from %s as "rowbell$r" where ($1::text is null or true) and %s order by %s limit $2::int',
-              rowbell.capture_key_sql(p.relation, p.key, '"rowbell$r"'), source,
+return format('select %1$s as key%2$s from %3$s as "rowbell$r" where ($1::text is null or true) and %4$s and %1$s is not null '
+              'order by %5$s limit $2::int',
+              rowbell.capture_key_sql(p.relation, p.key, '"rowbell$r"'), more, source,
               case when resumed then format('(%s) > (%s)', rowbell.index_key_columns_sql(p), rowbell.index_key_values_sql(p, '$1::text'))
                    else 'true' end,
               rowbell.index_key_columns_sql(p));
+
+create or replace function rowbell.index_next_keys_sql(p rowbell.published, resumed boolean, source text) returns text
+language sql stable
+return rowbell.index_walk_sql(p, resumed, source, '');
 
 -- The message for a table that cannot be read, with a remedy if one is known.
 create or replace function rowbell.index_problem(state text, message text, p rowbell.published) returns text

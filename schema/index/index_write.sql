@@ -123,6 +123,12 @@ begin
   end loop;
 end $$;
 
+-- The planner's estimate of the rows of a table and its descendants.
+create or replace function rowbell.index_walk_estimate(relation regclass) returns bigint
+language sql stable
+return (select coalesce(sum(greatest(c.reltuples, 0)) filter (where c.relkind <> 'p'), 0)::bigint
+          from rowbell.index_tree(relation) as r join pg_class c on c.oid = r);
+
 -- Starts or continues the walk for an event that names a whole table, and returns it. Phase `done` means that nothing is left to do. A
 -- walk that started after the event committed covers the event. An older walk starts again.
 create or replace function rowbell.index_walk_open(subscription int, event bigint, name text)
@@ -131,7 +137,7 @@ returns rowbell.index_walks language plpgsql set search_path = pg_catalog, pg_te
 declare
   w      rowbell.index_walks;
   target rowbell.published;
-  newest bigint;
+  newest constant bigint := (select q.last_value from rowbell.events_seq_seq q);   -- before a lock assigns the transaction's id
 begin
   select * into w from rowbell.index_walks o where o.subscription_id = subscription and o.name = index_walk_open.name for update;
   if found and w.covered_to >= event then
@@ -140,14 +146,16 @@ begin
   end if;
   -- A transaction id in the future comes from a restored dump of another cluster.
   if w.phase is null or w.phase = 'done' or w.mark < event or (w.phase = 'waiting' and w.mark_xact > greatest(pg_snapshot_xmax(pg_current_snapshot()), pg_current_xact_id_if_assigned())) then
-    select * into target from rowbell.published_tables() o where o.name = index_walk_open.name and o.tenant is null;
+    if w.published_id is null then
+      select * into target from rowbell.published_tables() o where o.name = index_walk_open.name and o.tenant is null;
+    else   -- a backfill
+      select * into target from rowbell.published_tables() o where o.id = w.published_id;
+    end if;
     if not found or cardinality(target.key) = 0 then
       raise exception 'table % is not published with a key', name using errcode = 'object_not_in_prerequisite_state';
     end if;
-    select q.last_value into newest from rowbell.events_seq_seq q;   -- before the transaction's id is assigned
     insert into rowbell.index_walks as o (subscription_id, name, phase, mark, mark_xact, rows_expected)
-      values (subscription, name, 'waiting', newest, pg_current_xact_id(),
-              (select greatest(sum(c.reltuples), 0)::bigint from rowbell.publish_relations(target.relation) as r join pg_class c on c.oid = r))
+      values (subscription, name, 'waiting', newest, pg_current_xact_id(), rowbell.index_walk_estimate(target.relation))
       on conflict on constraint index_walks_pkey do update
         set phase = 'waiting', mark = excluded.mark, mark_xact = excluded.mark_xact, after_key = null, rows_done = 0, refused = 0, refused_rows = '{}',
             rows_expected = excluded.rows_expected, started_at = now(), updated_at = now()

@@ -83,6 +83,7 @@ begin
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
              and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
              and (l.op is null or l.data is null)   -- the repair of a document is no change of its row
+             and l.type_id not in (select t.id from rowbell.event_types t where t.type in ('rowbell.backfill.read', 'rowbell.backfill.done'))
              and (types is null or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p where rowbell.type_matches(p, t.type)))
              -- The relay's rule (relay/sql/fan_out.sql).
              and exists (select from rowbell.routes r

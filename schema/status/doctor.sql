@@ -45,6 +45,7 @@ begin atomic
     ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/conditions.md.'),
     ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then requeue them: see docs/row-values.md.'),
     ('column is not included', 'warning', 'Include it with `rowbell published set`, or change the subscription. The column may have been renamed.'),
+    ('backfill is stuck', 'warning', 'It continues when the cause is fixed: see docs/backfill.md.'),
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
     ('index mapping', 'warning', 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),

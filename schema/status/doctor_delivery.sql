@@ -104,6 +104,11 @@ begin atomic
      and (s.settings ? 'include' or not exists (select from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
                                                  where r.subscription_id = s.id and t.published_id is null))
   union all
+  select 'backfill is stuck', 'subscription ' || s.name, coalesce(b.error, 'no dispatcher of version 0.2 or later does the housekeeping'),
+         'rowbell backfill ' || s.name || ' --status'
+    from rowbell.backfills b join rowbell.subscriptions s on s.id = b.subscription_id
+   where not b.paused and (b.error is not null or b.due_at < now() - interval '5 minutes')
+  union all
   select 'secret has blanks', 'subscription ' || s.name,
          'a space, line end or byte order mark at its start or end is part of the secret, so a receiver without it rejects each signature',
          'rowbell subscription rotate-secret ' || s.name

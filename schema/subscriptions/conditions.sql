@@ -150,7 +150,7 @@ declare
                                                      where p.include is not null and rowbell.route_wanted(s, t)))
                                and not (m[1] in ('$."context"', '$."traceparent"') and s.settings -> 'context' is not distinct from 'true') limit 1);
   operation constant text := (select m[1] from regexp_matches(s.condition::text, '\$\."op" [=!]= ("\w*")', 'g') m
-                               where m[1] not in ('"create"', '"update"', '"delete"') limit 1);
+                               where m[1] not in ('"create"', '"update"', '"delete"', '"read"') limit 1);
 begin
   if coalesce(member, operation) is null
      or (select bool_and(t.published_id is not null) from rowbell.event_types t where rowbell.route_wanted(s, t)) is not true then

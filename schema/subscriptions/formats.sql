@@ -8,7 +8,8 @@ declare
   -- generated from common/rules/settings.h
   default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]';
   -- end
-  op          constant text := case data ->> 'op' when 'update' then 'UPDATE' when 'delete' then 'DELETE' else 'INSERT' end;
+  op          constant text := case data ->> 'op' when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'
+                                                  else case s.settings ->> 'format' when 'hasura' then 'MANUAL' else 'READ' end end;
   ours        constant jsonb := data - '{table,op,old,new}'::text[];
   schema_name constant text := coalesce(
     (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = relation),

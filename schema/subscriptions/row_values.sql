@@ -146,6 +146,11 @@ end $$;
 
 -- ---- reading
 
+-- The operation of an event about a table; NULL for a domain event. The row of a backfill has only a key (backfill/backfill_step.sql).
+create or replace function rowbell.event_op(e rowbell.events) returns text
+language sql immutable
+return coalesce((e).op, case when (e).key is not null then 'read' end);
+
 -- The version of an event. A writer can change the setting that holds the mark, but cannot raise it above its own event.
 create or replace function rowbell.values_version(seq bigint, v rowbell.event_values) returns text
 language sql immutable
@@ -192,6 +197,7 @@ begin
   select * into e from rowbell.events x where x.seq = seq;
   select * into v from rowbell.event_values x where x.event_seq = seq and x.subscription_id = any (array[0, s.id]) order by x.subscription_id desc limit 1;
   data := rowbell.condition_data(e);
+  e.op := rowbell.event_op(e);
   if s.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
     data := rowbell.values_context(v) || data;
   end if;
@@ -261,7 +267,7 @@ begin
   got := rowbell.values_read(s, seq, columns);
   data := got.data;
   problem := got.denied;
-  if (data ? 'omitted' or got.unknown is not null) and exists (select from rowbell.events e where e.seq = seq and e.op is not null) then
+  if (data ? 'omitted' or got.unknown is not null) and exists (select from rowbell.events e where e.seq = seq and rowbell.event_op(e) is not null) then
     if not s.settings ? 'include' and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
        and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
       data := (rowbell.values_read(s, seq, '{}')).data;
@@ -379,7 +385,7 @@ begin
     return;
   end if;
   got := rowbell.values_of_job(s, seq);
-  is_body := e.op is not null and (s.settings ->> 'format' in ('supabase', 'hasura')) is true;
+  is_body := rowbell.event_op(e) is not null and (s.settings ->> 'format' in ('supabase', 'hasura')) is true;
   data := case when is_body then rowbell.format_body(s, e, got.data, got.relation, attempt) else got.data end;
   denied := got.denied;
   if s.settings -> 'context' = 'true' then

@@ -30,6 +30,7 @@ begin
     delete from rowbell.subscription_state h where h.subscription_id = found_row.id;
   end if;
   -- A walk locks its own row first and the subscription later. The same order here avoids a deadlock.
+  delete from rowbell.backfills b where b.subscription_id = found_row.id;
   delete from rowbell.index_walks w where w.subscription_id = found_row.id;
   delete from rowbell.subscriptions s where s.id = found_row.id;
   -- Jobs come last, and nothing waits for one: a round locks jobs first and subscription_state later. Claimed jobs are left to the

@@ -3,7 +3,7 @@
 -- PUBLIC
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied it. `scope`
 -- selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). `options` takes the settings in docs/reference/settings.md,
--- and ordered (boolean), condition (a jsonpath on the event's data) and secret (whsec_... or plain:...). Sealed values need an existing
+-- and ordered and backfill (booleans), condition (a jsonpath on the event's data) and secret (whsec_... or plain:...). Sealed values need an existing
 -- subscription: pass them to rotate_secret or set_webhook (client_key) afterwards.
 create or replace function rowbell.add_webhook(name text, url text, types text[], scope text default null,
                                               options jsonb default '{}', all_scopes boolean default false)
@@ -35,7 +35,7 @@ begin
     raise exception 'rowbell.add_webhook: options must be a JSON object' using errcode = 'invalid_parameter_value';
   end if;
   options := rowbell.options_read(jsonb_strip_nulls(options));
-  settings := options - 'ordered' - 'condition' - 'secret' || jsonb_strip_nulls(jsonb_build_object('url', rowbell.trimmed(arguments ->> 'url')));
+  settings := options - '{ordered,condition,secret,backfill}'::text[] || jsonb_strip_nulls(jsonb_build_object('url', rowbell.trimmed(arguments ->> 'url')));
   problem := case
     when options ? 'url' then 'there is no option ''url'': it is an argument'
     when jsonb_typeof(options -> 'ordered') <> 'boolean' then 'ordered must be true or false'
@@ -56,6 +56,7 @@ begin
     returning s.id into added;
   insert into rowbell.subscription_state (subscription_id) values (added);
   perform rowbell.values_check(caller, null, added);
+  perform rowbell.backfill_start(caller, added, null, null) where rowbell.backfill_wanted(options);
   return jsonb_build_object('subscription_id', added, 'secret', secret);
 exception
   when unique_violation then
@@ -67,7 +68,7 @@ exception
 end $$;
 
 -- PUBLIC
--- Changes one of the caller's webhooks. Takes the options of add_webhook except secret, and url, types (array), scope, all_scopes,
+-- Changes one of the caller's webhooks. Takes the options of add_webhook except secret and backfill, and url, types (array), scope, all_scopes,
 -- add_headers and remove_headers (headers.sql). A null value restores the default. The change applies to deliveries that begin after the commit. Returns false if the caller has no
 -- such webhook.
 create or replace function rowbell.set_webhook(name text, changes jsonb) returns boolean

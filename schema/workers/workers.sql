@@ -78,7 +78,7 @@ end;
 
 -- PUBLIC
 -- Adds a worker subscription that the caller owns, and returns its id. `scope` and `all_scopes` are as in add_webhook. `options` takes
--- ordered and coalesce (booleans), condition (a jsonpath), retry (delays in milliseconds), max_in_flight (for all workers together),
+-- ordered, coalesce and backfill (booleans), condition (a jsonpath), retry (delays in milliseconds), max_in_flight (for all workers together),
 -- and include, numbers and context (docs/row-values.md).
 create or replace function rowbell.add_worker(name text, types text[], scope text default null, options jsonb default '{}',
                                              all_scopes boolean default false) returns int
@@ -103,7 +103,7 @@ begin
   if arguments -> 'options' ?| '{types,scope,all_scopes}' then
     raise exception 'rowbell.add_worker: types, scope and all_scopes are arguments, not options' using errcode = 'invalid_parameter_value';
   end if;
-  worker := rowbell.worker_changed(caller, worker, arguments -> 'options' || routing);
+  worker := rowbell.worker_changed(caller, worker, (arguments -> 'options' || routing) - 'backfill');
   perform rowbell.owner_limit_check(caller);
   insert into rowbell.subscriptions as s (name, kind, types, scope, condition, ordered, "coalesce", settings, owner, chosen_by)
     values (name, 'worker', worker.types, worker.scope, worker.condition, worker.ordered, worker."coalesce", worker.settings, caller,
@@ -112,6 +112,7 @@ begin
   insert into rowbell.subscription_state (subscription_id) values (worker.id);
   perform rowbell.worker_slots_add(worker);
   perform rowbell.values_check(caller, null, worker.id);
+  perform rowbell.backfill_start(caller, worker.id, null, null) where rowbell.backfill_wanted(arguments -> 'options');
   return to_jsonb(worker.id);
 exception
   when unique_violation then
@@ -122,7 +123,7 @@ exception
 end $$;
 
 -- PUBLIC
--- Changes one of the caller's worker subscriptions. Takes the options of add_worker, and types (array), scope and all_scopes. A null
+-- Changes one of the caller's worker subscriptions. Takes the options of add_worker except backfill, and types (array), scope and all_scopes. A null
 -- value restores the default. Returns false if the caller has no such subscription.
 create or replace function rowbell.set_worker(name text, changes jsonb) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -61,6 +61,19 @@ test_programs += {'values-e2e': {
   'logins': 'long',
 }}
 
+test_programs += {'backfill-e2e': {
+  'sources': files(
+    'backfill/main.c',
+    'backfill/world.c',
+    'backfill/test_backfill.c',
+    'backfill/test_mirror.c',
+    'values/world.c',
+    'worker/world.c',
+  ),
+  'suites': ['dispatcher', 'backfill'],
+  'logins': 'long',
+}}
+
 test_programs += {'worker-e2e': {
   'sources': files(
     'worker/main.c',

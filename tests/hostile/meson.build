@@ -92,6 +92,16 @@ test_programs += {'hostile_seal-e2e': {
   'suites': ['hostile'],
 }}
 
+test_programs += {'hostile_backfill-e2e': {
+  'sources': files(
+    'test_backfill.c',
+    '../e2e/backfill/world.c',
+    '../e2e/values/world.c',
+    '../e2e/worker/world.c',
+  ),
+  'suites': ['hostile', 'backfill'],
+}}
+
 test_programs += {'hostile_values-e2e': {
   'sources': files(
     'test_values.c',

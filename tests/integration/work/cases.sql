@@ -90,6 +90,7 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_alert_backlog', 100, 20 * subscriptions() + 8 * dead(), ''),
   ('dispatcher_alert_pending', 1, 50, ''),
+  ('dispatcher_backfill_step', 40, 300, ''),
   ('dispatcher_disable_failing', 1, 4 * subscriptions(), '1000'),
   ('dispatcher_follow_failover', 1, 50, ''),
   ('dispatcher_housekeeping_lock', 1, 0, ''),

@@ -58,5 +58,9 @@ insert into rowbell.search (subscription_id, name, key, document, content, event
   select 7, 'posts', i, '{}', '', unit(10) from units(1, 1) i;
 insert into rowbell.index_walks (subscription_id, name, phase, mark, mark_xact, after_key)
   values (7, 'posts', 'rows', unit(10), '1', unit(2));
+-- A backfill in the middle of its table.
+select rowbell.backfill('busy');
+update rowbell.index_walks w set phase = 'rows', mark = unit(10), version_mark = unit(10), after_key = unit(2), shape = rowbell.backfill_shape(s, p)
+  from rowbell.subscriptions s, rowbell.published_tables() p where s.name = 'busy' and w.subscription_id = s.id;
 -- Most backlogs have had their alert. Thousands of alerts that a case rolls back would be in the way of later cases.
 insert into rowbell.backlog_alerts select 'subscription/' || name from rowbell.subscriptions where id > 100;

@@ -155,6 +155,7 @@ async function changingCommands({ command }, database, seq) {
   for (const label of ['job cancel --all', 'job retry --all', 'event cancel --all']) await command(label);
   for (const label of ['requeue jobs', 'requeue events']) await command(label, ['--all']);
   await command('replay', ['hook', '--since', '1h']);
+  await command('backfill', ['hook', '--no-wait']);
   for (const verb of ['resume', 'enable', 'remove']) await command(`subscription ${verb}`, ['hook']);
   await command('index rebuild', ['search']);
   await command('index verify', ['search']);

@@ -1,0 +1,42 @@
+// The commands of docs/backfill.md, with a real receiver.
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { blocks, until, world } from './world.mjs';
+
+const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'paid', 6)`;
+
+test('docs/backfill.md: existing rows for a new subscriber', { timeout: 300_000 }, async t => {
+  const { sh, sql, env } = await world(t, ORDERS, [['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
+  /** @type {{type: string, data: Record<string, unknown>}[]} */
+  const events = [];
+  const server = createServer(async (request, response) => {
+    const chunks = [];
+    for await (const chunk of request) chunks.push(chunk);
+    events.push(JSON.parse(Buffer.concat(chunks).toString()));
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  t.after(() => server.close().closeAllConnections());
+  const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+
+  const [wish, commands, ...others] = blocks('docs/backfill.md', 'sh');
+  assert.equal(others.length, 0, 'each block is run here');
+  assert.ok(wish.trim().split('\n').length < 10);
+  sh(wish.replace('https://example.com/hook', `http://127.0.0.1:${port}/hook --allow-http`));
+  await until('two rows and the end', () => events.length === 3);
+  const [row, end] = blocks('docs/backfill.md', 'json').map(block => JSON.parse(block));
+  assert.deepEqual(events.map(event => event.type), ['rowbell.backfill.read', 'rowbell.backfill.read', 'rowbell.backfill.done']);
+  assert.deepEqual(events.find(event => event.data.key === '7')?.data, row);
+  assert.deepEqual(events[2].data, end);
+
+  // The first command waits for the receiver, which runs in this process.
+  const { stdout } = await promisify(execFile)('bash', ['-ec', commands], { env });
+  assert.deepEqual(stdout.match(/(?<=^public.orders +)\w+/gm)?.map(state => state.replace('running', 'queued')),
+    ['done', 'queued', 'paused', 'queued', 'queued', 'cancelled']);
+  await until('the second end', () => events.filter(event => event.type === 'rowbell.backfill.done').length === 2);
+  assert.equal(sql('select count(*) from rowbell.backfills'), '0');
+});
