@@ -176,7 +176,7 @@ static void retry_sql(struct buffer *text, const void *rows) {
     for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
         buffer_format(text, "%s%d", i == 0 ? "  default_ms constant jsonb := '[" : ", ", delays_ms[i]);
     }
-    buffer_text(text, "]';\n");
+    buffer_text(text, "]'::jsonb;\n");
 }
 
 static void states_markdown(struct buffer *text, const void *rows) {

@@ -46,6 +46,7 @@ end $$;
 -- The same for an array whose type is not built in. One with several dimensions becomes text.
 create or replace function rowbell.value_of_array(value anyelement) returns jsonb
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+-- @plpgsql_check_options: anyelementtype = _int4
 begin
   if pg_typeof(case when false then value[1] end)::oid < 16384 then   -- of a domain over a built-in type
     return to_jsonb(value);

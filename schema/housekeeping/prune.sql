@@ -45,7 +45,8 @@ begin
   delete from rowbell.event_values v
    where v.ctid = any (array(
            select k.ctid from rowbell.event_values k
-            where k.event_seq > after_seq and k.event_seq <= highest and (select true from rowbell.events e where e.seq = k.event_seq) is null
+            where k.event_seq > after_seq and k.event_seq <= highest
+              and (select e.seq from rowbell.events e where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
             order by k.event_seq limit 10::bigint * most for update skip locked));
   return next;
 end $$;

@@ -6,7 +6,7 @@ create or replace function rowbell.format_body(s rowbell.subscriptions, e rowbel
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   -- generated from common/rules/settings.h
-  default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]';
+  default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
   -- end
   op          constant text := case data ->> 'op' when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'
                                                   else case s.settings ->> 'format' when 'hasura' then 'MANUAL' else 'READ' end end;

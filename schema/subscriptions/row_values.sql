@@ -189,7 +189,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set standard_confo
 declare
   e        rowbell.events;
   v        rowbell.event_values;
-  readable text[] := '{}';
+  readable text[] := '{}'::text[];
   has_old  boolean;
   has_new  boolean;
   sides    record;
@@ -285,7 +285,8 @@ end $$;
 
 -- The result of a subscription's condition for an event, as rowbell.condition_alone gives it. The relay learns nothing else of the values.
 create or replace function rowbell.condition_on_values(subscription_id int, seq bigint) returns jsonb
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
   s       rowbell.subscriptions;
   verdict jsonb;
@@ -307,7 +308,7 @@ return (select (rowbell.condition_input(s, seq)).problem from rowbell.subscripti
 -- Notes that the jobs `latest` stand for the events `covered`; the arrays are of equal length. For a subscription with values, the job gets
 -- a row of its own, with the first old and the last new values by version. It is a copy, because the covered events can be pruned first.
 create or replace function rowbell.values_coalesce(subscription_ids int[], latest bigint[], covered bigint[]) returns bigint
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
   merged bigint;
 begin

@@ -137,6 +137,10 @@ START_TEST(a_row_that_moves_shows_each_tenant_its_own_side) {
     JOBS("a", "{op: delete, key: 1, old: {note: of a, status: of a}}");
     JOBS("b", "{op: create, key: 1, new: {note: SECRET, status: of b}}");
     JOBS("spy", "");
+    // Delivery leaves the other side out too, but it is not even stored.
+    EXPECT(fixture_admin(), "b",
+           "select string_agg(e.scope, ' ') from rowbell.event_values v "
+           "join rowbell.events e on e.seq = v.event_seq where v::text ~ 'SECRET'");
     // A subscription that is given to another tenant keeps its jobs, but not their values.
     sql_run(admin, "update orders set status = 'again'");
     fan_out();

@@ -200,6 +200,24 @@ START_TEST(a_large_table_is_not_indexed_under_a_lock) {
 }
 END_TEST
 
+START_TEST(a_job_reads_only_its_own_values) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(
+        conn,
+        "create table posts (id int primary key, n int); select rowbell.publish_table('posts', '{\"include\": [\"n\"]}');"
+        "select rowbell.add_worker('w', '{posts.*}', null, '{\"include\": [\"n\"], \"condition\": \"$.new.n == 7\"}');"
+        "insert into posts select i, i from generate_series(1, 20000) i;"
+        "update rowbell.events set fanned_out_at = now(), fanout = '{}';"
+        "insert into rowbell.jobs (subscription_id, event_seq) select s.id, e.seq from rowbell.subscriptions s, rowbell.events e"
+        " where s.name = 'w' and e.key = '7'");
+    prepare_planner(conn, _i);
+    assert_reads(conn, "select rowbell.condition_on_values(subscription_id, event_seq) from rowbell.jobs", "true", 50);
+    assert_reads(conn, "select data -> 'new' from rowbell.worker_fetch('w')", "{\"n\": 7}", 100);
+    assert_reads(conn, "select pruned from rowbell.prune_events(0, 0, 100)", "100", 1000);
+}
+END_TEST
+
 void functions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "functions", 120);
     tcase_add_test(tcase, a_large_table_is_not_indexed_under_a_lock);
@@ -210,5 +228,6 @@ void functions_tests(Suite *suite) {
     tcase_add_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
     tcase_add_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
+    tcase_add_loop_test(tcase, a_job_reads_only_its_own_values, 0, CASES);
     tcase_add_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);
 }

@@ -7,7 +7,10 @@ export const column = (model, name) => pg.escapeIdentifier(model.columns[name]);
 export const table = model => `public.${pg.escapeIdentifier(model.table)}`;
 export const fresh = (model, stem) => `${stem}${++model.counter}`;
 
-export function newModel(dice, version) {
+// With `hasValues`, the table includes those of these columns that it still has.
+export const included = model => (model.hasValues ? ['title', 'amount', 'mood', 'k1'].filter(name => model.columns[name]) : []);
+
+export function newModel(dice, version, hasValues) {
   const drawn = FORMS[dice.pick(Object.keys(FORMS))];
   const form = drawn.since > version ? FORMS.primary : drawn;
   const keyColumns = form.key.filter(name => name !== 'n');
@@ -18,6 +21,7 @@ export function newModel(dice, version) {
   return {
     form,
     types,
+    hasValues,
     follow: dice.chance(0.5),
     table: 't',
     columns: Object.fromEntries(Object.keys(types).map(name => [name, name])), // from the first name to the present one
@@ -76,6 +80,10 @@ export function publish(model, keepsScope = false) {
   options.scope ??= '*';
   if (keepsScope) options.scope = options.subscope = null;
   if (model.hasPrimaryKey && model.options.key === model.ownKey) options.key = null;
+  if (model.hasValues) {
+    options.include = included(model).map(name => model.columns[name]);
+    return `select rowbell.publish_table(${literal(table(model))}, ${literal(JSON.stringify(options))})`;
+  }
   const argument = given => (Array.isArray(given) ? `array[${given.map(literal).join(', ')}]::name[]` : literal(given));
   const given = Object.entries(options).filter(([, each]) => each !== null).map(([name, each]) => `${name} => ${argument(each)}`);
   return `select rowbell.publish(${literal(table(model))}, ${given.join(', ')})`;

@@ -53,6 +53,21 @@ export function expectedEvents(model, ops, before, after) {
   return [...events].sort();
 }
 
+// JSON has its own spelling of most key types, so of k1 only whether it is null is compared. A jsonb key can be.
+export function valuesText(op, key, columns, old, row) {
+  const side = values => values?.map((value, i) => (columns[i] === 'k1' ? String(value) !== 'null' : value === null ? null : String(value))) ?? null;
+  return JSON.stringify([op, key, side(old), side(row)]);
+}
+
+// The values that these row events must have. `columns` are the included ones.
+export function expectedValues(model, columns, events, before, after) {
+  const side = (rows, key) => {
+    const row = rows.find(each => keyOf(model, each) === key);
+    return columns.map(column => row[column]);
+  };
+  return events.map(({ op, key }) => valuesText(op, key, columns, op === 'create' ? null : side(before, key), op === 'delete' ? null : side(after, key)));
+}
+
 // The columns in which a page that shows the old rows is out of date. A column that came or went changes the application, not its rows.
 export const staleColumns = (before, after) => (before.length !== after.length ? ['serial'] :
   before.flatMap((old, i) => Object.keys(old).filter(column => column in after[i] && old[column] !== after[i][column])));

@@ -3,8 +3,8 @@
 // way: it reads the outbox, and calls the functions that a dispatcher calls.
 import assert from 'node:assert/strict';
 import { CHANGES, WRITES, restore } from './actions.mjs';
-import { column, createTable, insert, literal, newModel, publish, table } from './application.mjs';
-import { documentText, eventText, expectedDocuments, expectedEvents, staleColumns, wholeTable } from './oracle.mjs';
+import { column, createTable, included, insert, literal, newModel, publish, table } from './application.mjs';
+import { documentText, eventText, expectedDocuments, expectedEvents, expectedValues, staleColumns, valuesText, wholeTable } from './oracle.mjs';
 
 const STEPS = 3;
 
@@ -53,7 +53,7 @@ export class Story {
   constructor(world, seed) {
     this.world = world;
     this.dice = new Dice(seed);
-    this.model = newModel(this.dice, world.version);
+    this.model = newModel(this.dice, world.version, seed % 2 === 1);
   }
 
   log(line) {
@@ -99,8 +99,8 @@ export class Story {
     const { model } = this, before = this.rows;
     const columns = Object.keys(model.columns).map(name => `${column(model, name)} as ${name}`);
     this.rows = await this.world.read(`select ${columns.join(', ')} from ${table(model)} order by serial`);
-    const events = await this.world.read(`select e.seq, t.type, e.op, e.scope, e.key, e.subject
-      from rowbell.events e join rowbell.event_types t on t.id = e.type_id where e.seq > ${this.seen ?? 0} order by e.seq`);
+    const events = await this.world.read(`select e.seq, t.type, e.op, e.scope, e.key, e.subject, to_jsonb(v.old) as old, to_jsonb(v.new) as new
+      from rowbell.events e join rowbell.event_types t on t.id = e.type_id left join rowbell.event_values v on v.event_seq = e.seq where e.seq > ${this.seen ?? 0} order by e.seq`);
     this.seen = events.at(-1)?.seq ?? this.seen;
     this.#jobs.push(...events.filter(({ op, scope }) => !op || !model.index.scope || ['*', model.index.scope].includes(scope?.split('\x1f')[0])));
     const texts = events.filter(({ op }) => op).map(({ type, op, scope, key }) => eventText(type.slice(0, -op.length - 1), op, scope, key));
@@ -110,7 +110,7 @@ export class Story {
     if (texts.some(text => wholes.includes(text) || this.wholes?.includes(text)) || this.name !== model.options.name) this.#owed.clear();
     this.wholes = wholes;
     this.name = model.options.name;
-    return { before, events: texts.sort() };
+    return { before, events: texts.sort(), rowEvents: events.filter(({ key }) => key !== null) };
   }
 
   async write(ops, sql) {
@@ -125,13 +125,18 @@ export class Story {
       this.state.refused ||= isOurs;
       ops = [];
     }
-    const { before, events } = await this.#observe();
+    const { before, events, rowEvents } = await this.#observe();
     const expected = expectedEvents(this.model, ops, before, this.rows);
     if (this.state.blind && events.length === 0 && expected.length > 0) {
       for (const name of staleColumns(before, this.rows)) this.#owed.set(name, sql);
     } else {
       // Without the trigger of the root, each partition reports a TRUNCATE.
       assert.deepEqual(this.state.blind ? [...new Set(events)] : events, expected, 'the events of a write are wrong');
+    }
+    if (this.model.hasValues) {
+      const columns = included(this.model);
+      assert.deepEqual(rowEvents.map(event => valuesText(event.op, event.key, columns, JSON.parse(event.old), JSON.parse(event.new))),
+        expectedValues(this.model, columns, rowEvents, before, this.rows), 'the values of a write are wrong');
     }
   }
 

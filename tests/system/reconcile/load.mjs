@@ -4,6 +4,7 @@ import { randomUUID } from 'node:crypto';
 import { promisify } from 'node:util';
 import pg from 'pg';
 import { sleep } from './clock.mjs';
+import { BALANCES } from './mirror.mjs';
 import { withSession } from './servers.mjs';
 
 export const DOMAIN_TYPE = 'reconcile.noted';
@@ -30,18 +31,20 @@ export async function loginsMake(client, databaseUrl) {
 }
 
 // Tables, published; the ledger; the webhook subscription, whose secret is returned. As the application.
-export async function prepare(pgbench, databaseUrl, receiverUrl) {
+export async function prepare(pgbench, databaseUrl, receiverUrl, withValues) {
     await run(pgbench, ['-i', '-q', '-s', '2', databaseUrl]);
     const client = new pg.Client(databaseUrl);
     await client.connect();
     for (const table of tables) await client.query('select rowbell.publish($1)', [table]);
+    const included = withValues ? Object.entries(BALANCES).map(([table, [, balance]]) => [table, balance]) : [];
+    for (const [table, balance] of included) await client.query('select rowbell.set_published($1, $2)', [table, { include: [balance] }]);
     await client.query(`select rowbell.declare_type($1, 'dev/reconcile wrote a line into its ledger', webhook => true)`,
         [DOMAIN_TYPE]);
     await client.query('create table ledger (id uuid primary key, subject text not null)');
     // The receiver is there all the time, so a failed request means a killed dispatcher or a full machine: soon again.
     const retry = Array.from({ length: 20 }, (_, i) => Math.min(200 * 2 ** i, 5000));
     const added = await client.query(`select secret from rowbell.add_webhook('reconcile', $1, '{*}', null, $2, true)`,
-        [receiverUrl, { allow_http: true, deadline_ms: DEADLINE_MS, retry }]);
+        [receiverUrl, { allow_http: true, deadline_ms: DEADLINE_MS, retry, include: withValues ? included.map(([, balance]) => balance) : null }]);
     await client.end();
     return added.rows[0].secret;
 }

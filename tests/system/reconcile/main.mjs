@@ -25,6 +25,7 @@ const { values: options } = parseArgs({
     options: {
         ...Object.fromEntries(texts.map((name) => [name, { type: 'string' }])),
         'bad-endpoints': { type: 'boolean' },
+        values: { type: 'boolean' },
         'gateway-port': { type: 'string', multiple: true },
     },
 });
@@ -70,6 +71,11 @@ async function reconcile() {
     print(report, transactions, await latencies());
     for (const line of schedule.summary()) console.log(line);
     if (kills) await judgeTakeovers();
+    if (options.values) {
+        const { compared, differences } = await receiver.mirror.compare(servers);
+        console.log(`row values: ${compared} changed rows were compared with their copies, and ${differences.length} differ`);
+        problems.push(...differences.slice(0, DETAILS_MOST));
+    }
     if (extra) {
         const more = await extra.report(servers, expected.domain, (await commitTimes(servers)).domain);
         for (const line of more.lines) console.log(line);

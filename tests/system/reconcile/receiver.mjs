@@ -3,6 +3,7 @@
 import { createServer } from 'node:http';
 import { Webhook } from 'standardwebhooks';
 import { now, sleep } from './clock.mjs';
+import { Mirror } from './mirror.mjs';
 import { Channel, changeOf } from './report.mjs';
 
 const BODY_MOST = 64 * 1024;
@@ -10,6 +11,7 @@ const BODY_MOST = 64 * 1024;
 export class Receiver {
     #ignore = null;
     ignored = new Set(); // ids
+    mirror = new Mirror();
 
     constructor() {
         this.channel = new Channel('webhook', true);
@@ -74,6 +76,7 @@ export class Receiver {
             const { table, key, op } = event.data;
             const change = event.type === `${table}.${op}` ? changeOf(table, key, op) : null;
             this.channel.receive(id, change, body, now());
+            this.mirror.receive(event);
             return 204;
         } catch (error) {
             this.channel.refused.push(`${request.method} ${request.url} ${id}: ${error.message}`);

@@ -42,7 +42,7 @@ export class World {
     async start({ wired, retention }) {
         this.logins = await loginsMake(this.servers, this.servers.databaseUrl);
         const receiverUrl = withHost(await this.receiver.listen(), 'receiver.test');
-        this.receiver.trust(await prepare(this.options.pgbench, this.logins.app, receiverUrl));
+        this.receiver.trust(await prepare(this.options.pgbench, this.logins.app, receiverUrl, this.options.values));
         await this.#startFleet(wired, retention);
         const [one, two] = this.gatewayUrls;
         this.subscribers = [

@@ -96,6 +96,7 @@ export async function failover(world) {
     await world.recovered();
 
     const entries = await entriesAfter(servers, mark.position);
+    world.receiver.mirror.failOver(lost);
     const undone = world.channels.map((channel) => channel.failOver(lost, entries));
     if (undone.every((count) => count === 0)) throw new Missed('no consumer had received a lost commit');
     // Not the roaming one: docs/guarantees.md says when a client that resumes gets no reset.
