@@ -68,26 +68,37 @@ static json_object *export_entry(const char *section, json_object *options) {
     return entry;
 }
 
+static int by_text(const void *a, const void *b) {
+    return strcmp(json_object_get_string(*(json_object *const *)a), json_object_get_string(*(json_object *const *)b));
+}
+
+// By name, where jsonb has the shortest first.
+static json_object *export_section(const char *section, json_object *stored) {
+    json_object *entries = json_object_new_object(), *names = json_object_new_array();
+    json_object_object_foreach(stored, key, unused) {
+        (void)unused;
+        json_object_array_add(names, json_object_new_string(key));
+    }
+    json_object_array_sort(names, by_text);
+    for (size_t i = 0; i < json_object_array_length(names); i++) {
+        json_object *name = json_object_array_get_idx(names, i), *escaped = written(name, false);
+        json_object_object_add(entries, json_object_get_string(escaped),
+                               export_entry(section, json_object_object_get(stored, json_object_get_string(name))));
+        json_object_put(escaped);
+    }
+    json_object_put(names);
+    return entries;
+}
+
 static json_object *export_document(json_object *document) {
     json_object *file = json_object_new_object();
-    struct buffer name = {0};
     struct file_keys top;
     file_keys_init(&top, "");
     for (const struct file_key *key = top.keys; key < top.keys + top.count; key++) {
         json_object *value = json_object_object_get(document, key->json);
-        if (key->type != KEY_SECTION) {
-            json_object_object_add(file, key->name, written(value, false));
-            continue;
-        }
-        json_object *entries = json_object_new_object();
-        json_object_object_add(file, key->name, entries);
-        json_object_object_foreach(value, stored_name, options) {
-            buffer_clear(&name);
-            expansion_escape(stored_name, &name);
-            json_object_object_add(entries, name.bytes, export_entry(key->json, options));
-        }
+        json_object_object_add(file, key->name,
+                               key->type == KEY_SECTION ? export_section(key->json, value) : written(value, false));
     }
-    buffer_free(&name);
     return file;
 }
 

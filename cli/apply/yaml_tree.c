@@ -264,11 +264,41 @@ static bool advance_twice(struct reader *reader) {
     return first && advance(reader);
 }
 
+// The code of an escape \uXXXX, or 0.
+static unsigned long escaped_unit(const char *at, const char *end) {
+    char digits[5] = "";
+    if (end - at >= 6 && at[0] == '\\' && at[1] == 'u') {
+        memcpy(digits, at + 2, 4);
+    }
+    return strspn(digits, "0123456789abcdefABCDEF") == 4 ? strtoul(digits, NULL, 16) : 0;
+}
+
+// JSON may write one character as two escapes, which libyaml refuses. Other text is only copied.
+static void join_surrogates(const char *bytes, size_t length, struct buffer *out) {
+    size_t trimmed = length;
+    const char *start = typed_trim(bytes, &trimmed), *end = bytes + length;
+    bool is_json = trimmed > 0 && *start == '{';
+    while (bytes < end) {
+        unsigned long lead = is_json ? escaped_unit(bytes, end) : 0, trail = lead ? escaped_unit(bytes + 6, end) : 0;
+        size_t step = *bytes == '\\' && bytes + 1 < end ? 2 : 1;
+        if ((lead & 0xfc00) == 0xd800 && (trail & 0xfc00) == 0xdc00) {
+            buffer_format(out, "\\U%08lX", 0x10000 + ((lead & 0x3ff) << 10 | (trail & 0x3ff)));
+            step = 12;
+        } else {
+            buffer_append(out, bytes, step);
+        }
+        bytes += step;
+    }
+}
+
 json_object *yaml_tree_read(const char *bytes, size_t length, struct error *ret_error) {
-    struct reader reader = {.bytes = bytes, .length = length, .anchors = json_object_new_object(), .error = ret_error};
+    struct buffer text = {0};
+    join_surrogates(bytes, length, &text);
+    struct reader reader = {
+        .bytes = buffer_cstr(&text), .length = text.length, .anchors = json_object_new_object(), .error = ret_error};
     int made = yaml_parser_initialize(&reader.parser);
     assert(made);
-    yaml_parser_set_input_string(&reader.parser, (const unsigned char *)bytes, length);
+    yaml_parser_set_input_string(&reader.parser, (const unsigned char *)reader.bytes, reader.length);
     json_object *tree = NULL;
     if (advance_twice(&reader) &&
         (reader.event.type == YAML_DOCUMENT_START_EVENT || refuse(&reader, "the file is empty")) && advance(&reader)) {
@@ -282,6 +312,7 @@ json_object *yaml_tree_read(const char *bytes, size_t length, struct error *ret_
     yaml_event_delete(&reader.event);
     yaml_parser_delete(&reader.parser);
     json_object_put(reader.anchors);
+    buffer_free(&text);
     return tree;
 }
 

@@ -96,6 +96,13 @@ test('file: no, 010 and dates stay text, and so does a variable', HANG, async t 
   assert.deepEqual(Object.values(exported.subscriptions).map(({ scope }) => scope), ['no', '010', '2026-01-01', '1e3', '${SCOPE}', '$${SCOPE}']);
 });
 
+test('file: JSON may escape any character, and the export is sorted by name', HANG, async t => {
+  const p = await project(t);
+  await p.apply(String.raw`{"types": {"zz": {"description": "\ud83d\udd14 \\ud83d \u00e9\/"}, "a.long": {}}}`);
+  assert.equal(p.sql('select description from rowbell.event_types where type = \'zz\''), String.raw`🔔 \ud83d é/`);
+  assert.deepEqual(Object.keys(yaml.load((await p.exits(0, 'export')).out).types), ['a.long', 'zz']);
+});
+
 test('file: the JSON Schema has every flag, accepts the guide and refuses a typo', HANG, async t => {
   const p = await project(t);
   const schema = JSON.parse((await p.exits(0, 'generate', 'schema')).out);
