@@ -13,6 +13,8 @@ const HANG = { timeout: 600_000 };
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
   'frameworks.md': 'tests/system/frameworks',
+  'backfill.md': 'tests/docs/backfill.test.mjs',
+  'row-values.md': 'tests/docs/values.test.mjs',
   'indexing.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/docs/commands.test.mjs',
