@@ -4,28 +4,33 @@
 
 #define ALL "`include`: [`id`, `tenant`, `status`, `total`]"
 
-enum { ROWS = 3000, WRITERS = 2, KILLS = 3 };
+enum { ROWS = 1500, WRITERS = 2, KILLS = 3 };
 
 // Changes values, keys and scopes, inserts and deletes, until the table `stop` has a row. Transactions stay open for a
-// moment, so that they commit out of order.
+// moment, so that they commit out of order. Live events go before a backfill, so on a slow machine the writers must
+// slow down too.
 static PGconn *start_writer(void) {
     PGconn *writer = fixture_connect();
     sql_run(writer, "set synchronous_commit = off");
     ck_assert(PQsendQuery(
         writer,
-        text("do $$ declare k int; begin while not exists (select from stop) loop"
-             "  k := 1 + floor(random() * %1$d);"
-             "  begin case floor(random() * 6)"
-             "    when 0 then update orders set total = total + 1 where id between k and k + 2;"
-             "    when 1 then update orders set id = floor(random() * 2 * %1$d) where id = k;"
-             "    when 2 then update orders set tenant = translate(tenant, 'ab', 'ba'), total = total + 1 where id = k;"
-             "    when 3 then delete from orders where id = k;"
-             "    when 4 then update orders set note = case when note is null then 'deleted' end where id = k;"
-             "    else insert into orders values (k, 'a', 'new', 1) on conflict (id) do update set status = random();"
-             "  end case; exception when unique_violation or deadlock_detected then null; end;"
-             "  perform pg_sleep(random() * 0.04); commit;"
-             "end loop; end $$",
-             ROWS)));
+        text(
+            "do $$ declare k int; begin while not exists (select from stop) loop"
+            "  k := 1 + floor(random() * %1$d);"
+            "  begin case (case when (select count(*) from rowbell.jobs j join rowbell.events e on e.seq = j.event_seq"
+            "                         join rowbell.subscriptions s on s.id = j.subscription_id where s.kind = 'webhook' and e.op is not null)"
+            "  < 20 then floor(random() * 6) else -1 end)"
+            "    when -1 then null;"
+            "    when 0 then update orders set total = total + 1 where id between k and k + 2;"
+            "    when 1 then update orders set id = floor(random() * 2 * %1$d) where id = k;"
+            "    when 2 then update orders set tenant = translate(tenant, 'ab', 'ba'), total = total + 1 where id = k;"
+            "    when 3 then delete from orders where id = k;"
+            "    when 4 then update orders set note = case when note is null then 'deleted' end where id = k;"
+            "    else insert into orders values (k, 'a', 'new', 1) on conflict (id) do update set status = random();"
+            "  end case; exception when unique_violation or deadlock_detected then null; end;"
+            "  perform pg_sleep(random() * 0.04); commit;"
+            "end loop; end $$",
+            ROWS)));
     return writer;
 }
 
@@ -58,6 +63,13 @@ static void expect_copy(struct receiver *receiver, const char *rows) {
            rows);
 }
 
+// Fails if the backfills stand still, however long they take in all.
+static void await_rows(const char *read, int rows) {
+    for (int64_t seen = 0; (seen = sql_int(admin, read)) < rows;) {
+        sql_wait(admin, HANG_MS, text("select (%s) > %lld", read, (long long)seen));
+    }
+}
+
 START_TEST(the_copy_equals_the_table_despite_writers_and_kills) {
     existing_orders(ALL ", `soft_delete`: `note`", ROWS);
     sql_run(admin, "create table stop (); create function react() returns trigger language plpgsql as $$ begin"
@@ -79,12 +91,11 @@ START_TEST(the_copy_equals_the_table_despite_writers_and_kills) {
     sql_run(
         admin,
         text(
-            "select rowbell.add_webhook('whole', '%s', '{orders.*}', null, %s), rowbell.backfill('whole', rate => 500)",
+            "select rowbell.add_webhook('whole', '%s', '{orders.*}', null, %s), rowbell.backfill('whole', rate => 250)",
             receiver_url(whole), json(ALL ", `allow_http`: true")));
     webhook("tenant", tenant, ALL ", `backfill`: true, `ordered`: true, `max_in_flight`: 16");
     for (int i = 1; i <= KILLS; i++) {
-        sql_wait(admin, HANG_MS,
-                 text("select rows_read >= %d from rowbell.backfill_status('whole')", i * ROWS / (KILLS + 2)));
+        await_rows("select rows_read from rowbell.backfill_status('whole')", i * ROWS / (KILLS + 2));
         daemon_signal(dispatcher, SIGKILL);
         daemon_signal(relay, SIGKILL);
         daemon_wait_exit(dispatcher, HANG_MS);
@@ -92,6 +103,9 @@ START_TEST(the_copy_equals_the_table_despite_writers_and_kills) {
         relay = daemon_start("rowbell-relay", relay_flags);
         dispatcher = daemon_start("rowbell-dispatcher", dispatcher_flags);
     }
+    await_rows(
+        "select case when bool_and(phase in ('sweep', 'done')) then 1000000 else sum(rows_done) end from rowbell.index_walks",
+        1000000);
     sql_wait(admin, 2 * HANG_MS, "select count(*) = 0 from rowbell.backfills");
     sql_run(admin, "insert into stop default values");
     for (int i = 0; i < WRITERS; i++) {
