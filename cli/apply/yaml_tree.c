@@ -323,7 +323,8 @@ static int append(void *out, unsigned char *bytes, size_t length) { // NOLINT(re
     return 1;
 }
 
-// Whether some version of YAML would read this text as a number, a date, a boolean or null.
+// Whether some version of YAML would read this text as a number, a date, a boolean or null, or check_scalar would
+// refuse it.
 static bool needs_quotes(const char *text) {
     static const char *const words[] = {"",   "~",   "null", "true", "false", "yes", "no",
                                         "on", "off", "y",    "n",    "<<",    "="};
@@ -333,7 +334,8 @@ static bool needs_quotes(const char *text) {
         }
     }
     bool is_duration = strchr("smh", text[strlen(text) - 1]) != NULL;
-    return (unsigned char)*text > 127 || strchr("+-.", *text) || (isdigit((unsigned char)*text) && !is_duration);
+    return (unsigned char)*text > 127 || strstr(text, "\xc2\xa0") || strchr("+-.", *text) ||
+           (isdigit((unsigned char)*text) && !is_duration);
 }
 
 static int add_scalar(yaml_document_t *document, const char *text, bool is_text) {

@@ -58,7 +58,7 @@ START_TEST(live_events_wait_for_few_rows) {
     // A step grows with a fast receiver, also if live events keep coming, and shrinks with a slow one.
     sql_run(
         admin,
-        "delete from rowbell.jobs; update rowbell.backfills set waits_for = null; update orders set total = 0 where id <= 20");
+        "delete from rowbell.jobs; update rowbell.backfills set waits_for = null, step_rows = 20; update orders set total = 0 where id <= 20");
     fan_out();
     step();
     EXPECT(one, "60", SENT);
