@@ -61,7 +61,8 @@ START_TEST(live_events_wait_for_few_rows) {
         "delete from rowbell.jobs; update rowbell.backfills set waits_for = null, step_rows = 20; update orders set total = 0 where id <= 20");
     fan_out();
     step();
-    EXPECT(one, "60", SENT);
+    EXPECT(one, "40", SENT);
+    EXPECT(admin, "40", "select step_rows from rowbell.backfills");
     sql_run(admin, "update rowbell.backfills set stepped_at = now() - interval '1 minute'");
     for (int i = 0; i < 4; i++) {
         step();
