@@ -77,8 +77,9 @@ START_TEST(each_table_has_a_transaction_of_its_own) {
              "select count(*) from pg_locks where relation = 't2.notes'::regclass and not granted and "
              "database = (select oid from pg_database where datname = current_database())");
     sql_run(writer, "set lock_timeout = '1ms'; insert into t1.notes values (1); commit");
-    ck_assert(command ? daemon_wait_exit(command, HANG_MS) == 0
-                      : PQresultStatus(PQgetResult(caller)) == PGRES_COMMAND_OK);
+    PGresult *result = command ? NULL : PQgetResult(caller);
+    ck_assert(command ? daemon_wait_exit(command, HANG_MS) == 0 : PQresultStatus(result) == PGRES_COMMAND_OK);
+    PQclear(result);
     ck_assert_str_eq(
         sql_text(conn, "select string_agg(subject, ' ') from rowbell.recorded_events() where op = 'create'"),
         "t1.notes/1");
