@@ -246,5 +246,8 @@ bool run_plan(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_apply(struct cli *cli, struct error *ret_error) {
+    if (option_given(cli, "no-roles") && !option_given(cli, "migrate")) {
+        return error_set(ret_error, ERROR_USAGE, "--no-roles is an option of --migrate: give both, or neither");
+    }
     return run(cli, true, ret_error);
 }

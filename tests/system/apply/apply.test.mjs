@@ -325,6 +325,7 @@ subscriptions:
     /:6: subscription a: .* is not https/, /:7: subscription b: the condition/, /:8: subscription c: 'solr' is not a target/,
     /:9: subscription d: a subscription needs at least one type/]) assert.match(error, expected);
   assert.equal(p.sql('select count(*) from rowbell.event_types where type = \'fine.one\''), '0');
+  await p.refuses('tables:', /--no-roles is an option of --migrate/, '--no-roles');
   await p.refuses('tables: {users: , a.users: }', /another table would also have the name 'users'/);
   await p.refuses('tables: {p*: {scope: tenant}, public.po*: }', /p\* and public.po\* give it different options/);
 });
