@@ -39,7 +39,7 @@ add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substri
 
 # What `rowbell migrate` runs, in this order.
 migration_files = [
-  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', table_migrations),
+  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', 'upgrade_functions.sql', table_migrations),
   function_files,
   files('upgrade_after.sql'),
   grants_file,

@@ -34,11 +34,6 @@ begin
       hint = 'drop the objects above, migrate, and create them again without those columns';
   end if;
 
-  -- The event trigger of follow_ddl fires on our own ALTER TABLE, and would call functions that are dropped below.
-  if to_regprocedure('rowbell.on_ddl()') is not null then
-    create or replace function rowbell.on_ddl() returns event_trigger language plpgsql as 'begin end';
-  end if;
-
   if version >= 7 then
     return;
   end if;
