@@ -71,7 +71,7 @@ test('apply: schedules are added, changed, exported and pruned', HANG, async t =
   const [overdue] = await stored();
   await p.apply(file(`cron: '30 2 * * *', zone: Europe/Berlin`));
   assert.deepEqual(await stored(), [{ ...overdue, data: '{}' }], 'a change of data keeps the missed run');
-  await p.admin('grant shop to you');
+  p.sql('grant shop to you'); // since PostgreSQL 16, the creator of a role inherits its rights only after this
   await p.apply(file(`cron: '@daily', scope: acme, owner: shop`));
   assert.deepEqual((await stored()).map(row => [row.owner, row.scope, row.file]), [['shop', 'acme', 'default']]);
 
