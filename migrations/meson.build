@@ -34,12 +34,13 @@ table_migrations = [
   '0033_backfills.sql',
   '0034_timers.sql',
   '0035_brokers.sql',
+  '0036_release.sql',
 ]
 add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
 
 # What `rowbell migrate` runs, in this order.
 migration_files = [
-  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', 'upgrade_functions.sql', table_migrations),
+  files('roles.sql', 'bootstrap.sql', 'upgrade_before.sql', 'upgrade_functions.sql', 'upgrade_locks.sql', table_migrations),
   function_files,
   files('upgrade_after.sql'),
   grants_file,

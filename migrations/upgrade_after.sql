@@ -66,11 +66,15 @@ update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
 -- Earlier versions kept no note of the types for a dump without data.
 select rowbell.structure_note();
 
--- Each table gets the capture functions that today's generator writes.
+-- Each table gets today's capture functions after the commit (schema/capture/capture_renew.sql). Those of a schema before 16 cannot
+-- wait, because they call a function that is gone.
+delete from rowbell.capture_made;
 do $$
 begin
-  perform rowbell.capture_create(p) from rowbell.published_tables() p where p.relation is not null;
-  perform rowbell.published_follow();
+  if current_setting('rowbell.upgraded_from')::int < 16 then
+    perform rowbell.capture_renew(p.id) from rowbell.published p;
+    perform rowbell.published_follow();
+  end if;
 end $$;
 
 -- A stored condition outside today's subset must never be evaluated: a comparison of two paths can run for minutes and cannot be

@@ -23,6 +23,7 @@ function_files = files(
   'capture/capture_values.sql',
   'capture/capture_body.sql',
   'capture/capture.sql',
+  'capture/capture_renew.sql',
   'capture/publish_triggers.sql',
   'capture/publish_options.sql',
   'capture/catch_up.sql',

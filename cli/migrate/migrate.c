@@ -1,9 +1,11 @@
 // migrate: updates a database to this program's schema. --print and --sql write the same statements as a script.
 //
 // One transaction takes the advisory lock, checks the existing schema with verify.sql and reads rowbell.migrations. It
-// then runs the files in the order of migrations/meson.build. A failure changes nothing; a lock timeout is retried. No
-// statement names an object of the schema before verify.sql has passed, because another user's view or function would
-// run with the rights of the migrating login.
+// then runs the files in the order of migrations/meson.build. A failure changes nothing; a lock timeout is retried.
+// After its commit, each published table gets new capture functions in a transaction of its own.
+//
+// No statement names an object of the schema before verify.sql has passed, because another user's view or function
+// would run with the rights of the migrating login.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -383,24 +385,57 @@ done:
     return ok;
 }
 
+// The work for each table, in short transactions. What a failure leaves undone is found again by the next call.
+static bool renew_tables(struct cli *cli, bool roles, struct error *ret_error) {
+    struct buffer begin = {0};
+    migration_sql_renewal_begin(&begin, roles);
+    PGresult *renewals = NULL;
+    bool ok = cli_script(cli, buffer_cstr(&begin), ret_error) &&
+              cli_query(cli, &sql_migration_renewals, 0, NULL, &renewals, ret_error) &&
+              cli_script(cli, "commit", ret_error);
+    for (int row = 0; ok && row < PQntuples(renewals); row++) {
+        progress_show("capture functions: step %d of %d", row + 1, PQntuples(renewals));
+        ok = cli_script(cli, buffer_cstr(&begin), ret_error) &&
+             cli_script(cli, db_text(renewals, row, 0), ret_error) && cli_script(cli, "commit", ret_error);
+    }
+    progress_clear();
+    if (!ok) {
+        error_wrap(ret_error, "migrate: the schema is up to date, but some tables still have their earlier capture "
+                              "functions, which work until the next migrate renews them");
+    } else if (PQntuples(renewals) > 0 && !cli->json) {
+        puts("renewed the capture functions of the published tables");
+    }
+    PQclear(renewals);
+    buffer_free(&begin);
+    return ok;
+}
+
 static bool is_busy(const struct error *error) {
     return strcmp(error->sqlstate, "55P03") == 0 || strcmp(error->sqlstate, "40P01") == 0;
 }
 
-static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
-    bool roles = !option_given(cli, "no-roles");
+// Repeats `work` for a minute while other transactions are in its way. `undone` says what a failed try leaves.
+static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, bool roles, struct error *), const char *undone,
+                          struct error *ret_error) {
+    bool roles = !option_given(cli, "no-roles"), ok = true, told = false;
     uint64_t give_up_ms = clock_ms() + BUSY_MOST_MS;
-    bool ok = cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error), told = false;
-    while (ok && !(ok = run_once(cli, roles, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
+    while (ok && !(ok = work(cli, roles, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
         progress_clear();
         if (!told) {
-            fprintf(stderr, "rowbell: %s: nothing was changed: trying again for a minute\n", ret_error->text);
+            fprintf(stderr, "rowbell: %s: %s: trying again for a minute\n", ret_error->text, undone);
         }
         told = true;
         poll(NULL, 0, BUSY_PAUSE_MS); // lets the queued sessions go first
         ok = cli_script(cli, "rollback", ret_error);
     }
     return ok;
+}
+
+static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
+    bool migrates = !option_given(cli, "status") && !option_given(cli, "dry-run") && !option_given(cli, "uninstall");
+    return cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error) &&
+           run_patiently(cli, run_once, "nothing was changed", ret_error) &&
+           (!migrates || run_patiently(cli, renew_tables, "no event is lost", ret_error));
 }
 
 bool run_migrate(struct cli *cli, struct error *ret_error) {

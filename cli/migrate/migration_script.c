@@ -49,6 +49,15 @@ static void append_last_steps(struct buffer *sql) {
     buffer_format(sql, "%s;\n%s;\n", sql_migration_note.sql, sql_raise_sequences.sql);
 }
 
+// \gexec sends each row as one command, which commits the previous transaction and begins its own.
+static void append_renewals(struct buffer *sql, bool roles) {
+    struct buffer begin = {0};
+    migration_sql_renewal_begin(&begin, roles);
+    buffer_format(sql, "%sselect $begin$commit;\n%s$begin$ || r.statement from (\n%s) r \\gexec\ncommit;\n",
+                  buffer_cstr(&begin), buffer_cstr(&begin), sql_migration_renewals.sql);
+    buffer_free(&begin);
+}
+
 void migration_script_psql(struct buffer *sql, const struct cli *cli, const struct migration_plan *plan, bool roles) {
     buffer_format(sql,
                   "-- The schema of Rowbell, version %d. Run it with psql:  psql -X -f FILE\n"
@@ -76,6 +85,7 @@ void migration_script_psql(struct buffer *sql, const struct cli *cli, const stru
     }
     append_last_steps(sql);
     buffer_text(sql, "commit;\n");
+    append_renewals(sql, roles);
 }
 
 // Appends `text` in dollar quotes, and frees it. It can hold the names of roles, so the tag is one that it lacks.
@@ -143,6 +153,7 @@ void migration_script_plain(struct buffer *sql, const struct cli *cli, const str
     // The caller's search path is in force until the settings are ours, so these names are qualified.
     buffer_text(&block, "declare\n"
                         "  functions_pending boolean;\n"
+                        "  renewal pg_catalog.text;\n"
                         "  callers_settings constant pg_catalog.jsonb := (\n"
                         "    select pg_catalog.jsonb_object_agg(name, pg_catalog.current_setting(name, true))\n"
                         "      from pg_catalog.unnest('{");
@@ -160,6 +171,8 @@ void migration_script_plain(struct buffer *sql, const struct cli *cli, const str
     }
     append_last_steps(&statements);
     append_execute(&block, &statements);
+    buffer_format(&block, "for renewal in execute $renewals$\n%s$renewals$ loop\n  execute renewal;\nend loop;\n",
+                  sql_migration_renewals.sql);
     buffer_text(&block,
                 "perform set_config(key, value, true) from jsonb_each_text(callers_settings) where value is not null;\n"
                 "end\n");

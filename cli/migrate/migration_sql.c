@@ -68,6 +68,12 @@ void migration_sql_mode(struct buffer *sql, const struct cli *cli, bool roles) {
     append_setting(sql, "owner", option_value(cli, "owner"));
 }
 
+void migration_sql_renewal_begin(struct buffer *sql, bool roles) {
+    buffer_text(sql, "begin isolation level read committed read write;\n");
+    migration_sql_settings(sql);
+    buffer_format(sql, "%s%s", migration_sql_lock_timeout, roles ? "set local role rowbell_owner;\n" : "");
+}
+
 // Names and digests come from this program's own files.
 void migration_sql_step(struct buffer *sql, const struct migration_step *step) {
     buffer_append(sql, step->file->bytes, step->file->length);

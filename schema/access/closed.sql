@@ -2,8 +2,18 @@
 -- everything and then grants the public parts. Other privileges come from grants.sql or, with --no-roles, from the owner.
 revoke all on all tables in schema rowbell from public;
 revoke all on all sequences in schema rowbell from public;
-revoke all on all functions in schema rowbell from public;
 revoke create on schema rowbell from public;
+-- ALL FUNCTIONS would also rewrite the five functions of each published table, while an upgrade holds its locks.
+do $$
+declare
+  opened constant text := (select string_agg(f.oid::regprocedure::text, ', ') from pg_proc f
+                            where f.pronamespace = 'rowbell'::regnamespace and f.prokind <> 'p'
+                              and (f.proacl is null or f.proacl @> makeaclitem(0, f.proowner, 'execute', false)));
+begin
+  if opened is not null then
+    execute format('revoke all on function %s from public', opened);
+  end if;
+end $$;
 
 -- Each call checks that the caller has EXECUTE on the function of the same name (calls.sql).
 grant insert (name, arguments), select (result) on rowbell.calls to public;

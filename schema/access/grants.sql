@@ -6,8 +6,21 @@ revoke all on all tables in schema rowbell from rowbell_app, rowbell_record, row
   rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 revoke all on all sequences in schema rowbell from rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index,
   rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
-revoke all on all functions in schema rowbell from rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index,
-  rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
+-- ALL FUNCTIONS would also rewrite the five functions of each published table, while an upgrade holds its locks.
+do $$
+declare
+  held record;
+begin
+  for held in
+      select a.grantee::regrole as role, string_agg(f.oid::regprocedure::text, ', ') as functions
+        from pg_proc f cross join aclexplode(f.proacl) a
+       where f.pronamespace = 'rowbell'::regnamespace and f.prokind <> 'p'
+         and a.grantee = any ('{rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index, rowbell_relay,
+                                rowbell_dispatcher, rowbell_gateway, rowbell_operator}'::regrole[])
+       group by a.grantee loop
+    execute format('revoke all on function %s from %s', held.functions, held.role);
+  end loop;
+end $$;
 -- Also the functions that publish makes later.
 alter default privileges revoke execute on functions from public;
 grant usage on schema rowbell to public;

@@ -1,0 +1,4 @@
+-- Changes no table. The new version makes `rowbell migrate` of 0.2.0 refuse this schema instead of loading its older
+-- functions.
+-- compatible_from: 6
+-- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
