@@ -1,8 +1,8 @@
 -- A receipt is a token with which a client can wait for the effects of its own transaction.
 --
--- It holds the transaction's id and start time and the highest seq so far. The writing transaction never reads rowbell.events, which
--- would cause conflicts between serializable writers. Instead, receipt_status finds the lowest seq that the transaction's events can
--- have.
+-- It holds the transaction's id and start time, the highest seq so far, and the cluster. The writing transaction never reads
+-- rowbell.events, which would cause conflicts between serializable writers. Instead, receipt_status finds the lowest seq that the
+-- transaction's events can have.
 
 -- Returns a seq below all events of transactions that began at the given time or later, by bisection over events_pkey. An event takes
 -- its seq before its occurred_at, so an event with an earlier time took its seq earlier, unless the clock was set back. A late
@@ -34,6 +34,13 @@ begin atomic
     from rowbell.installation i;
 end;
 
+-- Names this cluster and its standbys. A transaction's id means nothing in another cluster, such as one that a dump was restored to.
+create or replace function rowbell.receipt_cluster() returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return left(encode(sha256(int8send((pg_control_system()).system_identifier)), 'hex'), 8);
+end $$;
+
 -- PUBLIC
 -- Returns a receipt for this transaction. Call it last: it does not cover later changes.
 create or replace function rowbell.receipt() returns text
@@ -43,17 +50,23 @@ declare
   began  bigint := extract(epoch from transaction_timestamp()) * 1000000;
   body   text;
 begin
-  select format('r2.%s.%s.%s.%s', i.id, pg_current_xact_id(), began, newest) into body from rowbell.installation i;
-  return body || '.' || rowbell.receipt_hash(body);
+  select format('r2.%s.%s.%s.%s.%s', i.id, pg_current_xact_id(), began, newest, rowbell.receipt_cluster()) into body
+    from rowbell.installation i;
+  return body || rowbell.receipt_hash(body);
 end $$;
 
+-- A seq below all events of a transaction that began at this time, in microseconds. 1 s allows for a clock that is set back.
+create or replace function rowbell.receipt_low(began bigint) returns bigint
+language sql stable
+return rowbell.seq_before(timestamptz 'epoch' + began * interval '1 microsecond' - interval '1 s');
 
 -- The events that a receipt or an event's id stands for: those of the transaction `writer` with low < seq <= newest.
 -- state: as in receipt_status. The other columns are valid only if it is committed.
 create or replace function rowbell.receipt_events(token text, out state text, out writer xid8, out low bigint, out newest bigint)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  part text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{32})$');
+  -- The last field is the cluster and the hash. In receipts of 0.2 and earlier, it is only the hash.
+  part text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{8})?([0-9a-f]{32})$');
 begin
   if token ~ '^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$' then
     newest := rowbell.event_seq(token::uuid);
@@ -63,12 +76,23 @@ begin
     state := case when not found then 'unknown' when writer = pg_current_xact_id_if_assigned() then 'in_progress' else 'committed' end;
     return;
   end if;
-  if part is null or rowbell.receipt_hash(part[1]) <> part[6]
+  if part is null or rowbell.receipt_hash(concat_ws('.', part[1], part[6])) <> part[7]
      or not exists (select from rowbell.installation i where i.id = part[2]) then
     state := 'unknown';
     return;
   end if;
   writer := part[3]::xid8;
+  newest := part[5]::bigint;
+  if part[6] is distinct from rowbell.receipt_cluster() then
+    low := rowbell.receipt_low(part[4]::bigint);
+    if exists (select from rowbell.events e where e.seq > low and e.seq <= newest and e.xact = writer) then
+      state := 'committed';
+      return;
+    elsif part[6] is not null or (select i.system_identifier from rowbell.installation i) <> (pg_control_system()).system_identifier then
+      state := 'unknown';
+      return;
+    end if;
+  end if;
   begin
     -- NULL means that the transaction is too old to have a status, so it has ended.
     state := replace(coalesce(pg_xact_status(writer), 'committed'), ' ', '_');
@@ -80,15 +104,14 @@ begin
     state := 'in_progress';
   end if;
   if state = 'committed' then
-    newest := part[5]::bigint;
-    -- 1 s: for a clock that is set back in between.
-    low := rowbell.seq_before('epoch'::timestamptz + part[4]::bigint * interval '1 microsecond' - interval '1 s');
+    low := rowbell.receipt_low(part[4]::bigint);
   end if;
 end $$;
 
 -- PUBLIC
 -- The status of a receipt's transaction, or of the one event whose id is given. state: in_progress, committed, aborted, or unknown
--- (neither a receipt of this installation nor a visible event). fanned_out: no event is pending. indexed: also, no index job is open.
+-- (neither a receipt of this installation nor a visible event; or a receipt from another cluster, whose events are not here).
+-- fanned_out: no event is pending. indexed: also, no index job is open.
 -- Counts up to 1,000 jobs per lane, of the first 10,000 events. Held, poisoned and cancelled jobs do not count.
 -- first_seq: the seq of the first event, or NULL.
 create or replace function rowbell.receipt_status(token text)
