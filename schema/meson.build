@@ -80,6 +80,7 @@ function_files = files(
   'timers/timers.sql',
   'timers/schedules.sql',
   'timers/fire.sql',
+  'access/reassign.sql',
   'housekeeping/stream_keys.sql',
   'base/sequences.sql',
   'status/views.sql',

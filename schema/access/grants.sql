@@ -35,6 +35,7 @@ grant execute on function rowbell.published_options, rowbell.published_settings,
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,
   rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.cancel_jobs, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
+grant execute on function rowbell.reassign_owned to rowbell_record, rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_next, rowbell.worker_extend, rowbell.worker_release, rowbell.worker_alone to rowbell_subscribe, rowbell_operator;
 -- A broker may be an internal system, so applications get the right to add one by name. set_broker checks it too.

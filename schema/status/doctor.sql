@@ -18,6 +18,7 @@ begin atomic
     union all select * from rowbell.doctor_jobs()
     union all select * from rowbell.doctor_timers()
     union all select *, null from rowbell.doctor_subscriptions()
+    union all select *, null from rowbell.doctor_owners()
     union all select *, null from rowbell.doctor_publications()
     union all select *, null from rowbell.doctor_writes()
     union all select *, null from rowbell.doctor_processes()
@@ -50,6 +51,8 @@ begin atomic
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
     ('index mapping', 'warning', 'If the index must be made again, first pause the subscription, delete the index in the engine, and resume.'),
+    ('owner is gone', 'warning', 'This gives all that the role owned to your role. To give it to your application''s, name that instead.'),
+    ('owner may not record', 'warning', 'Run this as the owner of the schema. Alternatively, give them to another role with rowbell.reassign_owned.'),
     ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
     ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
     ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
@@ -70,7 +73,6 @@ begin atomic
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
     ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
-    ('owner is gone', 'notice', 'This gives it to your role. `rowbell subscription set-owner` gives it to another.'),
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)
   )

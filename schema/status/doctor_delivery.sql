@@ -116,10 +116,6 @@ begin atomic
     from rowbell.subscriptions s where s.kind = 'webhook' and starts_with(s.secrets[1], 'plain:') and s.secrets[1] !~ '^plain:[!-~]+$'
      and rowbell.secret_read(s.secrets[1]) <> s.secrets[1]
   union all
-  select 'owner is gone', 'subscription ' || s.name, 'role ' || quote_ident(s.owner) || ' does not exist: only operators may change it',
-         format('select rowbell.set_subscription_owner(%L, current_user)', s.name)
-    from rowbell.subscriptions s where not exists (select from pg_roles r where r.rolname = s.owner)
-  union all
   select 'no owner', u.kind || ' ' || u.name, 'it is from before there were owners, so no application can use or change it',
          'rowbell migrate --owner ' || case when a.role ~ '^[a-z0-9_]+$' then a.role else '''' || replace(a.role, '''', '''\''''') || '''' end
     from rowbell.unowned() u cross join (select (rowbell.applications())[1]::text as role) a
