@@ -108,6 +108,6 @@ foreach name, row : test_programs
 endforeach
 
 # The story of a guest: a script, with servers of its own.
-executable('guest-application', 'system/guest/application.c', dependencies: [pq, dependency('threads')], c_args: strict)
-test('story-e2e', find_program('system/guest/guest.sh'), args: [meson.project_build_root(), '--any-speed'], suite: ['e2e', 'guest', 'story', 'long'],
+executable('guest-application', 'guest/application.c', dependencies: [pq, dependency('threads')], c_args: strict)
+test('story-e2e', find_program('guest/guest.sh'), args: [meson.project_build_root(), '--any-speed'], suite: ['e2e', 'guest', 'story', 'long'],
   priority: 10, protocol: 'exitcode', timeout: 600)

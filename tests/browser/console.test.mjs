@@ -7,7 +7,7 @@ import axe from 'axe-core';
 import { Webhook } from 'standardwebhooks';
 import { chromiumStart } from './chromium.mjs';
 import { daemonStart, databaseMake, everythingStop, logMatch, programStart, psql, psqlWait } from './harness.mjs';
-import { until } from '../system/reconcile/clock.mjs';
+import { until } from '../reconcile/clock.mjs';
 
 const TIME = { timeout: 60_000 };
 const received = [];

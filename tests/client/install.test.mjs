@@ -4,8 +4,8 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { daemonStart, databaseMake, everythingStop, listenPort, logMatch, programStart, psql } from '../browser/harness.mjs';
-import { gitUrl, scratch, version, withoutGit } from '../system/package/source.mjs';
-import { root } from '../system/package/world.mjs';
+import { gitUrl, scratch, version, withoutGit } from '../package/source.mjs';
+import { root } from '../package/world.mjs';
 
 const HANG = { timeout: 300_000 };
 const manifestIn = directory => JSON.parse(readFileSync(`${directory}/package.json`, 'utf8'));

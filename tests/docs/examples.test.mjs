@@ -12,7 +12,7 @@ const HANG = { timeout: 600_000 };
 // Pages, and blocks, that need more than a database: the test that covers each.
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
-  'frameworks.md': 'tests/system/frameworks',
+  'frameworks.md': 'tests/frameworks',
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'timers.md': 'tests/docs/timers.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
@@ -20,14 +20,14 @@ const OTHER_PAGES = {
   'scaling.md': 'tests/docs/scaling.test.mjs',
   'indexing.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
-  'workers.md': 'tests/e2e/worker/guide.test.mjs',
+  'workers.md': 'tests/worker/guide.test.mjs',
   'portal.md': 'tests/hostile/test_portal.c',
-  'runbook.md': 'tests/system/night',
+  'runbook.md': 'tests/status/night',
 };
 const OTHER_BLOCKS = {
   'rowbell-relay & ': 'tests/docs/commands.test.mjs',
-  'systemctl ': 'tests/system/package/release',
-  'docker compose ': 'tests/system/compose',
+  'systemctl ': 'tests/package/release',
+  'docker compose ': 'tests/compose',
 };
 
 const serveUntil = text => `exec 3< <(exec env $& --listen 127.0.0.1:0 2>&1); grep -q ${text} <&3; kill $!`;

@@ -1,7 +1,7 @@
 // The examples of docs/timers.md.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HANG, project, summary } from '../system/apply/project.mjs';
+import { HANG, project, summary } from '../apply/project.mjs';
 import { blocks } from './world.mjs';
 
 test('docs/timers.md: a timer, a schedule, its file, and the commands', HANG, async t => {

@@ -16,7 +16,7 @@ test_programs += {'conditions-e2e': {
 test_programs += {'dns-e2e': {
   'sources': files(
     'test_dns.c',
-    '../e2e/dispatcher/world.c',
+    '../dispatcher/world.c',
   ),
   'suites': ['hostile'],
 }}
@@ -36,7 +36,7 @@ test_programs += {'fuzz-integration': {
 test_programs += {'hostile_gateway-e2e': {
   'sources': files(
     'test_gateway.c',
-    '../e2e/gateway/world.c',
+    '../gateway/world.c',
   ),
   'suites': ['hostile'],
 }}
@@ -57,7 +57,7 @@ test_programs += {'hostile_index-integration': {
 test_programs += {'hostile_locks-e2e': {
   'sources': files(
     'test_locks.c',
-    '../e2e/dispatcher/world.c',
+    '../dispatcher/world.c',
   ),
   'suites': ['hostile', 'dispatcher'],
 }}
@@ -71,7 +71,7 @@ test_programs += {'hostile_migrate-e2e': {
 test_programs += {'hostile_notify-e2e': {
   'sources': files(
     'test_notify.c',
-    '../e2e/dispatcher/world.c',
+    '../dispatcher/world.c',
   ),
   'suites': ['hostile'],
 }}
@@ -95,9 +95,9 @@ test_programs += {'hostile_seal-e2e': {
 test_programs += {'hostile_backfill-e2e': {
   'sources': files(
     'test_backfill.c',
-    '../e2e/backfill/world.c',
-    '../e2e/values/world.c',
-    '../e2e/worker/world.c',
+    '../backfill/world.c',
+    '../values/world.c',
+    '../worker/world.c',
   ),
   'suites': ['hostile', 'backfill'],
 }}
@@ -105,8 +105,8 @@ test_programs += {'hostile_backfill-e2e': {
 test_programs += {'hostile_values-e2e': {
   'sources': files(
     'test_values.c',
-    '../e2e/values/world.c',
-    '../e2e/worker/world.c',
+    '../values/world.c',
+    '../worker/world.c',
   ),
   'suites': ['hostile', 'values'],
 }}

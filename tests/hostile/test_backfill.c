@@ -1,5 +1,5 @@
 // A backfill reaches only its own subscription, reads only what the owner may, and runs nobody's code.
-#include "tests/e2e/backfill/world.h"
+#include "tests/backfill/world.h"
 
 #define NOW "`backfill`: true"
 #define NOTE "`include`: [`note`]"

@@ -1,5 +1,5 @@
 // Silent and dead name servers beside healthy endpoints, with the real programs.
-#include "tests/e2e/dispatcher/world.h"
+#include "tests/dispatcher/world.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/support.h"
 #include <stdio.h>

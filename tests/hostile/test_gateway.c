@@ -2,7 +2,7 @@
 #include "common/base/buffer.h"
 #include "common/base/clock.h"
 #include "common/redis/stream_message.h"
-#include "tests/e2e/gateway/world.h"
+#include "tests/gateway/world.h"
 #include "tests/support/redis_server.h"
 #include "tests/support/stream_keys.h"
 #include <arpa/inet.h>

@@ -1,6 +1,6 @@
 // A transaction that an application leaves open holds rows of its own subscriptions. Nobody else waits for it: not the
 // deliveries of others, not the housekeeping.
-#include "tests/e2e/dispatcher/world.h"
+#include "tests/dispatcher/world.h"
 #include <stdio.h>
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 // Any login of a database may NOTIFY on any channel. One that has nothing but CONNECT floods all of ours: real work
 // goes on, and the number of looks at the database does not follow that of the notifications.
 #include "common/base/clock.h"
-#include "tests/e2e/dispatcher/world.h"
+#include "tests/dispatcher/world.h"
 #include "tests/support/gateway.h"
 #include <pthread.h>
 #include <stdatomic.h>

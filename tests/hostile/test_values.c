@@ -1,6 +1,6 @@
 // No row value reaches a role, a tenant or a stream that may not see it: not directly, and not through a condition, an
 // error text or an attempt.
-#include "tests/e2e/values/world.h"
+#include "tests/values/world.h"
 #include "tests/support/gateway.h"
 #include <string.h>
 

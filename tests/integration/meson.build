@@ -2,61 +2,61 @@
 
 test_programs += {'db_conn-integration': {
   'sources': files(
-    'common/db/main.c',
-    'common/db/world.c',
-    'common/db/test_batches.c',
-    'common/db/test_hosts.c',
-    'common/db/test_losses.c',
-    'common/db/test_reentrant.c',
-    'common/db/test_sessions.c',
-    'common/db/test_starts.c',
+    '../common/db/main.c',
+    '../common/db/world.c',
+    '../common/db/test_batches.c',
+    '../common/db/test_hosts.c',
+    '../common/db/test_losses.c',
+    '../common/db/test_reentrant.c',
+    '../common/db/test_sessions.c',
+    '../common/db/test_starts.c',
   ),
 }}
 
 test_programs += {'http_client-integration': {
   'sources': files(
-    'common/http/client/llhttp_major.c',
-    'common/http/client/main.c',
-    'common/http/client/world.c',
-    'common/http/client/test_answers.c',
-    'common/http/client/test_connections.c',
-    'common/http/client/test_proxy.c',
-    'common/http/client/test_requests.c',
-    'common/http/client/test_tls.c',
+    '../common/http/client/llhttp_major.c',
+    '../common/http/client/main.c',
+    '../common/http/client/world.c',
+    '../common/http/client/test_answers.c',
+    '../common/http/client/test_connections.c',
+    '../common/http/client/test_proxy.c',
+    '../common/http/client/test_requests.c',
+    '../common/http/client/test_tls.c',
   ),
 }}
 
 test_programs += {'http_server-integration': {
   'sources': files(
-    'common/http/server/main.c',
-    'common/http/server/world.c',
-    'common/http/server/test_admin.c',
-    'common/http/server/test_lifecycle.c',
-    'common/http/server/test_limits.c',
-    'common/http/server/test_protocol.c',
+    '../common/http/server/main.c',
+    '../common/http/server/world.c',
+    '../common/http/server/test_admin.c',
+    '../common/http/server/test_lifecycle.c',
+    '../common/http/server/test_limits.c',
+    '../common/http/server/test_protocol.c',
   ),
   'links': [declare_dependency(link_args: '-Wl,--wrap=clock_ms')],
 }}
 
 test_programs += {'resolver-integration': {
-  'sources': files('common/net/test_resolver.c'),
+  'sources': files('../common/net/test_resolver.c'),
   'suites': ['hostile'],
 }}
 
 test_programs += {'redis_conn-integration': {
-  'sources': files('common/redis/test_redis_conn.c'),
+  'sources': files('../common/redis/test_redis_conn.c'),
   'suites': ['hostile'],
 }}
 
 test_programs += {'dispatcher-integration': {
-  'sources': files('dispatcher/store/test_job_store.c'),
+  'sources': files('../dispatcher/store/test_job_store.c'),
   'links': [dispatcher_dependency],
   'logins': 'long',
 }}
 
 test_programs += {'sink_webhook-integration': {
   'sources': files(
-    'dispatcher/webhook/test_sink_webhook.c',
+    '../webhook/test_sink_webhook.c',
     '../../dispatcher/sink/outcome.c',
     '../../dispatcher/webhook/sink_webhook.c',
   ),
@@ -65,7 +65,7 @@ test_programs += {'sink_webhook-integration': {
 
 test_programs += {'webhook_ssrf-integration': {
   'sources': files(
-    'dispatcher/webhook/test_webhook_ssrf.c',
+    '../webhook/test_webhook_ssrf.c',
     '../../dispatcher/sink/outcome.c',
     '../../dispatcher/webhook/sink_webhook.c',
   ),
@@ -73,46 +73,46 @@ test_programs += {'webhook_ssrf-integration': {
 }}
 
 test_programs += {'gateway-integration': {
-  'sources': files('gateway/subscribers/test_subscriber.c'),
+  'sources': files('../gateway/subscribers/test_subscriber.c'),
   'links': [gateway],
 }}
 
 test_programs += {'stream-integration': {
-  'sources': files('gateway/test_one_process.c', '../support/source_memory.c'),
+  'sources': files('../gateway/test_one_process.c', '../support/source_memory.c'),
   'links': [gateway],
 }}
 
 test_programs += {'capture-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_capture.c'),
+  'sources': files('../capture/test_capture.c'),
   'logins': 'short',
 }}
 
 test_programs += {'comments-integration': {
-  'sources': files('migrations/test_comments.c'),
+  'sources': files('../migrate/test_comments.c'),
 }}
 
 test_programs += {'guest-integration': {
-  'sources': files('migrations/test_guest.c'),
+  'sources': files('../guest/test_guest.c'),
   'logins': 'short',
 }}
 
 test_programs += {'large_writes-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_large_writes.c'),
+  'sources': files('../capture/test_large_writes.c'),
   'suites': ['guest', 'capture'],
 }}
 
 test_programs += {'lastval-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_lastval.c'),
+  'sources': files('../capture/test_lastval.c'),
   'suites': ['guest', 'capture'],
   'logins': 'long',
 }}
 
 test_programs += {'partitions-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_partitions.c'),
+  'sources': files('../capture/test_partitions.c'),
   'suites': ['capture', 'guest'],
   'logins': 'long',
   'shares': 3,
@@ -120,80 +120,80 @@ test_programs += {'partitions-integration': {
 
 test_programs += {'publish-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_publish.c'),
+  'sources': files('../capture/test_publish.c'),
   'suites': ['guest', 'capture'],
   'logins': 'long',
 }}
 
 test_programs += {'status-integration': {
-  'sources': files('migrations/test_status.c'),
+  'sources': files('../status/test_status.c'),
   'links': [dispatcher_dependency],
 }}
 
 test_programs += {'catch_up-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_catch_up.c'),
+  'sources': files('../capture/test_catch_up.c'),
   'suites': ['capture'],
   'logins': 'long',
 }}
 
 test_programs += {'schema_moves-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_schema_moves.c'),
+  'sources': files('../capture/test_schema_moves.c'),
   'suites': ['capture', 'guest'],
   'logins': 'long',
   'shares': 4,
 }}
 
 test_programs += {'application_tests-integration': {
-  'sources': files('migrations/test_application_tests.c'),
+  'sources': files('../apply/test_application_tests.c'),
   'suites': ['apply'],
   'logins': 'long',
 }}
 
 test_programs += {'shared_names-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_shared_names.c'),
+  'sources': files('../capture/test_shared_names.c'),
   'suites': ['capture', 'apply'],
 }}
 
 test_programs += {'settings-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_settings.c'),
+  'sources': files('../capture/test_settings.c'),
   'suites': ['guest', 'capture'],
   'shares': 4,
 }}
 
 test_programs += {'webhook-integration': {
   'sql_only': true,
-  'sources': files('migrations/test_webhook_sql.c'),
+  'sources': files('../webhook/test_webhook_sql.c'),
   'logins': 'long',
 }}
 
 test_programs += {'fixture-integration': {
-  'sources': files('test_fixture.c'),
+  'sources': files('../support/test_fixture.c'),
 }}
 
 test_programs += {'work-integration': {
   'sql_only': true,
   'sources': files(
-    'work/main.c',
-    'work/world.c',
-    'work/test_functions.c',
-    'work/test_locks.c',
-    'work/test_order_mark.c',
-    'work/test_statements.c',
+    '../work/main.c',
+    '../work/world.c',
+    '../work/test_functions.c',
+    '../work/test_locks.c',
+    '../work/test_order_mark.c',
+    '../work/test_statements.c',
   ),
   'links': [relay_dependency, dispatcher_dependency, gateway],
   'shares': 2,
 }}
 
 test_programs += {'rules-integration': {
-  'sources': files('migrations/test_rules.c'),
+  'sources': files('../surface/test_rules.c'),
   'links': [cli_dependency],
 }}
 
 test_programs += {'cli-integration': {
-  'sources': files('cli/test_steps.c'),
+  'sources': files('../cli/test_steps.c'),
   'links': [cli_dependency],
 }}

@@ -1,0 +1,36 @@
+// Brokers with the real relay, dispatcher and CLI. Tests that loop over the brokers get the kind as _i.
+#pragma once
+#include "tests/broker/servers.h"
+
+#define RUN(...) run(WITH(__VA_ARGS__))
+// Adds the subscription `bus` for the running server, with these flags.
+#define ADD(...)                                                                                                       \
+    expect_status(RUN("subscription", "add", broker_kind_name(server.kind), "bus", server.url, __VA_ARGS__), 0)
+#define LOOPBACK "--allow-egress", "127.0.0.0/8"
+#define KEY "AAECAwQFBgcICQoLDA0ODxAREhMUFRYXGBkaGxwdHh8="
+
+extern PGconn *conn;
+extern const char *out, *err; // of the last command
+
+int run(const char *const *arguments);
+void expect_status(int status, int expected);
+void expect_text(const char *text, const char *part);
+void expect_sql(const char *sql, const char *expected);
+const char *in_folder(const char *name); // the path of a file in server.folder
+const char *file_with(const char *name, const char *text);
+
+struct daemon *start_dispatcher(void);
+struct daemon *start_fleet(void);  // a relay and a dispatcher, which it returns
+void wait_delivered(void);         // no event or job is open, except poisoned ones; then it reads the broker
+void wait_error(const char *part); // the subscription's last error
+// Each event of the subscription has arrived, and the first copies of each subject are in order.
+void expect_complete_and_ordered(void);
+
+TCase *broker_case(Suite *suite, const char *name,
+                   bool is_long); // its tests have the table posts and the type order.paid
+#define ADD_FOR_EACH_BROKER(tcase, test) tcase_add_loop_test(tcase, test, BROKER_KAFKA, BROKER_REDIS + 1)
+
+void messages_tests(Suite *suite);
+void faults_tests(Suite *suite);
+void access_tests(Suite *suite);
+void settings_tests(Suite *suite);

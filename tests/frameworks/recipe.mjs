@@ -1,0 +1,90 @@
+// Follows a recipe of docs/frameworks.md in a small application. A block whose first line is a comment with a path is written to that
+// file, and a shell block is run. Neither is changed.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { bin, psql, root, server } from '../docs/world.mjs';
+
+const [opening, ...sections] = readFileSync(`${root}docs/frameworks.md`, 'utf8').split(/^## /m);
+const blocksOf = text => [...text.matchAll(/^```(\w+)\n(.*?)^```/gms)].map(([, language, code]) =>
+  ({ code, name: language === 'sh' ? 'sh' : /^(?:#|\/\/) (\S+)\n/.exec(code)[1] }));
+
+export const titles = sections.map(section => section.split('\n')[0]);
+
+// files: the application before it uses Rowbell.
+export function recipe(t, title, files) {
+  const blocks = blocksOf(sections[titles.indexOf(title)]);
+  const home = mkdtempSync(join(tmpdir(), 'rowbell-recipe-')), directory = join(home, 'app');
+  t.after(() => rmSync(home, { recursive: true }));
+  // Debian's Python and Ruby have the frameworks, whatever else is on the PATH.
+  mkdirSync(`${home}/bin`);
+  symlinkSync('/usr/bin/python3', `${home}/bin/python`);
+  symlinkSync(process.execPath, `${home}/bin/node`);
+  const { hostname, port, username, password } = new URL(server);
+  const env = { ...process.env, HOME: home, PGHOST: hostname, PGPORT: port, PGUSER: username, PGPASSWORD: password, npm_config_offline: 'true',
+    npm_config_update_notifier: 'false', PATH: `${home}/bin:${bin}/cli:${bin}/relay:${process.env.ROWBELL_TEST_PG_BIN}:/usr/bin:${process.env.PATH}` };
+  delete env.NODE_TEST_CONTEXT; // with it, `node --test` runs no files
+
+  const app = {
+    directory,
+    env,
+    write(name, text) {
+      mkdirSync(dirname(join(directory, name)), { recursive: true });
+      writeFileSync(join(directory, name), text, { mode: text.startsWith('#!') ? 0o755 : 0o644 });
+    },
+    read: name => readFileSync(join(directory, name), 'utf8'),
+    remove: name => rmSync(join(directory, name)),
+    // Replaces a part of a file, and returns a function that undoes it.
+    edit(name, part, replacement) {
+      const before = app.read(name), after = before.replace(part, replacement);
+      assert.notEqual(after, before, `${name} has ${part}`);
+      app.write(name, after);
+      return () => app.write(name, before);
+    },
+    attempt(script) {
+      const { status, stdout, stderr } = spawnSync('bash', ['-ec', script], { cwd: directory, env, encoding: 'utf8', timeout: 240_000, maxBuffer: 1 << 26 });
+      return { status, output: stdout + stderr };
+    },
+    sh(script) {
+      const { status, output } = app.attempt(script);
+      assert.equal(status, 0, `${script}\n${output.slice(0, 3000)}\n${output.slice(3000).slice(-3000)}`);
+      return output;
+    },
+    fails(script) {
+      const { status, output } = app.attempt(script);
+      assert.ok(status > 0, `${script} fails:\n${output.slice(-3000)}`);
+      return output;
+    },
+    // The next block of the page, which must be this file or 'sh'.
+    take(name) {
+      const block = blocks.shift();
+      assert.equal(block?.name, name);
+      return block.code;
+    },
+    // Follows the next blocks, and returns what the last one printed.
+    follow: (...names) => names.map(name => name === 'sh' ? app.sh(app.take(name)) : app.write(name, app.take(name))).at(-1),
+    finish: () => assert.deepEqual(blocks, [], 'every block of the recipe was followed'),
+    // Creates a database, which later commands use.
+    database(name) {
+      psql(`${server}/postgres`, `create database ${name}`);
+      Object.assign(env, { PGDATABASE: name, DATABASE_URL: `${server.replace('postgres:', 'postgresql:')}/${name}` });
+    },
+    sql: statement => psql(env.DATABASE_URL, statement),
+    // Deploys twice to the current database. Then a change of the table must reach the subscription of rowbell.yaml.
+    deploy() {
+      const script = app.take('sh');
+      app.sh(script);
+      app.sh(script);
+      app.sql(`insert into posts (title, org_id) values ('Live', 'live')`);
+      app.sh('rowbell-relay --once');
+      assert.equal(app.sql(`select string_agg(t.type || ' ' || e.scope, ', ') from rowbell.jobs j
+        join rowbell.subscriptions s on s.id = j.subscription_id and s.name = 'mailer'
+        join rowbell.events e on e.seq = j.event_seq join rowbell.event_types t on t.id = e.type_id`), 'posts.create live');
+      assert.equal(app.sql(`select string_agg(problem, ', ') from rowbell.doctor() where subject like '%posts%'`), '');
+    },
+  };
+  for (const [name, text] of [...Object.entries(files), ...blocksOf(opening).map(block => [block.name, block.code])]) app.write(name, text);
+  return app;
+}

@@ -1,0 +1,185 @@
+// What status, doctor and the gauges measure. tests/status/night checks the same through running processes.
+#include "dispatcher/sql.h"
+#include "tests/support/cluster.h"
+#include "tests/support/fixture.h"
+#include <stdio.h>
+#include <string.h>
+
+// The webhook has the id 2.
+static PGconn *with_webhook(void) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "select rowbell.declare_type('a.b', webhook => true);"
+                  "select rowbell.add_webhook('w', 'https://w.example/', '{a.b}')");
+    return conn;
+}
+
+static const char *finding(PGconn *conn, const char *problem, const char *column) {
+    char sql[200];
+    snprintf(sql, sizeof sql, "select string_agg(%s, '|') from rowbell.doctor() where problem = '%s'", column, problem);
+    return sql_text(conn, sql);
+}
+
+static int64_t gauge(PGconn *conn, const char *metric) {
+    char sql[4000];
+    snprintf(sql, sizeof sql, "select value::bigint from (%.*s) g where metric = '%s'",
+             (int)(strrchr(sql_survey.sql, ';') - sql_survey.sql), sql_survey.sql, metric);
+    return sql_int(conn, sql);
+}
+
+START_TEST(only_healthy_subscriptions_have_due_jobs) {
+    static const char lane[] = "select concat_ws(' ', ready, due, oldest_due_seconds / 3600, failing) "
+                               "from rowbell.lane_backlog(100) where lane = 'webhook'";
+    PGconn *conn = with_webhook();
+    sql_run(conn, "select rowbell.record('a.b', 's'); update rowbell.events set occurred_at = now() - interval '2h';"
+                  "insert into rowbell.jobs select 2, seq from rowbell.events");
+    ck_assert_str_eq(sql_text(conn, lane), "1 1 2 0");
+    ck_assert_str_eq(finding(conn, "backlog", "subject"), "events|jobs of w");
+    sql_run(conn, "update rowbell.jobs set attempts = 1"); // a retry is not late because its event is old
+    ck_assert_str_eq(sql_text(conn, lane), "1 1 0 0");
+    sql_run(conn, "update rowbell.jobs set attempts = 0;"
+                  "update rowbell.subscription_state set failing_since = now() where subscription_id = 2");
+    ck_assert_str_eq(sql_text(conn, lane), "1 0 0 1");
+    sql_run(conn, "delete from rowbell.jobs");
+    ck_assert_str_eq(sql_text(conn, lane), "0 0 0 0");
+}
+END_TEST
+
+START_TEST(findings_are_ranked_and_remedies_fit_the_class) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "select rowbell.set_wake('notify');"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
+                  "values (2, 1, 'poisoned', 'egress_denied')");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(severity, ' ') from rowbell.doctor()"),
+                     "critical critical warning notice");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
+                     "rowbell subscription test w && rowbell requeue jobs --subscription w --class egress_denied");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "advice"), "ROWBELL_ALLOW_EGRESS"));
+}
+END_TEST
+
+START_TEST(a_remedy_changes_only_a_harmless_condition) {
+    static const char list[] = "rowbell job list --subscription w --state poisoned --class condition";
+    PGconn *conn = with_webhook();
+    sql_run(conn, "update rowbell.subscriptions set condition = '$.vip' where id = 2;"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
+                  "values (2, 1, 'poisoned', 'condition')");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"), list); // vip may never be a boolean
+    sql_run(conn, "update rowbell.subscription_state set last_success_at = now() where subscription_id = 2");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "remedy"), "--condition '$.\"vip\" == true' &&"));
+    sql_run(conn, "update rowbell.subscriptions set condition = '$.\"''; reboot; ''\"' where id = 2");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"), list);
+}
+END_TEST
+
+START_TEST(a_gateway_cannot_pose_as_a_relay_or_fill_the_table) {
+    PGconn *conn = with_webhook();
+    PGconn *gateway = PQconnectdb(fixture_login("rowbell_gateway"));
+    sql_run(gateway, "set application_name = 'rowbell-relay';"
+                     "select rowbell.heartbeat(p, 1, 'h', 1, 'v', 0, 0, '') "
+                     "from unnest('{rowbell-relay,rowbell-dispatcher,other}'::text[]) p");
+    sql_run(gateway, "begin read only; select rowbell.heartbeat('rowbell-gateway', 1, 'h', 1, 'v', 0, 0, ''); commit");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.heartbeats"), 0);
+    ck_assert_str_eq(finding(conn, "no process", "subject"), "rowbell-dispatcher|rowbell-relay");
+    sql_run(gateway,
+            "select rowbell.heartbeat('rowbell-gateway', i, 'h', 1, 'v', 0, 0, '') from generate_series(1, 1001) i");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.heartbeats"), 1000);
+    sql_run(conn, "update rowbell.heartbeats set seen_at = now() - interval '1 hour'");
+    sql_run(gateway, "select rowbell.heartbeat('rowbell-gateway', 0, 'h', 1, 'v', 0, 0, '')");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.heartbeats"), 1);
+    PQfinish(gateway);
+}
+END_TEST
+
+START_TEST(a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "select rowbell.heartbeat('rowbell-relay', 1, 'h', 7, 'v', -1, 0, 'rowbell_listen_working 0')");
+    ck_assert_str_eq(finding(conn, "no process", "subject"), "rowbell-dispatcher");
+    ck_assert_str_eq(finding(conn, "pooler blocks LISTEN", "subject"), "rowbell-relay 7 on h");
+    sql_run(conn, "update rowbell.heartbeats set seen_at = now() - interval '61 s'");
+    ck_assert_str_eq(finding(conn, "no process", "subject"), "rowbell-dispatcher|rowbell-relay");
+}
+END_TEST
+
+// doctor runs as rowbell_owner, which may not read the xact_start of these sessions.
+static void check_old_snapshot(struct cluster *cluster, PGconn *conn, const char *begin, bool writer) {
+    static const char record[] = "select rowbell.record('a.b', 's') from generate_series(1, 20)";
+    static const char two_hours_pass[] = "update rowbell.events set occurred_at = occurred_at - interval '2 hours'";
+    PGconn *old = cluster_connect(cluster);
+    sql_run(conn, record);
+    sql_run(conn, two_hours_pass);
+    sql_run(old, begin);
+    sql_run(conn, record);
+    ck_assert_str_eq(finding(conn, "old snapshot", "subject"), "");
+    sql_run(conn, two_hours_pass);
+    sql_run(conn, record);
+    if (writer) { // this new snapshot has the same xmin
+        sql_run(cluster_connect(cluster), "begin isolation level repeatable read; select 1");
+    }
+    ck_assert_int_eq(gauge(conn, "rowbell_oldest_transaction_age_seconds") / 3600, 2);
+    char remedy[64];
+    snprintf(remedy, sizeof remedy, "select pg_terminate_backend(%d)", PQbackendPID(old));
+    ck_assert_str_eq(finding(conn, "old snapshot", "remedy"), remedy);
+    sql_run(old, "rollback");
+}
+
+static void follow_remedy(PGconn *conn, const char *problem) {
+    char sql[200];
+    snprintf(sql, sizeof sql, "select count(*) = 1 from rowbell.doctor() where problem = '%s'", problem);
+    sql_wait(conn, HANG_MS, sql);
+    sql_run(conn, finding(conn, problem, "remedy"));
+    snprintf(sql, sizeof sql, "select count(*) = 0 from rowbell.doctor() where problem = '%s'", problem);
+    sql_wait(conn, HANG_MS, sql);
+}
+
+// Snapshots and slots belong to the whole server, so this test has its own.
+START_TEST(doctor_sees_slots_bloat_and_the_snapshots_of_other_roles) {
+    struct cluster *cluster = cluster_new();
+    cluster_start_primary(cluster);
+    PGconn *conn = cluster_connect(cluster);
+    sql_run(conn, "alter system set autovacuum = off");
+    sql_run(conn, "alter system set max_wal_size = '32MB'");
+    sql_run(conn, "select pg_reload_conf(), pg_create_physical_replication_slot('forgotten', true)");
+    const char *out, *err, *url = clusters_url(&cluster, 1, "any");
+    ck_assert_int_eq(program_run("rowbell", WITH("migrate", "--database-url", url), &out, &err), 0);
+
+    sql_run(conn, "insert into rowbell.jobs select 1, generate_series(1, 100001); delete from rowbell.jobs");
+    follow_remedy(conn, "bloat");
+    while (gauge(conn, "rowbell_inactive_slot_wal_bytes") <= 32 << 20) {
+        sql_run(conn, "select pg_current_xact_id(), pg_switch_wal()");
+    }
+    follow_remedy(conn, "inactive replication slot");
+
+    sql_run(conn, "select rowbell.declare_type('a.b')");
+    check_old_snapshot(cluster, conn, "begin isolation level repeatable read; select 1", false);
+    check_old_snapshot(cluster, conn, "begin; select pg_current_xact_id()", true);
+}
+END_TEST
+
+START_TEST(the_remedies_for_keys_and_owners_run_as_printed) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "create table k (\"Id\" int primary key); select rowbell.publish('k');"
+                  "alter table k drop constraint k_pkey; alter table k alter \"Id\" drop not null;"
+                  "update rowbell.subscriptions set owner = 'no such role' where id = 2");
+    follow_remedy(conn, "key is not unique");
+    follow_remedy(conn, "key may be NULL");
+    follow_remedy(conn, "owner is gone");
+    sql_run(conn, "drop table k");
+    follow_remedy(conn, "table is gone");
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "status", 300);
+    tcase_add_test(tcase, only_healthy_subscriptions_have_due_jobs);
+    tcase_add_test(tcase, findings_are_ranked_and_remedies_fit_the_class);
+    tcase_add_test(tcase, a_remedy_changes_only_a_harmless_condition);
+    tcase_add_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
+    tcase_add_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
+    tcase_add_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
+    tcase_add_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
+}
+
+int main(void) {
+    return suite_main("status", add_tests);
+}

@@ -1,0 +1,169 @@
+// The steps of `rowbell migrate` for what an earlier version has left, on a current database that is made to look
+// older. tests/upgrade has the data of real releases.
+#include "tests/cli/world.h"
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const char functions_changed[] =
+    "update rowbell.migrations set checksum = 'other' where name = 'functions/record'";
+
+static void run_format(const char *format, const char *role) {
+    PGresult *result = PQexecParams(conn, "select format($1, $2::text)", 2, NULL, WITH(format, role), NULL, NULL, 0);
+    ck_assert_int_eq(PQresultStatus(result), PGRES_TUPLES_OK);
+    sql_run(conn, PQgetvalue(result, 0, 0));
+    PQclear(result);
+}
+
+static PGconn *application(void) {
+    PGconn *app = PQconnectdb(fixture_login("rowbell_app"));
+    ck_assert_msg(PQstatus(app) == CONNECTION_OK, "%s", PQerrorMessage(app));
+    return app;
+}
+
+START_TEST(programs_refuse_a_schema_that_is_too_old) {
+    static const char *const programs[] = {"relay", "dispatcher", "gateway"};
+    set_up();
+    ck_assert_int_eq(sql_int(conn, "select max(version) from rowbell.migrations"), SCHEMA_VERSION);
+    sql_run(conn, "delete from rowbell.migrations where version = (select max(version) from rowbell.migrations)");
+    setenv("ROWBELL_AUTH", "none", 1);
+    setenv("ROWBELL_LISTEN", "127.0.0.1:0", 1);
+    for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
+        expect_status(RUN("check", programs[i]), 4);
+        expect_text(err, "run `rowbell migrate`");
+        char program[40];
+        snprintf(program, sizeof program, "rowbell-%s", programs[i]);
+        expect_status(program_run(program, (const char *const[]){NULL}, &out, &err), 4);
+        expect_text(err, "run `rowbell migrate`");
+    }
+    expect_status(RUN("status"), 4);
+    expect_status(RUN("migrate"), 0);
+    expect_status(RUN("check", "relay"), 0);
+}
+END_TEST
+
+START_TEST(a_replaced_function_serves_its_dependents_and_passes_on_its_grants) {
+    set_up();
+    PGconn *writer = PQconnectdb(fixture_login("rowbell_gateway"));
+    sql_run(conn,
+            "select rowbell.declare_type('plan.chosen'); set role rowbell_owner;"
+            "create function rowbell.record_before_1(type text, subject text, data jsonb default '{}') returns uuid "
+            "language sql return null::uuid; reset role;"
+            "create function choose(plan text) returns uuid return rowbell.record_before_1('plan.chosen', plan)");
+    run_format("grant execute on function rowbell.record_before_1 to %I", PQuser(writer));
+    sql_run(conn, functions_changed);
+    expect_status(RUN("migrate"), 0);
+    ck_assert_str_ne(sql_text(writer, "select choose('pro')"), "");
+    ck_assert_str_eq(sql_text(conn, "select subject from rowbell.events"), "pro");
+
+    // The old function gives no right of its own, and does not bring a revoked one back.
+    run_format("revoke execute on function rowbell.record from %I", PQuser(writer));
+    sql_run(conn, functions_changed);
+    expect_status(RUN("migrate"), 0);
+    ck_assert_str_eq(sql_error(writer, "select choose('free')"), "42501");
+
+    sql_run(conn, "drop function choose");
+    sql_run(conn, functions_changed);
+    expect_status(RUN("migrate"), 0);
+    ck_assert_str_eq(sql_text(conn, "select to_regproc('rowbell.record_before_1')"), "");
+    PQfinish(writer);
+}
+END_TEST
+
+START_TEST(a_dependent_of_a_function_that_is_gone_is_named) {
+    set_up();
+    sql_run(conn, "set role rowbell_owner; create function rowbell.gone_before_1() returns int return 1; reset role;"
+                  "create view theirs as select rowbell.gone_before_1()");
+    sql_run(conn, functions_changed);
+    expect_status(RUN("migrate"), 1);
+    expect_text(err,
+                "view public.theirs depends on rowbell.gone, an internal function that has changed: drop that object");
+}
+END_TEST
+
+// The releases with schema 16 and 24 left these with rowbell_owner.
+START_TEST(subscriptions_that_an_earlier_upgrade_left_without_an_owner_get_one) {
+    set_up();
+    PGconn *app = application();
+    run_format("grant select on posts to %I", PQuser(app));
+    sql_run(conn,
+            "select rowbell.publish('posts'), rowbell.declare_type('plan.chosen');"
+            "select rowbell.add_webhook(n, 'https://a.example/', '{posts.*}') from unnest('{older,newer}'::text[]) n;"
+            "select rowbell.add_index('search', '{posts.*}', null, '{\"target\": \"postgres\"}');"
+            "update rowbell.migrations set applied_at = now() - interval '1 day' * (1 + 2 * (version < 7)::int) "
+            "where version is not null;"
+            "update rowbell.subscriptions set owner = 'rowbell_owner', "
+            "created_at = now() - interval '2 days' * (name <> 'newer')::int;"
+            "update rowbell.event_types set owner = 'rowbell_owner' where type = 'plan.chosen'");
+    static const char *const calls[] = {
+        "select rowbell.set_webhook('older', '{\"rate\": 5}')",
+        "select rowbell.set_subscription_state('older', 'paused')",
+        "select count(*) = 0 from rowbell.search_documents('bell')",
+        "select rowbell.declare_type('plan.chosen', 'changed') > 0",
+        "select rowbell.remove_subscription('older')",
+    };
+    static const char findings[] =
+        "select string_agg(subject, ', ' order by subject) from rowbell.doctor() where problem = 'no owner'";
+    expect_status(RUN("migrate"), 0);
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        ck_assert_str_eq(sql_error(app, calls[i]), "42501");
+    }
+    ck_assert_str_eq(sql_text(conn, findings), "index search, type plan.chosen, webhook older");
+
+    expect_status(RUN("migrate", "--owner", "nobody's"), 1);
+    expect_text(err, "--owner: there is no role \"nobody's\"");
+    sql_run(conn, "alter table posts enable row level security");
+    expect_status(RUN("migrate", "--owner", PQuser(app)), 4);
+    expect_text(err, "index search: row level security restricts");
+    ck_assert_str_eq(sql_text(conn, findings), "index search, type plan.chosen, webhook older");
+
+    sql_run(conn, "alter table posts disable row level security");
+    expect_status(RUN("migrate", "--owner", PQuser(app)), 0);
+    ck_assert_str_eq(sql_text(conn, findings), "");
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        ck_assert_str_eq(sql_text(app, calls[i]), "t");
+    }
+    ck_assert_str_eq(sql_text(conn, "select string_agg(name, ' ' order by name) from rowbell.subscriptions "
+                                    "where owner = 'rowbell_owner'"),
+                     "newer stream");
+    run_format("drop owned by %I", PQuser(app));
+    PQfinish(app);
+}
+END_TEST
+
+START_TEST(the_functions_that_the_last_release_calls_are_kept) {
+    set_up();
+    FILE *list = fopen(SOURCE_ROOT "/schema/previous_release.txt", "r");
+    ck_assert_ptr_nonnull(list);
+    int checked = 0;
+    for (char line[2000]; fgets(line, sizeof line, list);) {
+        line[strcspn(line, "\n")] = '\0';
+        if (line[0] == '#') {
+            continue;
+        }
+        PGresult *kept =
+            PQexecParams(conn,
+                         "select from string_to_array($1, ' | ') l, to_regprocedure(l[2]) f "
+                         "where has_function_privilege(l[1], f, 'execute') and pg_get_function_result(f) = l[3]",
+                         1, NULL, WITH(line), NULL, NULL, 0);
+        ck_assert_msg(PQntuples(kept) == 1, "changed or gone: %s %s", line, PQerrorMessage(conn));
+        PQclear(kept);
+        checked++;
+    }
+    fclose(list);
+    ck_assert_int_gt(checked, 0);
+}
+END_TEST
+
+static void add_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "steps", 60);
+    tcase_add_test(tcase, programs_refuse_a_schema_that_is_too_old);
+    tcase_add_test(tcase, a_replaced_function_serves_its_dependents_and_passes_on_its_grants);
+    tcase_add_test(tcase, a_dependent_of_a_function_that_is_gone_is_named);
+    tcase_add_test(tcase, subscriptions_that_an_earlier_upgrade_left_without_an_owner_get_one);
+    tcase_add_test(tcase, the_functions_that_the_last_release_calls_are_kept);
+}
+
+int main(void) {
+    return suite_main("upgrade", add_tests);
+}

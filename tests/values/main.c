@@ -1,0 +1,11 @@
+#include "tests/values/world.h"
+
+static void add_tests(Suite *suite) {
+    value_capture_tests(suite);
+    value_version_tests(suite);
+    value_subscription_tests(suite);
+}
+
+int main(void) {
+    return suite_main("values", add_tests);
+}

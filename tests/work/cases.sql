@@ -1,0 +1,165 @@
+-- A case for every statement of the relay, the dispatcher and the gateway, on the database of fill.sql.
+--
+--   statement   PROCESS_FILE, the path of a file in cli/sql, or a query
+--   work        the rows that it must return or change at least, so that a case cannot pass by doing nothing
+--   reads       the rows and index entries that it may read at most. The limit on blocks follows from this
+--   arguments   for EXECUTE
+--
+-- The limits are the same at every size, except for two terms:
+--   dead()            the statement starts at the front of a queue, where vacuum cannot remove rows under a held snapshot
+--   subscriptions()   it looks at each subscription
+create function dead() returns bigint return unit(1);
+create function subscriptions() returns bigint return (select count(*) from rowbell.subscriptions);
+
+-- Arguments: 20 seqs after a unit, 20 times a value, and a relay's window above the dead events.
+create function seqs(n int) returns bigint[] return array(select generate_series(unit(n) + 1, unit(n) + 20));
+create function times(value anycompatible) returns anycompatiblearray language sql as 'select array_fill(value, array[20])';
+create function span(floor bigint, highest bigint) returns json
+  return json_build_object('highest', highest, 'floors', json_build_object('1', floor));
+create function above_dead() returns json return span(unit(2), 9223372036854775807);
+-- Those of cli/sql/filter.sql, for a step that examines 200 rows and selects 20.
+create function step(subscription int, state text, after text, dry_run boolean) returns text
+  return format('20, 200, %L, %s array[%L], null, null, %s, %L', subscription, repeat('null, ', 10), state, after, dry_run);
+
+create view cases (statement, work, reads, arguments) as values
+  ('relay_asleep', 1, 0, ''),
+  ('relay_awake', 1, 0, ''),
+  ('relay_due', 200, 600, ''),
+  ('relay_examine', 0, 3 * subscriptions(), $$unit(9) + 1, 0, '{}'$$),
+  ('relay_fail', 2, 50, $$unit(9) + 1, 0, 'error'$$),
+  ('relay_isolate', 200, 400, 'above_dead()'),
+  ('relay_pass', 1000, 1000, $$above_dead(), false, '{}', '{}'$$),
+  ('relay_pass_simple', 900, 1000, 'above_dead()'),
+  ('relay_pass_simple', 1, 200, 'span(unit(1), unit(1) + 100)'),   -- a step of a sweep
+  ('relay_pending', 1, 201000, 'above_dead()'),
+  ('relay_probe', 1, 0, $$'probe'$$),
+  ('relay_raise_sequences', 0, 2000, ''),
+  ('relay_retry', 100, 500, $$seqs(8), true, '{}', '{}'$$),
+  ('relay_sample_sequence', 1, 1, ''),
+  ('relay_sample_xid', 1, 0, ''),
+  ('relay_start', 1, 10, ''),
+  ('relay_time_limit', 1, 0, $$'60000'$$),
+  ('relay_timers_backlog', 1, 10100 + dead(), 'null'),
+  ('relay_timers_fire', 40, 300 + dead(), 'null, null, 20'),
+  ('relay_timers_fire', 1, 10, $$'2001-01-01Z', null, 20$$),   -- none is due
+  ('relay_waiting', 1, 10, 'above_dead()'),
+  ('relay_cost', 1, 1, ''),
+
+  ('dispatcher_held_survey', 2, 50 + dead(), ''),
+  ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000, 1000, '{}'$$),
+  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000, '{}'$$),
+  -- So many events are set aside here that it gives way to job_claim_ordered. tests/broker has its claims.
+  ('dispatcher_job_claim_ordered_simple', 1, 2500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000$$),
+  ('dispatcher_job_claim_simple', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000$$),
+  ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], 4, 1000000$$),
+  ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,
+                                       times('waiting'), times(1), times('timeout'), null, null, null, times(0), null$$),
+  ('dispatcher_job_finish_delivered', 41, 200, 'times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null'),
+  ('dispatcher_job_hold', 200, 500, $$'{4}', '{100}', array[unit(2)]$$),
+  ('dispatcher_job_hold_waiting', 100, 500, $$'{4}', '{100}', array[unit(4) - 200]$$),
+  ('dispatcher_job_mode', 1, 0, ''),
+  ('dispatcher_job_poisoned', 1, 200, 'times(6), seqs(2), times(0)'),
+  ('dispatcher_job_promote', 200, 600, '100, unit(2), 9223372036854775807'),
+  ('dispatcher_job_promote', 1, 200, '100, 0, unit(1) + 100'),
+  ('dispatcher_job_promote_cost', 1, 0, ''),
+  ('dispatcher_job_release', 200, 500, $$'{6}', '{100}', array[unit(2)]$$),
+  ('dispatcher_job_renew', 40, 100, 'times(2), seqs(2), times(2), 1000'),
+  ('dispatcher_job_return', 20, 100, 'times(2), seqs(2), times(2)'),
+  ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
+  ('dispatcher_job_cost', 1, 1, ''),
+  ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
+  ('dispatcher_kind_in_use', 1, 2 * subscriptions(), $$'sse'$$),
+  ('dispatcher_kind_in_use', 0, 2 * subscriptions(), $$'broker'$$),
+  ('dispatcher_lease_survey', 1, 500 + dead(), $$'{2}', 1$$),
+  ('dispatcher_shard_join', 1, 0, '0, 1'),
+  ('dispatcher_shard_take', 1, 0, $$'{1}', 0$$),
+  ('dispatcher_shard_release', 1, 0, $$'{1}', 0$$),
+  ('dispatcher_shard_survey', 1, 0, '0'),
+  ('dispatcher_subscription_changes', 100, 4 * subscriptions(), $$'{2}', '{1}', '{webhook}'$$),
+  ('dispatcher_subscription_disable', 2, 50, $$'{2}'$$),
+
+  ('dispatcher_stream_append', 1500, 3000, $$1, unit(2), unit(11), '{}', 'channel'$$),
+  ('dispatcher_stream_append', 0, 200, $$1, 0, unit(1) + 100, '{}', 'channel'$$),
+  ('dispatcher_stream_fault', 2, 20, '1, unit(3)'),
+  ('dispatcher_stream_list', 1, 20, ''),
+  ('dispatcher_stream_lock', 1, 0, '1'),
+  ('dispatcher_stream_suspects', 500, 600, $$1, '{}', unit(2), unit(11)$$),
+
+  ('dispatcher_index_mapping_save', 1, 50, $$7, 'posts', 'warning'$$),
+  ('dispatcher_index_outrun', 1, 50, '7, 1'),
+  ('dispatcher_index_read', 20, 300, '7, seqs(2)'),
+  ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
+  ('dispatcher_index_walk_open', 1, 50, $$7, 1, 'posts'$$),
+  ('dispatcher_index_walk_rows', 20, 300, $$7, 'posts', unit(2), 20$$),
+  ('dispatcher_index_walk_save', 2, 50, $$7, 'posts', unit(10), 'rows', '1', 1, '{}'$$),
+  ('dispatcher_index_walk_step', 20, 300, $$7, 1, 'posts', 20$$),
+  ('dispatcher_index_write', 20, 300, '7, seqs(2)'),
+
+  ('dispatcher_alert_backlog', 100, 20 * subscriptions() + 8 * dead(), ''),
+  ('dispatcher_alert_pending', 1, 50, ''),
+  ('dispatcher_backfill_step', 40, 300, ''),
+  ('dispatcher_disable_failing', 1, 4 * subscriptions(), '1000'),
+  ('dispatcher_follow_failover', 1, 50, ''),
+  ('dispatcher_housekeeping_lock', 1, 0, ''),
+  ('dispatcher_housekeeping_result', 2, 20, $$'chore', 'error'$$),
+  ('dispatcher_list_set_aside', 1, 8000, 'unit(2)'),
+  ('dispatcher_prune_attempts', 1000, 6000, '86400000, 0'),
+  ('dispatcher_prune_events', 1000, 6000, '86400000, 0'),
+  ('dispatcher_prune_orphans', 1000, 2000 + 3 * subscriptions() + 6 * dead(), ''),
+  ('dispatcher_prune_set_aside', 1, 2500, 'unit(8)'),
+  ('dispatcher_prune_stream_log', 1000, 6000, '86400000'),
+  -- A parked job has moved, and dead rows follow it.
+  ($$select rowbell.order_start(jsonb_populate_record(h, jsonb_build_object('order_mark', 1, 'order_parked', '{1}', 'subscription_id', 5)))
+       from rowbell.subscription_state h where subscription_id = 3$$, 1, 10, ''),
+  -- While vacuum is behind, a step raises the starts of 100 subscriptions.
+  ('dispatcher_raise_order_marks', 2, 300 + subscriptions() + 15 * 100, '0'),
+  ('dispatcher_release_stream_jobs', 2000, 2500, ''),
+  -- Without autovacuum, the BRIN index has no summary of the 3 units of attempts.
+  ('dispatcher_sample_history', 2, 100000 + 30 * subscriptions() + 12 * dead() + unit(3), ''),
+  ('dispatcher_survey', 10, 100000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('dispatcher_unblock_subjects', 1, 3000, $$'0'$$),
+
+  ('gateway_log_after', 100, 200, '1, unit(2), 100, unit(1)'),
+  ('gateway_log_begin', 1, 700, '1, 100'),
+  ('gateway_log_newest_held', 1, 50, '1, seqs(2)'),
+  ('gateway_receipt_status', 1, 500, 'receipts()'),
+  ('gateway_replay', 100, 700, '1, unit(1), unit(3), 100, null, 200, true'),
+  ('gateway_replay', 1, 1000, $$1, unit(1), unit(3), 100, '{other}', 200, true$$),
+  ('gateway_replay_rows', 1, 20, $$1, 1, unit(3), 1001, '{}', 50000, '{42,*}', false, '{posts/5042}', '{}', '{}', '{}'$$),
+  ('gateway_replay_rows', 30, 50, $$1, 1, unit(3), 1001, null, 50000, '{*}', true, '{}', '{scope_prefix}', '{team}', '{NULL}'$$),
+  ('gateway_replay_scoped', 20, 700, $$1, unit(1), unit(3), 20, null, 200, '{7,*}', true$$),
+  ('gateway_request_notify', 1, 0, ''),
+  ('gateway_stream_keys', 1, 30, '1'),
+
+  -- Counts stop at 100,000 for each state.
+  ('cli/sql/status.sql', 1, 800000 + 30 * subscriptions() + 12 * dead(), ''),
+  ('cli/sql/job_count.sql', 6, 1000 + 6 * dead(), 'null, 20'),
+  ('cli/sql/job_count.sql', 6, 1000 + 6 * dead(), $$'worker', 20$$),
+  ('cli/sql/database_claims.sql', 1, 100 + 4 * subscriptions(), ''),
+  ('cli/sql/event_body.sql', 1, 100, 'unit(2) + 1'),
+  ('cli/sql/history_merged.sql', 0, 11000, '604800000'),
+  ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
+  ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
+  ('cli/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
+  ('cli/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
+  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'rows', unit(2), null, 20$$),
+  ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'documents', '1', null, 20$$),
+  ('cli/sql/index_verify_compare.sql', 20, 25000 + dead(), $$'search', 'posts', null, 'rows', seqs(2), null, unit(10)$$),
+  ('cli/sql/index_verify_repair.sql', 40, 300, $$'search', 'posts', seqs(2)$$),
+  ('cli/sql/timer_find.sql', 1, 20, $$'1', 'one', null$$),
+  ('cli/sql/timer_list.sql', 20, 200, $$20, null, null, null, null, '2001-01-01Z', false$$),
+  ($$select rowbell.record_at(now(), 'due', 's', scope => 'one', key => '1'), rowbell.cancel_timer(key => '2', scope => 'one')$$, 2, 100, ''),
+  ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
+
+  ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),
+  ($$select rowbell.index_walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),
+  ($$select rowbell.set_subscription_state('busy', 'paused')$$, 2000, 3500 + dead(), ''),
+  ($$select rowbell.worker_next('worker', array(select token from rowbell.worker_fetch('worker', 20)), 20)$$, 80, 1000 + 2 * dead(), ''),
+  ($$select rowbell.remove_subscription('ordered')$$, 2000, 2500 + dead(), ''),
+  ($$select rowbell.cancel_seqs(s, array[unit(3) + 1]) from rowbell.subscriptions s where id = 3$$, 2, 50, ''),
+  ($$select rowbell.cancel_event(unit(7) + 1)$$, 3, 50 + 3 * subscriptions(), ''),
+  ($$select rowbell.requeue_events(seqs(7))$$, 40, 200, ''),
+  ($$select rowbell.requeue_events(seqs(7), dry_run => true)$$, 1, 100, ''),
+  ($$select rowbell.requeue_jobs('resumed', seqs(2))$$, 20, 200, ''),
+  ($$select rowbell.requeue_jobs('resumed', seqs(2), dry_run => true)$$, 1, 100, '');

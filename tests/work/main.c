@@ -1,0 +1,12 @@
+#include "tests/work/world.h"
+
+static void add_tests(Suite *suite) {
+    statements_tests(suite);
+    functions_tests(suite);
+    order_mark_tests(suite);
+    locks_tests(suite);
+}
+
+int main(void) {
+    return suite_main("work", add_tests);
+}

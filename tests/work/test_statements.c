@@ -1,0 +1,155 @@
+// Runs every statement on large tables, beside a held snapshot and an open writer, and counts the rows and blocks that
+// it touches. cases.sql has the limits. Each case runs with three kinds of statistics and both kinds of plans.
+#include "common/base/buffer.h"
+#include "common/db/db_row.h"
+#include "dispatcher/sql.h"
+#include "gateway/sql.h"
+#include "relay/sql.h"
+#include "tests/work/world.h"
+#include <stdio.h>
+#include <string.h>
+
+enum case_column { STATEMENT, WORK, READS, ARGUMENTS };
+enum { PROCESSES = 3 };
+
+static const struct db_statement *const *const processes[PROCESSES] = {relay_statements, dispatcher_statements,
+                                                                       gateway_statements};
+
+static void run_file(PGconn *conn, const char *name) {
+    struct buffer sql = {0};
+    read_sql(&sql, "tests/work", name);
+    PQclear(PQexec(conn, buffer_cstr(&sql)));
+    ck_assert_msg(!*PQerrorMessage(conn), "%s: %s", name, PQerrorMessage(conn));
+    buffer_free(&sql);
+}
+
+static void load_cases(PGconn *conn, int events) {
+    char sql[200];
+    snprintf(sql, sizeof sql, "create function unit(n int) returns bigint immutable return n * %d", events / 10);
+    sql_run(conn, sql);
+    run_file(conn, "cases.sql");
+}
+
+static const char *sql_of(const char *name_or_query) {
+    for (int i = 0; i < PROCESSES; i++) {
+        for (const struct db_statement *const *statement = processes[i]; *statement; statement++) {
+            if (strcmp((*statement)->name, name_or_query) == 0) {
+                return (*statement)->sql;
+            }
+        }
+    }
+    return name_or_query;
+}
+
+static void prepare_case(PGconn *conn, const char *name) {
+    struct buffer sql = {0};
+    char file[100];
+    if (sscanf(name, "cli/sql/%99s", file) == 1) { // not linked: the processes have statements of the same names
+        read_sql(&sql, "cli/sql", file);
+    } else {
+        buffer_text(&sql, sql_of(name));
+    }
+    prepare_statement(conn, "it", buffer_cstr(&sql));
+    buffer_free(&sql);
+}
+
+// Rolls the case back. Returns how it broke its limits, or "" (owned by the fixture).
+static const char *run_case(PGconn *conn, const PGresult *cases, int row) {
+    const char *name = db_text(cases, row, STATEMENT), *arguments = db_text(cases, row, ARGUMENTS);
+    struct buffer sql = {0};
+    buffer_format(&sql, *arguments ? "execute it(%s)" : "execute it%s", arguments);
+    prepare_case(conn, name);
+    const char *before = sql_text(conn, "begin; select array_agg(c) from counters() c");
+    PGresult *result = PQexec(conn, buffer_cstr(&sql));
+    ck_assert_msg(!*PQerrorMessage(conn), "%s: %s", name, PQerrorMessage(conn));
+    buffer_clear(&sql);
+    buffer_format(&sql, "select public.violation('%s', %d, %s, %s)", before, PQntuples(result),
+                  db_text(cases, row, WORK), db_text(cases, row, READS));
+    const char *violation = sql_text(conn, buffer_cstr(&sql));
+    sql_run(conn, "rollback; deallocate it");
+    PQclear(result);
+    buffer_free(&sql);
+    return violation;
+}
+
+static int count_failures(const char *statistics) {
+    static const char *const plans[] = {"generic", "custom"};
+    PGconn *conn = own_connect();
+    PGresult *cases = PQexec(conn, "table cases");
+    ck_assert_int_gt(PQntuples(cases), 0);
+    use_our_settings(conn);
+    int failures = 0;
+    for (size_t i = 0; i < sizeof plans / sizeof *plans; i++) {
+        char sql[100];
+        snprintf(sql, sizeof sql, "set search_path = public; set plan_cache_mode = force_%s_plan", plans[i]);
+        sql_run(conn, sql);
+        for (int row = 0; row < PQntuples(cases); row++) {
+            if (i == 0 && strstr(db_text(cases, row, STATEMENT), "cli/sql/")) {
+                continue; // the CLI prepares nothing, so its plans are never generic
+            }
+            // The first run may visit index entries that other cases rolled back. It marks them dead for the second.
+            const char *violation = *run_case(conn, cases, row) ? run_case(conn, cases, row) : "";
+            if (*violation) {
+                fprintf(stderr, "%s (statistics %s, %s plan): %s\n", db_text(cases, row, STATEMENT), statistics,
+                        plans[i], violation);
+                failures++;
+            }
+        }
+    }
+    PQclear(cases);
+    return failures;
+}
+
+static void check_cases(int events, bool with_skew) {
+    PGconn *conn = own_server();
+    load_cases(conn, events);
+    run_file(conn, "measure.sql");
+    run_file(conn, "fill.sql");
+    sql_run(own_connect(), "begin isolation level repeatable read; select 1");
+    sql_run(own_connect(), "begin; insert into posts values (0)");
+    run_file(conn, "history.sql");
+    int failures = count_failures("missing");
+    sql_run(conn, "analyze");
+    failures += count_failures("right");
+    make_tables_seem_empty(conn);
+    failures += count_failures("of empty tables");
+    if (with_skew) {
+        sql_run(conn, "analyze");
+        run_file(conn, "skew.sql");
+        sql_run(conn, "call skew_to_pause()");
+        failures += count_failures("of a pause");
+        sql_run(conn, "call skew_to_outage()");
+        failures += count_failures("of an outage");
+    }
+    ck_assert_msg(failures == 0, "%d cases broke their limits; they are listed above", failures);
+}
+
+START_TEST(every_statement_has_a_case) {
+    PGconn *conn = fixture_connect();
+    load_cases(conn, 0);
+    for (int i = 0; i < PROCESSES; i++) {
+        for (const struct db_statement *const *statement = processes[i]; *statement; statement++) {
+            char sql[200];
+            snprintf(sql, sizeof sql, "select count(*) from cases where statement = '%s'", (*statement)->name);
+            ck_assert_msg(sql_int(conn, sql) > 0, "add %s to tests/work/cases.sql", (*statement)->name);
+        }
+    }
+}
+END_TEST
+
+START_TEST(every_statement_is_bounded_in_a_small_database) {
+    check_cases(30000, true);
+}
+END_TEST
+
+START_TEST(no_statement_grows_with_a_million_events) {
+    check_cases(1000000, false);
+}
+END_TEST
+
+void statements_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "statements", 600);
+    tcase_add_test(tcase, every_statement_has_a_case);
+    tcase_add_test(tcase, every_statement_is_bounded_in_a_small_database);
+    tcase_add_test(suite_long_case(suite, "full_size", 1200), no_statement_grows_with_a_million_events);
+}
