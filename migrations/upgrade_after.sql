@@ -1,4 +1,5 @@
 -- The steps of an upgrade that need today's functions. Runs whenever the files of schema/ do, after them.
+set local check_function_bodies = on;   -- see upgrade_functions.sql
 
 -- A table migration renames a function that it cannot replace to NAME_before_VERSION. Its grants go to the function NAME. Then it is
 -- dropped, unless a view or a function of the application depends on it: in that case it calls NAME, with the caller's rights.

@@ -33,6 +33,7 @@ begin
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
       ('subscription_state', 'access exclusive',    24,   1),
+      ('caller_key',         'access exclusive',    24,   1),
       ('events_set_aside',   'access exclusive',    21,   1),
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
