@@ -243,7 +243,7 @@ memory_place() {
 
 # pg_make DIRECTORY [PLACE]: a cluster at DIRECTORY/pg, which is a link to a directory in PLACE; without one, in /var/tmp where user
 # postgres may not enter (a checkout below /root). The superuser is postgres; pg_start gives it a password, kept in
-# DIRECTORY/pg-password.
+# DIRECTORY/pg-password. Inside dev/test it is a copy, and all copies have one system identifier.
 pg_make() {
     local directory=$1 data=$1/pg place=${2:-} bin
     bin=$(pg_bin_find) || die "PostgreSQL is not installed (no initdb in /usr/lib/postgresql)"
@@ -255,7 +255,9 @@ pg_make() {
         install -d -m 700 "$data"
     fi
     [ "$(id -u)" -ne 0 ] || chown postgres "$data/"
-    if ! as_postgres "$bin/initdb" -D "$(readlink -f "$data")" -U postgres -E UTF8 --locale=C.UTF-8 --no-sync \
+    if [ -n "${ROWBELL_TEST_PG_PRISTINE:-}" ]; then
+        cp -a "$ROWBELL_TEST_PG_PRISTINE/." "$data/"
+    elif ! as_postgres "$bin/initdb" -D "$(readlink -f "$data")" -U postgres -E UTF8 --locale=C.UTF-8 --no-sync \
         --auth-local=trust --auth-host=scram-sha-256 >"$directory/initdb.log" 2>&1; then
         cat "$directory/initdb.log" >&2
         die "initdb failed"
@@ -381,6 +383,7 @@ npm_need() { npm_need_in tests && ln -sfn ../../client "$root/tests/node_modules
 # npm_need_in FOLDER: the packages of its package.json, once for each state of the lock file.
 npm_need_in() {
     local stamp=$root/$1/node_modules/.rowbell-lock
+    mkdir -p "$state"
     exec 8>"$state/npm.lock"
     flock 8
     if ! cmp -s "$root/$1/package-lock.json" "$stamp"; then

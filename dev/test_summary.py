@@ -16,6 +16,7 @@ durations = int(sys.argv[3]) if len(sys.argv) > 3 else 0
 passed = failed = 0
 runs = collections.Counter()  # of each program
 often = collections.Counter()  # failures of each test
+times = []  # seconds and test
 reasons = {}  # why it failed the last time
 skips = collections.defaultdict(collections.Counter)  # for each reason, the tests
 
@@ -34,13 +35,38 @@ def show(heading, text):
     print("\n".join(text.strip().split("\n")[-120:]))
 
 
+def note_tap(program, text, ended_well):
+    """Reads the output of Node's test runner. Returns how many tests passed and failed."""
+    counts = {name: int(count) for name, count in re.findall(r"^# (tests|pass|fail|cancelled) (\d+)$", text, re.M)}
+    bad = max(counts.get("fail", 0) + counts.get("cancelled", 0), not (counts and ended_well))
+    runs[program] += 1
+    for name, why in re.findall(r"^\s*ok \d+ - (.*) # SKIP ?(.*)$", text, re.M):
+        if why != "test name does not match pattern":  # --filter
+            skips[why or "no reason given"][name] += 1
+    for name in re.findall(r"^\s*not ok \d+ - (.*)$", text, re.M) or ["it did not end as it should"] * bad:
+        often[program, name] += 1
+    for name, milliseconds in re.findall(r"^(?:not )?ok \d+ - (.*)\n  ---\n  duration_ms: ([\d.]+)", text, re.M):
+        times.append((float(milliseconds) / 1000, f"{program} {name}"))
+    if bad:
+        show(program, "".join(re.findall(r"^\s*not ok .*\n(?:\s+---\n(?:.*\n)*?\s+\.\.\.\n)?", text, re.M)) or text)
+    return counts.get("pass", 0), bad
+
+
 for path in sorted(glob.glob(meson_logs)):
     with open(path, encoding="utf-8", errors="replace") as log:
         tests = [json.loads(line) for line in log]
     for test in tests:
         name = test["name"].split(" / ")[-1]
         output = (test.get("stdout") or "") + (test.get("stderr") or "")
+        if test["command"][-1].endswith(".mjs"):
+            good, bad = note_tap(name, output, test["result"] == "OK")
+            passed += good
+            failed += bad
+            continue
         sums = re.findall(r"^\d+%: Checks: (\d+), Failures: (\d+), Errors: (\d+)$", output, re.M)
+        # A script ends with a line like ours, or counts as one test.
+        sums = sums or [(int(good) + int(bad), bad, 0) for good, bad in re.findall(r"^(\d+) passed, (\d+) failed", output, re.M)]
+        sums = sums or [(test["result"] == "OK", 0, 0)]
         bad = sum(int(failures) + int(errors) for _, failures, errors in sums)
         passed += sum(int(checks) for checks, _, _ in sums) - bad - note_skips(re.sub(r"-\d+$", "", name), output)
         broken = test["result"] != "OK" and bad == 0  # crashed, or ran out of time, before it could count
@@ -53,28 +79,9 @@ for path in sorted(glob.glob(meson_logs)):
             often[name, case] += 1
             reasons[name, case] = f"{line}: {why}"[:200]
 
-for tap in sorted(glob.glob(os.path.join(run, "node-*.tap"))):
+for tap in sorted(glob.glob(os.path.join(run, "node-*.tap"))):  # of dev/compose
     with open(tap, encoding="utf-8", errors="replace") as log:
-        text = log.read()
-    counts = {name: int(count) for name, count in re.findall(r"^# (tests|pass|fail|cancelled) (\d+)$", text, re.M)}
-    bad = counts.get("fail", 0) + counts.get("cancelled", 0) if counts else 1
-    passed += counts.get("pass", 0)
-    failed += bad
-    runs["JavaScript"] += 1
-    for name, why in re.findall(r"^\s*ok \d+ - (.*) # SKIP ?(.*)$", text, re.M):
-        if why != "test name does not match pattern":  # --filter
-            skips[why or "no reason given"][name] += 1
-    for name in re.findall(r"^\s*not ok \d+ - (.*)$", text, re.M):
-        often["JavaScript", name] += 1
-    if bad:
-        failures = re.findall(r"^\s*not ok .*\n(?:\s+---\n(?:.*\n)*?\s+\.\.\.\n)?", text, re.M)
-        show("tests in JavaScript", "".join(failures) or text)
-
-fuzz = os.path.join(run, "fuzz.txt")
-if os.path.exists(fuzz):
-    with open(fuzz, encoding="utf-8", errors="replace") as log:
-        sums = re.findall(r"^(\d+) passed, (\d+) failed, 0 skipped$", log.read(), re.M)
-    good, bad = map(int, sums[-1]) if sums else (0, 1)
+        good, bad = note_tap("JavaScript", log.read(), True)
     passed += good
     failed += bad
 
@@ -93,7 +100,6 @@ for name in sorted(os.listdir(logs))[:10] if failed else []:
     print(f"--- {name}, {'last ' if report is None else 'from the report of the sanitizer on, '}{len(shown)} lines")
     print("\n".join(shown))
 
-times = []
 for path in glob.glob(os.path.join(run, "times", "*.xml")):
     with open(path, encoding="utf-8", errors="replace") as log:
         found = re.findall(r"<id>(.*?)</id>\s*<iteration>\d*</iteration>\s*<duration>([\d.]+)</duration>", log.read(), re.S)
@@ -102,11 +108,10 @@ for seconds, test in sorted(times, reverse=True)[:durations]:
     print(f"{seconds:8.2f} s  {test}")
 
 for why, names in sorted(skips.items()):
-    listed = ", ".join(name + (f" ({count} times)" if count > 1 else "") for name, count in sorted(names.items()))
-    print(f"skipped {names.total()} ({why}): {listed}")
+    print(f"skipped {names.total()} ({why}): {min(names)}" + (f" and {len(names) - 1} more" if len(names) > 1 else ""))
 skipped = sum(names.total() for names in skips.values())
-for (name, case), times in often.most_common():
-    count = f" {times} of {runs[name]} times" if runs[name] > 1 else ""
+for (name, case), failures in often.most_common():
+    count = f" {failures} of {runs[name]} times" if runs[name] > 1 else ""
     print(f"failed{count}: {name} {case} {reasons.get((name, case), '')}".rstrip())
 if passed + failed + skipped == 0:
     print("no test was selected")

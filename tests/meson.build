@@ -1,54 +1,24 @@
-# A test program is one Check suite at one level: unit (only the code), integration (PostgreSQL, Redis) or e2e (our binaries).
-# Each folder adds its programs to this table, named SUITE-LEVEL. `dev/test --suite relay` runs all programs of the suite relay.
-#   sources  its files
-#   links    what it needs besides common/ and tests/support
-#   suites   other suites that it belongs to; a default run leaves out 'long'
-#   logins   it also runs as two restricted logins (support/fixture.h). 'long': only with --long; 'short': the owner login always runs
-#   sql_only it tests only SQL, so builds with sanitizers leave it out
-#   shares   its tests are divided among this many processes, which start before other programs (support/suite.c)
+# Every test is a row of one of two tables, in the meson.build of its folder. A row's name is SUITE-LEVEL, and
+# `dev/test --suite` takes either part. The levels are unit, integration, e2e and browser (docs/testing.md).
+#
+# Both tables have these keys:
+#   sources    its files
+#   suites     other suites that it belongs to. 'long': a default run leaves it out. 'named': it runs only if --suite names it
+# A row of test_programs is one Check suite in C:
+#   links      what it needs besides common/ and tests/support
+#   logins     it also runs as two restricted logins (support/fixture.h): with --long, or if it is 'short', always as the owner
+#   sql_only   it tests only SQL, so builds with sanitizers leave it out
+#   shares     its tests are divided among this many processes, which start before other programs (support/suite.c)
+# Each source in test_scripts is a process of its own: a file for the test runner of Node, or a program.
+#   needs      what dev/test installs or starts for it (need_install there)
+#   arguments  of a program
 test_programs = {}
-subdir('unit')
-subdir('integration')
-subdir('e2e')
-subdir('hostile')
-subdir('sim')
-
-# What reads bytes from outside: a target for each, tests/fuzz/fuzz_NAME.c with seeds/NAME and dict/NAME, and what it links
-# besides common. With -Dfuzz=true (dev/fuzz) each is a program of libFuzzer; else all are one test that runs their seeds.
-fuzz_targets = [
-  ['config', []],
-  ['egress', []],
-  ['gateway', [gateway]],
-  ['http_answer', []],
-  ['http_framing', []],
-  ['http_request', []],
-  ['index_answer', [dispatcher_dependency]],
-  ['jwt', [gateway]],
-  ['outcome', [dispatcher_dependency]],
-  ['pem', [gateway]],
-  ['redis', []],
-  ['seal', []],
-  ['sse', [cli_dependency]],
-  ['stream_message', []],
-  ['text', [dispatcher_dependency, gateway]],
-  ['url', []],
-  ['webhook', []],
-  ['yaml', [cli_dependency]],
-]
-fuzz_sources = []
-fuzz_dependencies = []
-fuzz_names = ''
-foreach row : fuzz_targets
-  fuzz_sources += files('fuzz/fuzz_' + row[0] + '.c')
-  fuzz_dependencies += row[1]
-  fuzz_names += ' TARGET(' + row[0] + ')'
-  if get_option('fuzz')
-    executable('fuzz-' + row[0], 'fuzz/fuzz_engine.c', 'fuzz/fuzz_' + row[0] + '.c', dependencies: [common] + row[1],
-      c_args: strict + ['-DTARGET=fuzz_' + row[0]], link_args: '-fsanitize=fuzzer')
-  endif
+test_scripts = {}
+foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'dispatcher', 'docs',
+                  'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'migrate', 'package', 'reconcile', 'relay', 'restore',
+                  'sim', 'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
+  subdir(folder)
 endforeach
-fuzz_dependencies += declare_dependency(compile_args: '-DTARGETS=' + fuzz_names)
-test_programs += {'fuzz-unit': {'sources': ['fuzz/fuzz_seeds.c', fuzz_sources], 'links': fuzz_dependencies}}
 
 check = dependency('check')
 support_libraries = [pq, curl, uv, hiredis, json, check, dependency('libssl'), dependency('libcrypto'), dependency('threads')]
@@ -91,23 +61,37 @@ foreach name, row : test_programs
   program = executable('test-' + name, row['sources'], dependencies: [support, common] + row.get('links', []), c_args: strict)
   suites = [name.split('-')[1], name.split('-')[0]] + row.get('suites', [])
   guest_suites = suites + (suites.contains('guest') ? [] : ['guest'])
-  logins = {'': [suites, []]}
+  # For each way to run it: its suites, its needs and its variables.
+  ways = {'': [suites, suites.contains('unit') ? '' : 'server', []]}
   if row.has_key('logins')
-    logins += {
-      '-owner': [guest_suites + ['owner_login'] + (row['logins'] == 'short' ? [] : ['long']), ['ROWBELL_TEST_LOGIN=owner', 'ROWBELL_TEST_WAKE=poll']],
-      '-no-roles': [guest_suites + ['no_roles', 'long'], ['ROWBELL_TEST_LOGIN=no-roles']],
+    ways += {
+      '-owner': [guest_suites + ['owner_login'] + (row['logins'] == 'short' ? [] : ['repeated']), 'server owner_server',
+                 ['ROWBELL_TEST_LOGIN=owner', 'ROWBELL_TEST_WAKE=poll']],
+      '-no-roles': [guest_suites + ['no_roles', 'repeated'], 'server no_roles_server', ['ROWBELL_TEST_LOGIN=no-roles']],
     }
   endif
+  if suites.contains('index')
+    ways += {'-engines': [['engines', 'named'], 'server engines', []]}
+  endif
   of = row.get('shares', 1)
-  foreach login, how : logins
+  foreach suffix, way : ways
     foreach share : range(1, of + 1)
-      test(name + login + (of > 1 ? '-@0@'.format(share) : ''), program, suite: how[0],
-        env: how[1] + ['ROWBELL_TEST_SHARE=@0@/@1@'.format(share, of)], priority: of, protocol: 'exitcode', timeout: 1200)
+      test(name + suffix + (of > 1 ? '-@0@'.format(share) : ''), program, suite: way[0], priority: 2 * of, timeout: 1200,
+        env: way[2] + ['ROWBELL_TEST_NEEDS=' + way[1], 'ROWBELL_TEST_SHARE=@0@/@1@'.format(share, of)])
     endforeach
   endforeach
 endforeach
 
-# The story of a guest: a script, with servers of its own.
-executable('guest-application', 'guest/application.c', dependencies: [pq, dependency('threads')], c_args: strict)
-test('story-e2e', find_program('guest/guest.sh'), args: [meson.project_build_root(), '--any-speed'], suite: ['e2e', 'guest', 'story', 'long'],
-  priority: 10, protocol: 'exitcode', timeout: 600)
+fs = import('fs')
+run_node = find_program('support/run_node.sh')
+foreach name, row : test_scripts
+  foreach source : row['sources']
+    file = fs.name(source)
+    is_node = file.endswith('.mjs')
+    # Meson would have the C library fill all memory that Node, Chromium and their servers allocate.
+    test(name + '-' + file.split('.')[0], is_node ? run_node : find_program(source), args: is_node ? source : row.get('arguments', []),
+      suite: [name.split('-')[1], name.split('-')[0]] + row.get('suites', []), priority: 7, timeout: 1800,
+      workdir: meson.project_source_root(),
+      env: ['MALLOC_PERTURB_=0', 'ROWBELL_TEST_NEEDS=' + ' '.join(row.get('needs', []) + (is_node ? ['server'] : []))])
+  endforeach
+endforeach

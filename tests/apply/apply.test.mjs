@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import pg from 'pg';
 import { blocks, psql, server, until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, TABLES, project, secret, summary } from './project.mjs';
 
 const KEY = Buffer.alloc(32, 1).toString('base64'), NEW_KEY = Buffer.alloc(32, 2).toString('base64');
@@ -47,14 +48,14 @@ test('apply: an unchanged file takes no lock on a table, and plan writes nothing
   assert.deepEqual(summary(await p.plan('--prune')), ['remove table public.users', 'change table public.posts', 'change subscription hook']);
 });
 
-test('apply: two machines at once make each change once', HANG, async t => {
+test('apply: two machines at once make each change once', { ...HANG, ...LONG }, async t => {
   const p = await project(t, Array.from({ length: 12 }, (_, i) => `create table t${i} (id int primary key);`).join(''), { migrated: false });
   p.write(`tables: {public.*: }\n${hook()}`);
   const runs = await Promise.all([1, 2, 3].map(() => p.exits(0, 'apply', '--migrate', '--json')));
   assert.deepEqual(runs.map(({ out }) => JSON.parse(out).length).sort(), [0, 0, 13]);
 });
 
-test('apply: a table that is busy makes no writer wait long, and the next apply continues', HANG, async t => {
+test('apply: a table that is busy makes no writer wait long, and the next apply continues', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   const [holder, writer] = [await connect(t, p.url), await connect(t, p.url)];
   await holder.query('begin; insert into users values (1)');
@@ -70,7 +71,7 @@ test('apply: a table that is busy makes no writer wait long, and the next apply 
   assert.deepEqual(summary(await p.plan()), ['add table public.users']);
 });
 
-test('plan: compares with the catalog', HANG, async t => {
+test('plan: compares with the catalog', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   await p.apply('tables: {posts: {scope: tenant}}');
   for (const damage of ['drop trigger "~rowbell_truncate" on posts', 'alter table posts disable trigger all',
@@ -115,7 +116,7 @@ subscriptions:
   assert.equal(stored(p, 'scope, condition, types'), '||{posts.*,people.*}');
 });
 
-test('apply: an index changes online, unless it moves', HANG, async t => {
+test('apply: an index changes online, unless it moves', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   const file = keys => `tables: {posts: , users: }\nsubscriptions:\n  search: {kind: index, ${keys}}`;
   const planned = async keys => {
@@ -133,7 +134,7 @@ test('apply: an index changes online, unless it moves', HANG, async t => {
   assert.equal((await planned(`target: meilisearch, url: 'https://m.example', types: posts.*`))[0][0], 'replace');
 });
 
-test('apply: the joins of an index are declared, exported and changed', HANG, async t => {
+test('apply: the joins of an index are declared, exported and changed', { ...HANG, ...LONG }, async t => {
   const p = await project(t, `create table actors (id int primary key, name text, born date); create table films (id int primary key);
     create table roles (film int references films, actor int references actors, primary key (film, actor))`);
   const file = paths => `tables: {films: , actors: , roles: }\nsubscriptions:\n  search: {kind: index, target: postgres, types: films.*, join: [${paths}]}`;
@@ -199,7 +200,7 @@ test('apply: a role sees and changes only its own', HANG, async t => {
   assert.equal(as('select action from rowbell.apply(\'{"subscriptions": {"mine": {"kind": "worker", "types": ["*"], "scope": "t"}}}\')'), 'add');
 });
 
-test('apply: the owner of a worker can run its jobs', HANG, async t => {
+test('apply: the owner of a worker can run its jobs', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role mailer in role rowbell_app; grant mailer to you');
   const file = owner => `tables: {posts: }\nsubscriptions: {mail: {kind: worker, types: posts.*, owner: ${owner}}}`;
@@ -213,7 +214,7 @@ test('apply: the owner of a worker can run its jobs', HANG, async t => {
   assert.equal(stored(p, 'owner', 'mail'), 'you');
 });
 
-test('apply: a pause, a rotation and jobs survive a change and a rename', HANG, async t => {
+test('apply: a pause, a rotation and jobs survive a change and a rename', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   p.env.S = secret('A');
   await p.apply(`tables: {posts: }\n${hook('secret: "${S}"')}`);
@@ -234,7 +235,7 @@ test('apply: a pause, a rotation and jobs survive a change and a rename', HANG, 
   assert.equal(stored(p, 'kind', 'partner'), 'worker');
 });
 
-test('apply: secrets are sealed, recognized while the key changes, and never printed', HANG, async t => {
+test('apply: secrets are sealed, recognized while the key changes, and never printed', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   execFileSync('openssl', 'req -x509 -newkey ed25519 -nodes -subj /CN=a -keyout key.pem -out cert.pem'.split(' '), { cwd: p.folder, stdio: 'pipe' });
   Object.assign(p.env, { ROWBELL_SECRET_KEY: KEY, TOKEN: 'hidden-token-1\r', PATH_PART: 'hidden-path-1' });
@@ -278,7 +279,7 @@ subscriptions:
   assert.ok(readFileSync(`${p.folder}/key.pem`, 'utf8').includes('PRIVATE'));
 });
 
-test('export: what the flags made gives an empty plan here, and the same setup elsewhere', HANG, async t => {
+test('export: what the flags made gives an empty plan here, and the same setup elsewhere', { ...HANG, ...LONG }, async t => {
   const schema = `${TABLES}; create schema "Odd. one"; create table "Odd. one"."no" ("010" int primary key, "a,b" text);
                   create schema t1; create table t1.notes (id int primary key); create schema t2; create table t2.notes (id int primary key)`;
   const [p, other] = [await project(t, schema), await project(t, schema)];

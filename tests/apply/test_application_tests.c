@@ -71,8 +71,8 @@ static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "application_tests", 60);
     tcase_add_test(tcase, a_transaction_sees_only_its_own_events_after_clearing);
     tcase_add_test(tcase, clearing_removes_jobs_but_no_queued_walk);
-    tcase_add_loop_test(tcase, only_a_test_database_is_cleared_without_its_name, 0,
-                        sizeof databases / sizeof *databases);
+    add_sampled_loop_test(tcase, only_a_test_database_is_cleared_without_its_name, 0,
+                          sizeof databases / sizeof *databases);
 }
 
 int main(void) {

@@ -232,12 +232,12 @@ void backfill_tests(Suite *suite) {
     tcase_add_test(tests, a_walk_waits_for_a_writer_that_has_a_lower_version);
     tcase_add_test(tests, a_writer_in_another_database_delays_no_walk);
     tcase_add_test(tests, live_events_wait_for_few_rows);
-    tcase_add_test(tests, a_failing_receiver_stops_the_walk);
+    add_long_test(tests, a_failing_receiver_stops_the_walk);
     tcase_add_test(tests, the_end_waits_for_every_row_and_counts_those_that_were_not_sent);
     tcase_add_test(tests, it_keeps_its_rate_and_can_be_paused_and_cancelled);
     tcase_add_test(tests, it_starts_again_with_another_key_and_ends_with_the_publication);
     tcase_add_test(tests, odd_keys_partitions_and_tenant_schemas);
     tcase_add_test(tests, a_table_that_cannot_be_read_is_reported_and_delays_nobody);
-    tcase_add_loop_test(tests, webhooks_get_reads_in_each_format, 0, 4);
+    add_sampled_loop_test(tests, webhooks_get_reads_in_each_format, 0, 4);
     tcase_add_test(tests, wrong_requests_are_explained);
 }

@@ -122,5 +122,5 @@ START_TEST(the_copy_equals_the_table_despite_writers_and_kills) {
 }
 
 void backfill_mirror_tests(Suite *suite) {
-    tcase_add_test(suite_case(suite, "mirror", 600), the_copy_equals_the_table_despite_writers_and_kills);
+    add_long_test(suite_case(suite, "mirror", 600), the_copy_equals_the_table_despite_writers_and_kills);
 }

@@ -139,7 +139,7 @@ START_TEST(a_file_adds_changes_and_exports_a_broker) {
 void settings_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "settings", false);
     tcase_add_test(tcase, sql_and_the_dispatcher_read_a_url_alike);
-    tcase_add_test(tcase, a_wrong_setting_is_refused_with_its_reason);
+    add_long_test(tcase, a_wrong_setting_is_refused_with_its_reason);
     tcase_add_test(tcase, a_credentials_file_gives_the_user_and_the_seed);
-    tcase_add_loop_test(tcase, a_file_adds_changes_and_exports_a_broker, 0, 2);
+    add_long_loop_test(tcase, a_file_adds_changes_and_exports_a_broker, 0, 2);
 }

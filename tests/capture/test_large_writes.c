@@ -196,7 +196,7 @@ static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "large_writes", 240);
     tcase_add_test(suite_long_case(suite, "storage", 600), capture_stores_the_changed_rows_once);
     tcase_add_test(tcase, values_out_of_line_are_not_copied);
-    tcase_add_test(tcase, a_collection_writes_no_temporary_files);
+    add_long_test(tcase, a_collection_writes_no_temporary_files);
     tcase_add_test(tcase, a_collection_of_any_table);
     tcase_add_test(tcase, rows_that_are_not_in_one_order_are_found_by_their_keys);
 }

@@ -389,7 +389,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, the_index_follows);
     tcase_add_test(tcase, a_partition_of_another_owner);
     tcase_add_test(tcase, no_command_fails_because_of_us);
-    tcase_add_loop_test(tcase, a_foreign_partition_is_written_as_before, 0, 3);
+    add_sampled_loop_test(tcase, a_foreign_partition_is_written_as_before, 0, 3);
     tcase_add_test(tcase, a_foreign_child_is_written_as_before);
     tcase_add_test(tcase, a_table_with_a_key_gets_no_foreign_partition);
 }

@@ -286,8 +286,8 @@ static void add_tests(Suite *suite) {
     tcase_add_loop_test(tcase, nobody_waits_behind_an_unpublish_that_waits, 0, 2);
     tcase_add_test(tcase, no_writer_waits_while_publish_waits_for_another_publish);
     tcase_add_test(tcase, publish_kills_no_transaction);
-    tcase_add_loop_test(tcase, follow_ddl_does_nothing_where_nothing_of_it_changed, 0,
-                        (int)(sizeof unrelated / sizeof *unrelated));
+    add_sampled_loop_test(tcase, follow_ddl_does_nothing_where_nothing_of_it_changed, 0,
+                          (int)(sizeof unrelated / sizeof *unrelated));
     tcase_add_test(tcase, serializable_truncates_of_unrelated_tables_both_commit);
     tcase_add_test(tcase, following_ddl_leaves_disabled_triggers_disabled);
     tcase_add_test(tcase, publish_is_refused_until_migrate_has_restored_our_rows);

@@ -302,7 +302,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "schema_moves", 120);
-    tcase_add_test(tcase, numbers_become_texts);
+    add_long_test(tcase, numbers_become_texts);
     tcase_add_test(suite_long_case(suite, "named", 600), what_drifted_is_named_and_mended);
     tcase_add_test(suite_long_case(suite, "followed", 120), what_drifted_is_followed);
     tcase_add_test(tcase, a_scope_that_is_gone_is_for_people_to_say);

@@ -344,13 +344,13 @@ void events_tests(Suite *suite) {
     tcase_add_test(tcase, test_event_list_and_show);
     tcase_add_test(tcase, test_domain_event_keeps_its_data);
     tcase_add_test(tcase, test_job_list);
-    tcase_add_test(tcase, test_attempt_list);
-    tcase_add_test(tcase, test_event_list_by_state);
-    tcase_add_test(tcase, test_job_retry_and_cancel);
+    add_long_test(tcase, test_attempt_list);
+    add_long_test(tcase, test_event_list_by_state);
+    add_long_test(tcase, test_job_retry_and_cancel);
     tcase_add_test(tcase, test_event_cancel);
     tcase_add_test(tcase, test_requeue_events);
     tcase_add_test(tcase, test_requeue_jobs);
-    tcase_add_test(tcase, test_requeue_goes_in_steps);
-    tcase_add_test(tcase, test_replay);
+    add_long_test(tcase, test_requeue_goes_in_steps);
+    add_long_test(tcase, test_replay);
     tcase_add_test(tcase, test_prune);
 }

@@ -345,7 +345,7 @@ END_TEST
 
 void input_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "input", 60);
-    tcase_add_test(tcase, input_times_are_shown_or_refused);
+    add_long_test(tcase, input_times_are_shown_or_refused);
     tcase_add_test(tcase, input_lists_split_alike);
     tcase_add_test(tcase, input_second_values);
     tcase_add_test(tcase, input_secrets_lose_their_blanks);
@@ -356,6 +356,6 @@ void input_tests(Suite *suite) {
     tcase_add_test(tcase, input_help_as_people_ask_for_it);
     tcase_add_test(tcase, input_messages_name_what_was_meant);
     tcase_add_test(tcase, input_messages_repeat_no_secret);
-    tcase_add_test(tcase, input_a_redirect_shows_its_location);
+    add_long_test(tcase, input_a_redirect_shows_its_location);
     tcase_add_test(tcase, input_above_a_limit_is_refused);
 }

@@ -208,9 +208,9 @@ END_TEST
 
 void lists_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lists", 60);
-    tcase_add_test(tcase, filters_select_the_same_rows_in_lists_and_changes);
-    tcase_add_test(tcase, pages_do_not_shift_when_earlier_rows_are_deleted);
-    tcase_add_test(tcase, cancelled_jobs_are_requeued_only_on_request);
+    add_long_test(tcase, filters_select_the_same_rows_in_lists_and_changes);
+    add_long_test(tcase, pages_do_not_shift_when_earlier_rows_are_deleted);
+    add_long_test(tcase, cancelled_jobs_are_requeued_only_on_request);
     tcase_add_test(tcase, a_bulk_cancel_spares_running_jobs_and_the_stream);
     tcase_add_test(tcase, only_poisoned_events_are_cancelled_in_bulk);
     tcase_add_test(tcase, failures_are_grouped_by_error);

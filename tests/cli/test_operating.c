@@ -263,9 +263,9 @@ void operating_tests(Suite *suite) {
     tcase_add_test(tcase, test_settings_of_the_database_do_not_end_a_command);
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_watch);
-    tcase_add_test(tcase, test_doctor);
+    add_long_test(tcase, test_doctor);
     tcase_add_test(tcase, dev_passes_on_a_long_list);
-    tcase_add_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
+    add_long_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
     tcase_add_test(tcase, a_long_command_shows_progress_only_on_a_terminal);
     tcase_add_test(tcase, test_dev_runs_all_and_stops_all);
     tcase_add_test(tcase, test_dev_ends_with_any_of_its_children);

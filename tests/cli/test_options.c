@@ -227,9 +227,10 @@ void options_tests(Suite *suite) {
     tcase_add_test(tcase, publishing_again_keeps_the_limits_on_access_and_names_what_it_drops);
     tcase_add_test(tcase, a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits);
     tcase_add_test(tcase, a_dropped_scope_column_needs_a_decision);
-    tcase_add_test(tcase, published_set_changes_only_what_it_is_given);
+    add_long_test(tcase, published_set_changes_only_what_it_is_given);
     tcase_add_test(tcase, one_header_changes_and_the_others_stay);
-    tcase_add_loop_test(tcase, false_means_alive_in_a_soft_delete_column, 0, sizeof flag_tables / sizeof *flag_tables);
+    add_sampled_loop_test(tcase, false_means_alive_in_a_soft_delete_column, 0,
+                          sizeof flag_tables / sizeof *flag_tables);
     tcase_add_test(tcase, publish_checks_that_its_options_can_work);
     tcase_add_test(tcase, a_key_may_include_other_columns);
     tcase_add_test(tcase, a_condition_that_a_row_change_cannot_meet_is_warned_of);

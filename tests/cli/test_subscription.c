@@ -267,6 +267,6 @@ void subscription_tests(Suite *suite) {
     tcase_add_test(tcase, test_subscription_life);
     tcase_add_test(tcase, remove_asks_on_a_terminal);
     tcase_add_test(tcase, test_subscription_refusals);
-    tcase_add_test(tcase, test_subscription_test);
+    add_long_test(tcase, test_subscription_test);
     tcase_add_test(tcase, test_subscription_set);
 }

@@ -464,7 +464,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tests, test_console_token_file);
     tcase_add_test(tests, test_console_read_only);
     tcase_add_test(tests, test_console_starts_with_an_error);
-    tcase_add_test(tests, test_console_bounds_what_runs);
+    add_long_test(tests, test_console_bounds_what_runs);
     tcase_add_test(tests, test_console_ends_with_what_runs);
     tcase_add_test(tests, test_console_edits_webhooks_without_local_files);
     tcase_add_test(tests, test_console_caches_until_an_action);

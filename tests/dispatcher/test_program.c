@@ -101,7 +101,7 @@ END_TEST
 void program_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "program", 60);
     tcase_add_test(tcase, once_drains_and_exits);
-    tcase_add_test(tcase, discard_takes_the_whole_path);
+    add_long_test(tcase, discard_takes_the_whole_path);
     tcase_add_test(tcase, least_privilege_is_enough);
     tcase_add_test(tcase, bad_starts_say_why);
 }

@@ -112,8 +112,8 @@ START_TEST(work_is_found_after_a_first_claim_that_timed_out) { // G4, G5
 END_TEST
 
 void sweeps_tests(Suite *suite) {
-    tcase_add_loop_test(suite_case(suite, "sweeps", 600), no_claim_reads_all_finished_rows, 0, 4);
-    tcase_add_loop_test(suite_case(suite, "stored_start", 600), a_new_process_begins_at_the_stored_start, 0, 3);
+    add_long_loop_test(suite_case(suite, "sweeps", 600), no_claim_reads_all_finished_rows, 0, 4);
+    add_long_loop_test(suite_case(suite, "stored_start", 600), a_new_process_begins_at_the_stored_start, 0, 3);
     tcase_add_loop_test(suite_long_case(suite, "sweep_timeouts", 600), work_is_found_after_a_first_claim_that_timed_out,
                         1, 3);
 }

@@ -35,6 +35,17 @@ test('dev/test: a test that needs a newer server is named and counted as skipped
   }
 });
 
+test('dev/bench: each benchmark answers --help with its flags, and starts nothing', () => {
+  const bench = (...words) => spawnSync(`${root}dev/bench`, words, { encoding: 'utf8' });
+  const names = bench().stdout.match(/(?<=^ {2})\w+/gm);
+  assert.ok(names.includes('kafka'));
+  for (const name of names) {
+    const { status, stdout, stderr } = bench(name, '--help');
+    assert.deepEqual({ name, status, stderr }, { name, status: 0, stderr: '' });
+    assert.match(stdout, /\[--[a-z]+/);
+  }
+});
+
 test('CI: a word that names no stage is an error', () => {
   for (const script of ['run', 'release']) {
     const { status, stderr } = spawnSync(`${root}.ci/${script}`, ['no such stage'], { encoding: 'utf8' });

@@ -126,10 +126,10 @@ story() {
          insert into posts (tenant, title) select 't' || i % 10, 'title' from generate_series(1, 1000) i;
          grant select, insert, update, delete on all tables in schema public to writer;
          grant usage on all sequences in schema public to writer"
-    "$build_directory/tests/guest-application" "$DATABASE_URL" $clients 1 >"$run/owner.txt" 2>"$run/owner.err" &
+    "$build_directory/tests/guest/guest-application" "$DATABASE_URL" $clients 1 >"$run/owner.txt" 2>"$run/owner.err" &
     application=$!
     started
-    "$build_directory/tests/guest-application" "${DATABASE_URL/owner:/writer:}" $clients 0 >"$run/writer.txt" 2>"$run/writer.err" &
+    "$build_directory/tests/guest/guest-application" "${DATABASE_URL/owner:/writer:}" $clients 0 >"$run/writer.txt" 2>"$run/writer.err" &
     writer=$!
     started
 

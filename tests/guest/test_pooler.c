@@ -422,15 +422,9 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     const TTest *const tests[] = {
-        no_command_leaves_anything_on_a_pooled_connection,
         every_command_is_among_them,
-        the_first_migration_goes_through_a_pooler_too,
-        the_console_leaves_nothing,
-        a_worker_leaves_nothing,
         no_process_leaves_anything_on_a_pooled_connection,
-        dev_and_tail_leave_nothing,
         deliver_leaves_nothing,
-        a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it,
         a_pool_with_several_server_connections_is_found_out_too,
         a_pooler_that_keeps_a_session_for_each_client_serves_as_the_direct_way,
         an_isolation_that_a_pooler_cannot_change_is_named,
@@ -439,6 +433,12 @@ static void add_tests(Suite *suite) {
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
     }
+    add_long_test(tcase, no_command_leaves_anything_on_a_pooled_connection);
+    add_long_test(tcase, the_first_migration_goes_through_a_pooler_too);
+    add_long_test(tcase, the_console_leaves_nothing);
+    add_long_test(tcase, a_worker_leaves_nothing);
+    add_long_test(tcase, dev_and_tail_leave_nothing);
+    add_long_test(tcase, a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it);
 }
 
 int main(void) {

@@ -345,16 +345,16 @@ static void add_tests(Suite *suite) {
     const TTest *const tests[] = {
         what_is_not_linear_in_the_data_is_refused,
         what_people_write_is_allowed,
-        a_path_that_is_allowed_comes_to_no_value_twice,
-        a_slow_condition_holds_its_own_subscription_alone,
-        who_holds_a_row_of_the_slow_subscription_keeps_nobody_waiting,
-        a_condition_of_before_the_rules_is_put_aside_by_migrate,
         a_pass_looks_at_a_bounded_number_of_bytes,
     };
     TCase *tcase = suite_case(suite, "conditions", 180);
     for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
         tcase_add_test(tcase, tests[i]);
     }
+    add_long_test(tcase, a_path_that_is_allowed_comes_to_no_value_twice);
+    add_long_test(tcase, a_slow_condition_holds_its_own_subscription_alone);
+    add_long_test(tcase, who_holds_a_row_of_the_slow_subscription_keeps_nobody_waiting);
+    add_long_test(tcase, a_condition_of_before_the_rules_is_put_aside_by_migrate);
 }
 
 int main(void) {

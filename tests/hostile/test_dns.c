@@ -104,7 +104,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "dns", 180);
-    tcase_add_test(tcase, silent_name_servers_starve_nobody);
+    add_long_test(tcase, silent_name_servers_starve_nobody);
     tcase_add_test(tcase, with_dead_name_servers_known_addresses_serve);
 }
 

@@ -223,7 +223,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "conditions", 600);
-    tcase_add_test(tcase, a_condition_is_refused_or_linear);
+    add_long_test(tcase, a_condition_is_refused_or_linear);
 }
 
 int main(void) {

@@ -344,7 +344,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *redis = suite_case(suite, "redis", 120);
     tcase_add_test(redis, who_reaches_redis_forges_no_address);
-    tcase_add_test(redis, a_key_that_was_given_away_is_forgotten);
+    add_long_test(redis, a_key_that_was_given_away_is_forgotten);
     tcase_add_test(redis, nobody_else_reads_the_keys);
     TCase *clients = suite_case(suite, "clients", 120);
     tcase_add_test(clients, one_user_does_not_fill_the_gateway);

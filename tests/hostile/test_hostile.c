@@ -212,7 +212,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, an_application_cannot_forge_our_own_events);
     tcase_add_test(tcase, an_empty_scope_is_not_every_scope);
     tcase_add_test(tcase, a_superuser_lends_no_definer_function_the_secrets);
-    tcase_add_loop_test(tcase, a_lock_of_ours_in_other_hands_is_named, 0, (int)(sizeof locks / sizeof *locks));
+    add_sampled_loop_test(tcase, a_lock_of_ours_in_other_hands_is_named, 0, (int)(sizeof locks / sizeof *locks));
     tcase_add_test(tcase, names_that_look_like_format_strings_are_only_names);
 }
 

@@ -409,20 +409,20 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_migrate", 60);
     int reader_count = (int)(sizeof readers / sizeof *readers);
-    tcase_add_loop_test(tcase, a_planted_record_of_migrations_is_not_read, 0, reader_count);
-    tcase_add_loop_test(tcase, a_planted_table_is_not_read, 0, reader_count);
+    add_sampled_loop_test(tcase, a_planted_record_of_migrations_is_not_read, 0, reader_count);
+    add_sampled_loop_test(tcase, a_planted_table_is_not_read, 0, reader_count);
     tcase_add_loop_test(tcase, no_process_reads_a_planted_record, 0, (int)(sizeof processes / sizeof *processes));
     tcase_add_test(tcase, the_printed_sql_refuses_too);
-    tcase_add_loop_test(tcase, what_is_not_ours_in_the_schema_stops_the_migration, 0,
-                        (int)(sizeof plants / sizeof *plants));
+    add_sampled_loop_test(tcase, what_is_not_ours_in_the_schema_stops_the_migration, 0,
+                          (int)(sizeof plants / sizeof *plants));
     tcase_add_loop_test(tcase, an_encoding_that_is_not_supported_is_refused_before_anything_is_made, 0, 2);
-    tcase_add_test(tcase, roles_that_somebody_made_before_are_refused);
-    tcase_add_test(tcase, remedies_for_roles_mend_them);
-    tcase_add_loop_test(tcase, an_owner_of_the_database_who_may_make_roles_migrates, 0,
-                        (int)(sizeof hosts / sizeof *hosts));
-    tcase_add_test(tcase, who_cannot_become_the_owner_is_told_the_grant);
+    add_long_test(tcase, roles_that_somebody_made_before_are_refused);
+    add_long_test(tcase, remedies_for_roles_mend_them);
+    add_long_loop_test(tcase, an_owner_of_the_database_who_may_make_roles_migrates, 0,
+                       (int)(sizeof hosts / sizeof *hosts));
+    add_long_test(tcase, who_cannot_become_the_owner_is_told_the_grant);
     tcase_add_test(tcase, a_transaction_timeout_of_the_database_does_not_end_a_migration);
-    tcase_add_test(tcase, settings_of_the_database_do_not_reach_the_migration);
+    add_long_test(tcase, settings_of_the_database_do_not_reach_the_migration);
 }
 
 int main(void) {

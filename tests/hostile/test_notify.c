@@ -114,7 +114,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_notify", 600);
-    tcase_add_test(tcase, a_flood_of_notifications_costs_few_looks_and_delays_nobody);
+    add_long_test(tcase, a_flood_of_notifications_costs_few_looks_and_delays_nobody);
 }
 
 int main(void) {

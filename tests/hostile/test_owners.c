@@ -195,6 +195,37 @@ START_TEST(calls_are_not_forged) {
 }
 END_TEST
 
+START_TEST(only_an_operator_or_a_member_of_both_roles_reassigns) {
+    set_up();
+    PGconn *ann = ann_with_webhook(), *ben = login("rowbell_app"), *operator= login("rowbell_operator");
+    char to_ben[300], to_operator[300];
+    snprintf(to_ben, sizeof to_ben, "select rowbell.reassign_owned('%s', '%s')", ann_name, PQuser(ben));
+    snprintf(to_operator, sizeof to_operator, "select rowbell.reassign_owned('%s', current_user)", ann_name);
+    run(ann, "select rowbell.declare_type('due'), rowbell.record_at(now() + '1 day', 'due', 's', key => 'k')");
+    expect_error(ann, to_ben, "42501");
+    expect_error(ben, to_ben, "42501");
+    expect_error(ben, "select rowbell.reassign_owned('no such role', current_user)", "42501");
+    expect_error(operator, "select rowbell.reassign_owned(current_user, 'no such role')", "42704");
+    expect_error(operator, "select rowbell.reassign_owned(null, current_user)", "42704");
+    // Timers fire with their owner's rights, and an operator may not record.
+    expect_error(operator, to_ben, "42501");
+    expect_error(operator, to_operator, "42501");
+
+    run(admin, "grant %s to %s", ann_name, PQuser(ben));
+    run(ben, "select rowbell.record_at(now() + '1 day', 'due', 's', key => 'k'), rowbell.declare_type('other')");
+    expect_error(ben, to_ben, "42710");
+    run(ben, "select rowbell.cancel_timer(key => 'k')");
+    run(admin, "update rowbell.installation set most_per_owner = 1");
+    expect_error(ben, to_ben, "53400");
+    run(admin, "update rowbell.installation set most_per_owner = 2");
+    expect(ben, to_ben, "3");
+    expect(ann, "select rowbell.remove_subscription('anns') or rowbell.cancel_timer(key => 'k')", "f");
+    PQfinish(ann);
+    PQfinish(ben);
+    PQfinish(operator);
+}
+END_TEST
+
 START_TEST(a_group_owns_what_its_members_share) {
     set_up();
     PGconn *ann = ann_with_webhook(), *ben = login("rowbell_app"), *operator= login("rowbell_operator");
@@ -477,13 +508,14 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, current_user_is_who_calls);
     tcase_add_test(tcase, calls_are_not_forged);
     tcase_add_test(tcase, a_group_owns_what_its_members_share);
+    tcase_add_test(tcase, only_an_operator_or_a_member_of_both_roles_reassigns);
     tcase_add_test(tcase, two_changes_are_made_one_after_the_other);
     tcase_add_test(tcase, no_name_means_every_scope);
     tcase_add_test(tcase, a_type_is_its_declarers);
     tcase_add_test(tcase, one_role_does_not_fill_the_tables);
     tcase_add_test(tcase, an_operator_sees_no_credentials);
     tcase_add_test(tcase, each_role_may_do_what_is_listed);
-    tcase_add_test(tcase, without_roles_everything_is_closed_too);
+    add_long_test(tcase, without_roles_everything_is_closed_too);
 }
 
 int main(void) {

@@ -190,7 +190,7 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_rights", 300);
-    tcase_add_test(tcase, each_login_gets_what_is_listed_and_nothing_else);
+    add_long_test(tcase, each_login_gets_what_is_listed_and_nothing_else);
     tcase_add_test(tcase, no_login_reads_a_secret_that_is_not_meant_for_it);
 }
 

@@ -187,12 +187,12 @@ END_TEST
 
 void engines_tests(Suite *suite) {
     TCase *engines = superuser_case(suite_case(suite, "engines", 150));
-    tcase_add_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, TARGETS);
-    tcase_add_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, TARGETS);
-    tcase_add_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
-    tcase_add_test(engines, without_versions_one_write_at_a_time);
-    tcase_add_loop_test(engines, one_job_per_subject_is_in_flight, OPENSEARCH, MEILISEARCH);
-    tcase_add_loop_test(engines, a_target_that_is_away_is_waited_for, OPENSEARCH, TARGETS);
+    add_long_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, TARGETS);
+    add_sampled_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, TARGETS);
+    add_sampled_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
+    add_long_test(engines, without_versions_one_write_at_a_time);
+    add_long_loop_test(engines, one_job_per_subject_is_in_flight, OPENSEARCH, MEILISEARCH);
+    add_long_loop_test(engines, a_target_that_is_away_is_waited_for, OPENSEARCH, TARGETS);
     TCase *large = superuser_case(suite_long_case(suite, "large", 150));
     tcase_add_loop_test(large, what_is_too_much_for_one_reading_comes_with_the_next, OPENSEARCH, TARGETS);
 }

@@ -97,7 +97,7 @@ END_TEST
 
 void turns_tests(Suite *suite) {
     TCase *tcase = superuser_case(suite_case(suite, "turns", 150));
-    tcase_add_loop_test(tcase, a_change_does_not_wait_for_a_walk, 0, 2);
-    tcase_add_test(tcase, deletions_hide_no_document_from_a_sweep);
+    add_long_loop_test(tcase, a_change_does_not_wait_for_a_walk, 0, 2);
+    add_long_test(tcase, deletions_hide_no_document_from_a_sweep);
     tcase_add_test(superuser_case(suite_long_case(suite, "slow", 150)), a_walk_keeps_what_a_slow_target_has_taken);
 }

@@ -28,7 +28,7 @@ START_TEST(a_busy_table_gets_its_comments_later) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    tcase_add_test(suite_case(suite, "comments", 120), a_busy_table_gets_its_comments_later);
+    add_long_test(suite_case(suite, "comments", 120), a_busy_table_gets_its_comments_later);
 }
 
 int main(void) {

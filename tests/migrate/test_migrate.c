@@ -394,21 +394,21 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "migrate", 90);
-    tcase_add_test(tcase, test_migrate_twice);
-    tcase_add_test(tcase, migrate_prints_a_summary);
-    tcase_add_test(tcase, test_migrate_at_once);
-    tcase_add_test(tcase, test_migrate_says_that_it_waits);
+    add_long_test(tcase, test_migrate_twice);
+    add_long_test(tcase, migrate_prints_a_summary);
+    add_long_test(tcase, test_migrate_at_once);
+    add_long_test(tcase, test_migrate_says_that_it_waits);
     tcase_add_test(tcase, test_migrate_stops_nobody_while_it_waits);
     tcase_add_test(tcase, test_migrate_refuses_a_changed_file);
     tcase_add_test(tcase, test_migrate_replaces_changed_functions);
-    tcase_add_test(tcase, test_migrate_gives_a_table_its_own_types);
-    tcase_add_test(tcase, test_migrate_prints_the_same_schema);
+    add_long_test(tcase, test_migrate_gives_a_table_its_own_types);
+    add_long_test(tcase, test_migrate_prints_the_same_schema);
     tcase_add_loop_test(tcase, test_migrate_prints_a_script_that_refuses_unknown_migrations, 0, 2);
     tcase_add_test(tcase, test_migrate_without_roles_as_the_database_owner);
     tcase_add_test(tcase, test_migrate_with_roles_refuses_no_roles);
     tcase_add_test(tcase, test_migrate_dry_run_changes_nothing);
     tcase_add_test(tcase, test_migrate_refuses_a_newer_database);
-    tcase_add_test(tcase, test_migrate_failure_names_the_file_and_changes_nothing);
+    add_long_test(tcase, test_migrate_failure_names_the_file_and_changes_nothing);
     tcase_add_test(tcase, test_migrate_json);
     tcase_add_test(tcase, test_migrate_flags_exclude_each_other);
 }

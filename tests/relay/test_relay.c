@@ -726,7 +726,7 @@ static void add_tests(Suite *suite) {
         tcase_add_test(tcase, tests[i]);
     }
     tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 2);
-    tcase_add_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
+    add_sampled_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
     add_backlog_tests(suite);
 }
 

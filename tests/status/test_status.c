@@ -176,8 +176,8 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_remedy_changes_only_a_harmless_condition);
     tcase_add_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     tcase_add_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
-    tcase_add_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
-    tcase_add_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
+    add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
+    add_long_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
 }
 
 int main(void) {

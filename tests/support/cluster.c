@@ -43,7 +43,7 @@ static const char *program_path(const char *program) {
 }
 
 static pid_t program_start(const char *log, char *const argv[], int death_signal) {
-    const char *path = program_path(argv[0]);
+    const char *path = argv[0][0] == '/' ? argv[0] : program_path(argv[0]);
     pid_t test = getpid();
     pid_t pid = fork();
     ck_assert_int_ge(pid, 0);
@@ -51,6 +51,7 @@ static pid_t program_start(const char *log, char *const argv[], int death_signal
         return pid;
     }
     become_postgres();
+    unsetenv("MALLOC_PERTURB_");           // Meson sets it for our code, and it slows PostgreSQL
     prctl(PR_SET_PDEATHSIG, death_signal); // after the change of user, which clears it
     int out = open(log, O_WRONLY | O_CREAT | O_APPEND, 0600);
     int null = open("/dev/null", O_RDONLY);
@@ -164,12 +165,25 @@ static void server_start(struct cluster *cluster) {
     wait_answers(cluster);
 }
 
-void cluster_start_primary(struct cluster *cluster) {
-    RUN(cluster, "initdb", "-D", data_path(cluster), "-A", "trust", "-U", "postgres", "-E", "UTF8", "--locale=C", "-N");
+static FILE *open_in_data(const struct cluster *cluster, const char *name, const char *mode) {
     char *path = NULL;
-    ck_assert_int_gt(asprintf(&path, "%s/postgresql.auto.conf", data_path(cluster)), 0);
-    FILE *file = fopen(support_keep(path), "a");
+    ck_assert_int_gt(asprintf(&path, "%s/%s", data_path(cluster), name), 0);
+    FILE *file = fopen(support_keep(path), mode);
     ck_assert_ptr_nonnull(file);
+    return file;
+}
+
+void cluster_start_primary(struct cluster *cluster) {
+    // Copies share their system identifier, so only the first cluster of a test is one.
+    if (cluster == &clusters[0]) {
+        RUN(cluster, "/bin/cp", "-a", (char *)support_env("ROWBELL_TEST_PG_PRISTINE"), data_path(cluster));
+    } else {
+        RUN(cluster, "initdb", "-D", data_path(cluster), "-U", "postgres", "-E", "UTF8", "--locale=C.UTF-8", "-N");
+    }
+    FILE *file = open_in_data(cluster, "pg_hba.conf", "w");
+    fputs("host all all 127.0.0.1/32 trust\nhost replication all 127.0.0.1/32 trust\n", file);
+    fclose(file);
+    file = open_in_data(cluster, "postgresql.auto.conf", "a");
     // With mmap, a server that is killed leaves no files in /dev/shm.
     fprintf(file, "listen_addresses = '127.0.0.1'\nunix_socket_directories = ''\nfsync = off\nfull_page_writes = off\n"
                   "max_connections = 60\nshared_buffers = 16MB\nwal_level = replica\nmax_wal_senders = 6\n"

@@ -112,6 +112,12 @@ TCase *suite_case(Suite *suite, const char *name, double timeout_s);
 // The same for tests that are long by nature: run by dev/test --long, which CI does, and where a suite or a test is
 // named.
 TCase *suite_long_case(Suite *suite, const char *name, double timeout_s);
+// Single tests that only dev/test --long runs, and loops of which a default run takes the first variant.
+void suite_limit_next(int short_variants);
+#define add_long_test(tcase, test) (suite_limit_next(0), tcase_add_test(tcase, test))
+#define add_long_loop_test(tcase, test, start, end) (suite_limit_next(0), tcase_add_loop_test(tcase, test, start, end))
+#define add_sampled_loop_test(tcase, test, start, end)                                                                 \
+    (suite_limit_next(1), tcase_add_loop_test(tcase, test, start, end))
 // Tests that are added to this case from now on are skipped. Keeps `why`.
 void suite_skip_case(const TCase *tcase, const char *why);
 

@@ -1,8 +1,9 @@
-// A test program's main. dev/test --filter and --list look at single tests, which Check cannot select, and long
+// A test program's main. dev/test --filter looks at single tests, which Check cannot select, and long
 // programs are run in shares (tests/meson.build): each tcase_add_test passes through here (the linker's --wrap).
 #include "tests/support/fixture.h"
 #include "tests/support/support.h"
 #include <check.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,7 +11,7 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
-static const char *running_suite;
+static const char needs_long[] = "needs --long";
 
 enum { HANG_S = 600 }; // of a whole test
 
@@ -48,22 +49,28 @@ static const char *why_skipped(const TCase *tcase) {
 TCase *suite_long_case(Suite *suite, const char *name, double timeout_s) {
     TCase *tcase = suite_case(suite, name, timeout_s);
     if (!getenv("ROWBELL_TEST_LONG")) {
-        suite_skip_case(tcase, "needs --long");
+        suite_skip_case(tcase, needs_long);
     }
     return tcase;
 }
 
+static int next_short_variants = INT_MAX;
+
+void suite_limit_next(int short_variants) {
+    next_short_variants = short_variants;
+}
+
 // Of ROWBELL_TEST_SHARE=2/4 every fourth test is ours, from the second on: neighbours in a file take about the same
 // time.
-static bool in_share(void) {
-    static int seen;
+static int share_number(int *ret_shares) {
     const char *share = getenv("ROWBELL_TEST_SHARE");
-    int mine = 1, shares = 1;
-    if (share && (sscanf(share, "%d/%d", &mine, &shares) != 2 || mine < 1 || mine > shares)) {
+    int mine = 1;
+    *ret_shares = 1;
+    if (share && (sscanf(share, "%d/%d", &mine, ret_shares) != 2 || mine < 1 || mine > *ret_shares)) {
         fprintf(stderr, "ROWBELL_TEST_SHARE=%s: it must be like 2/4\n", share);
         exit(EXIT_FAILURE);
     }
-    return seen++ % shares == mine - 1;
+    return mine;
 }
 
 void __real__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exit_status, int start, int end);
@@ -71,21 +78,22 @@ void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exi
 
 void __wrap__tcase_add_test(TCase *tcase, const TTest *test, int signal, int exit_status, int start, int end) {
     const char *filter = getenv("ROWBELL_TEST_FILTER");
+    int short_variants = next_short_variants;
+    next_short_variants = INT_MAX;
     if (filter && !strstr(test->name, filter)) {
         return;
     }
-    if (getenv("ROWBELL_TEST_LIST")) {
-        printf("%s %s\n", running_suite, test->name);
-        return;
-    }
-    const char *why = why_skipped(tcase);
+    static int seen;
+    int shares, mine = share_number(&shares);
     for (int i = start; i < end; i++) {
-        if (!in_share()) {
-            continue;
+        const char *why = why_skipped(tcase);
+        if (!why && i - start >= short_variants && !getenv("ROWBELL_TEST_LONG")) {
+            why = needs_long;
         }
-        if (why) {
+        // The tests that run are shared evenly. The first share names the others.
+        if (why && mine == 1) {
             dprintf(STDOUT_FILENO, "SKIP case %s: %s\n", test->name, why);
-        } else {
+        } else if (!why && seen++ % shares == mine - 1) {
             __real__tcase_add_test(tcase, test, signal, exit_status, i, i + 1);
         }
     }
@@ -109,25 +117,21 @@ static void clean_environment(void) {
 }
 
 int suite_main(const char *suite_name, void (*add_tests)(Suite *suite)) {
-    running_suite = suite_name;
     clean_environment();
     signal(SIGPIPE, SIG_IGN);
     prctl(PR_SET_PDEATHSIG, SIGTERM); // exit when meson does; Check then ends the running test
     Suite *suite = suite_create(suite_name);
     SRunner *runner = srunner_create(suite);
     add_tests(suite);
-    int failed = 0;
     char times[300];
     if (getenv("ROWBELL_TEST_TIMES")) {
         snprintf(times, sizeof times, "%s/%s-%d.xml", getenv("ROWBELL_TEST_TIMES"), suite_name, getpid());
         srunner_set_xml(runner, times);
     }
-    if (!getenv("ROWBELL_TEST_LIST")) {
-        srunner_run_all(runner, CK_ENV);
-        failed = srunner_ntests_failed(runner);
-        if (failed > 0 && getenv("ROWBELL_TEST_PG") && !getenv("ROWBELL_TEST_KEEP")) {
-            support_drop_leftover_databases();
-        }
+    srunner_run_all(runner, CK_ENV);
+    int failed = srunner_ntests_failed(runner);
+    if (failed > 0 && getenv("ROWBELL_TEST_PG") && !getenv("ROWBELL_TEST_KEEP")) {
+        support_drop_leftover_databases();
     }
     srunner_free(runner);
     return failed == 0 ? EXIT_SUCCESS : EXIT_FAILURE;

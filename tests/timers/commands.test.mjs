@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { world } from '../docs/world.mjs';
 import { summary } from '../apply/project.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 test('timer: list, show, run and cancel, as an operator', HANG, async t => {
@@ -91,7 +92,7 @@ test('apply: schedules are added, changed, exported and pruned', HANG, async t =
   assert.deepEqual(await p.admin('select scope from rowbell.timers'), [{ scope: 'tenant' }]);
 });
 
-test('a dump keeps timers and schedules, and uninstall names them', HANG, async t => {
+test('a dump keeps timers and schedules, and uninstall names them', { ...HANG, ...LONG }, async t => {
   const p = await shop(t);
   assert.doesNotMatch((await p.exits(0, 'migrate', '--uninstall', '--dry-run')).out, /timers/);
   await p.app(`select rowbell.record_at(now(), 'due', 'once', scope => 'acme', key => 'k'), rowbell.add_schedule('nightly', '@daily', 'due')`);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CronExpressionParser } from 'cron-parser';
+import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 /** @typedef {import('./shop.mjs').Session} Session */
@@ -20,7 +21,7 @@ const ZONES = ['UTC', 'Europe/Berlin', 'Europe/London', 'America/New_York', 'Ame
   'Asia/Tokyo', 'Pacific/Auckland', 'Pacific/Kiritimati', 'Etc/GMT+12'];
 const ODD_ZONES = ['Australia/Lord_Howe', 'America/Havana', 'America/Santiago', 'Antarctica/Troll', 'Africa/Casablanca', 'Pacific/Chatham'];
 
-test('cron: the times equal those of cron-parser, over zones and years', HANG, async t => {
+test('cron: the times equal those of cron-parser, over zones and years', { ...HANG, ...LONG }, async t => {
   const { app } = await shop(t);
   await app(`set timezone = 'Asia/Tehran'`);
   /** @type {[string, number][]} */
@@ -65,7 +66,7 @@ test('cron: a fixed time fires once, and wildcard hours follow the clock, at eve
   assert.equal(changes, 42);
 });
 
-test('cron: each time is found from any start, forwards and backwards', HANG, async t => {
+test('cron: each time is found from any start, forwards and backwards', { ...HANG, ...LONG }, async t => {
   const { admin } = await shop(t);
   for (const [zone, after] of [['Europe/Berlin', '2023-03-25T20:00Z'], ['Europe/Berlin', '2023-10-28T20:00Z'], ['America/Havana', '2023-11-04T22:00Z'],
     ['Australia/Lord_Howe', '2023-09-30T10:00Z'], ['Pacific/Apia', '2011-12-29T20:00Z']]) {

@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { test } from 'node:test';
 import { freePort, until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 /** @param {import('node:test').TestContext} t */
@@ -24,7 +25,7 @@ async function fleet(t) {
   return { ...p, start };
 }
 
-test('relays: 200 kills lose no timer and double none (G9, G10)', HANG, async t => {
+test('relays: 200 kills lose no timer and double none (G9, G10)', { ...HANG, ...LONG }, async t => {
   const { app, admin, session, start } = await fleet(t);
   await app(`select rowbell.add_worker('all', '{due}', 'a')`);
   await app(`select rowbell.add_schedule('s' || i, '@yearly', 'due', scope => 'a', catch_up => 20) from generate_series(1, 10) i`);
@@ -85,7 +86,7 @@ test('relays: one that does not poll wakes for a timer that it knows, and --once
   await until('its event', async () => await fanned() === 451);
 });
 
-test('relays: the gauges show overdue and failing timers, and events flow while timers cannot be read', HANG, async t => {
+test('relays: the gauges show overdue and failing timers, and events flow while timers cannot be read', { ...HANG, ...LONG }, async t => {
   const { app, admin, start, age, exits } = await fleet(t);
   await app(`select rowbell.record_at(now(), 'due', 's', key => k) from unnest('{held,bad,good}'::text[]) k`);
   await age('10 minutes');

@@ -53,6 +53,17 @@ const CALLS = [
   ['app', `select type, subject, scope, data, attempt from rowbell.worker_fetch('mailer', 2)`, SINCE.workers],
   ['app', `select rowbell.set_worker('mailer', '{"max_in_flight": 2}')`, SINCE.workers],
 
+  ['app', `select type, subject, data from rowbell.find_timer(key => 'later')`, SINCE.features],
+  ['app', `select rowbell.record_at(now(), 'reminder.due', 'again', key => 'later') is not null as replaced`, SINCE.features],
+  ['app', `select cardinality(rowbell.add_schedule('daily', '@daily', 'reminder.due')), rowbell.cancel_timer(key => 'yearly')`, SINCE.features],
+  ['app', `select rowbell.export() -> 'tables' -> 'public.orders' as orders`, SINCE.features],
+  ['app', `select rowbell.set_published('orders', '{"include": ["status", "total", "tenant"]}')`, SINCE.features],
+  ['app', `select rowbell.set_index('library', '{"max_in_flight": 2}')`, SINCE.features],
+  ['app', `select state, sent, skipped, rows_read from rowbell.backfill_status('copy')`, SINCE.features],
+  ['operator', 'rowbell published list --json', SINCE.features],
+  ['operator', 'rowbell subscription show bus --json', SINCE.features],
+  ['operator', 'rowbell subscription show paid --json', SINCE.features],
+
   // The operator repairs.
   ['operator', `select rowbell.cancel_job('failing', min(event_seq)) from rowbell.jobs_waiting where state = 'waiting'`],
   ['operator', `select rowbell.requeue_jobs('refusing', states => '{poisoned}')`],

@@ -1,6 +1,8 @@
 // A fixture is an installation as a release left it: a dump (.sql.gz), and what its users know (.json).
 import { readFileSync, writeFileSync } from 'node:fs';
 import { gunzipSync, gzipSync } from 'node:zlib';
+import { BROKER_URL } from './features.mjs';
+import { SINCE } from './releases.mjs';
 
 const fileOf = (release, { roles }, extension) =>
   new URL(`fixtures/${release.commit}-${roles ? 'roles' : 'no-roles'}.${extension}`, import.meta.url);
@@ -53,15 +55,22 @@ const adoptTables = ({ tables }, { schema }) => (schema > 6 ? 'select rowbell.pu
     from pg_proc join moved on proname ~ format('^capture_%s_', old) and old <> new \\gexec
   select rowbell.capture_create(p) from rowbell.published p;`);
 
+// A backfill starts again if its table has another object id.
+const adoptBackfills = ({ tables }, { schema }) => (schema < SINCE.features ? '' : `
+  update rowbell.index_walks
+     set shape = jsonb_set(shape::jsonb, '{0}', to_jsonb(('${JSON.stringify(tables)}'::jsonb ->> (shape::jsonb ->> 0))::regclass::oid))
+   where shape is not null;`);
+
 // `origins` are the addresses of today's receiver.
 export async function loadFixture(installation, release, origins) {
   const known = readKnown(release, installation);
   await installation.sql('postgres', `create database ${installation.database}`, 'postgres');
   let dump = gunzipSync(readFileSync(fileOf(release, installation, 'sql.gz'))).toString();
   dump = dump.replaceAll(/\b(https?):\/\/127\.0\.0\.1:\d+/g, (origin, scheme) => (origin === known.origins[scheme] ? origins[scheme] : origin));
+  dump = dump.replaceAll(BROKER_URL, process.env.ROWBELL_TEST_REDIS);
   const [version] = await installation.values('postgres', 'show server_version_num');
   if (version < 150000) dump = dump.replaceAll('CREATE UNLOGGED SEQUENCE', 'CREATE SEQUENCE');
   await installation.psql('postgres', `${passTransactions(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
-  const repairs = [shiftTimes, adoptCluster, adoptTables].map(step => step(known.saved, release));
+  const repairs = [shiftTimes, adoptCluster, adoptTables, adoptBackfills].map(step => step(known.saved, release));
   await installation.psql('postgres', `set session_replication_role = replica; ${repairs.join('\n')}`);
 }

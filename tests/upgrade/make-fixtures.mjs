@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { makeCalls } from './calls.mjs';
+import { installFeatures, useFeatures } from './features.mjs';
 import { saveFixture } from './fixture.mjs';
 import { eventually, Installation, PROCESSES, readStream } from './installation.mjs';
 import { ENGINE_AUTHORIZATION, Receiver } from './receiver.mjs';
@@ -94,6 +95,7 @@ async function work(shop, release) {
 
   receipts.queued = await commit(shop, WRITES.queued, release);
   await shop.output('relay', ['rowbell-relay', '--once']);
+  if (release.schema >= SINCE.features) await useFeatures(shop);
   receipts.pending = await commit(shop, WRITES.pending, release);
   const leases = release.schema < SINCE.workers ? [] : await shop.values('app', `select token from rowbell.worker_fetch('mailer', 1, '1 hour')`);
 
@@ -111,6 +113,7 @@ async function makeFixture(release, build, mode) {
     await Promise.all([shop.open(), receiver.open()]);
     await install(shop, release);
     await subscribe(shop, release, receiver);
+    if (release.schema >= SINCE.features) await installFeatures(shop, receiver);
     const kept = await work(shop, release);
     assert.deepEqual(receiver.faults, []);
     const { origins, secrets, documents, requests } = receiver;

@@ -157,10 +157,10 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "steps", 60);
-    tcase_add_test(tcase, programs_refuse_a_schema_that_is_too_old);
-    tcase_add_test(tcase, a_replaced_function_serves_its_dependents_and_passes_on_its_grants);
+    add_long_test(tcase, programs_refuse_a_schema_that_is_too_old);
+    add_long_test(tcase, a_replaced_function_serves_its_dependents_and_passes_on_its_grants);
     tcase_add_test(tcase, a_dependent_of_a_function_that_is_gone_is_named);
-    tcase_add_test(tcase, subscriptions_that_an_earlier_upgrade_left_without_an_owner_get_one);
+    add_long_test(tcase, subscriptions_that_an_earlier_upgrade_left_without_an_owner_get_one);
     tcase_add_test(tcase, the_functions_that_the_last_release_calls_are_kept);
 }
 

@@ -254,7 +254,7 @@ void value_capture_tests(Suite *suite) {
     tcase_add_test(capture, no_setting_of_the_writer_changes_a_value);
     tcase_add_test(capture, a_large_value_is_left_out_and_named);
     tcase_add_test(capture, a_value_that_jsonb_cannot_hold_fails_no_write);
-    tcase_add_test(capture, a_renamed_or_dropped_column_is_handled_as_a_watched_one);
+    add_long_test(capture, a_renamed_or_dropped_column_is_handled_as_a_watched_one);
     tcase_add_test(capture, a_table_without_values_runs_none_of_their_code);
     tcase_add_test(capture, include_names_existing_columns);
     tcase_add_test(capture, values_keep_lastval_and_work_in_partitions);

@@ -126,9 +126,9 @@ START_TEST(coalescing_keeps_the_first_old_and_the_last_new) {
 
 void value_version_tests(Suite *suite) {
     TCase *versions = suite_case(suite, "versions", 60);
-    tcase_add_loop_test(versions, an_after_trigger_that_changes_its_own_row_has_the_higher_version, 0, 2);
+    add_long_loop_test(versions, an_after_trigger_that_changes_its_own_row_has_the_higher_version, 0, 2);
     tcase_add_loop_test(versions, a_before_trigger_that_replaces_the_row_has_the_lower_version, 0, 2);
     tcase_add_test(versions, a_statement_that_waited_for_the_row_has_the_higher_version);
-    tcase_add_loop_test(versions, foreign_keys_and_shifted_keys_change_a_row_several_times_in_a_statement, 0, 2);
+    add_sampled_loop_test(versions, foreign_keys_and_shifted_keys_change_a_row_several_times_in_a_statement, 0, 2);
     tcase_add_test(versions, coalescing_keeps_the_first_old_and_the_last_new);
 }

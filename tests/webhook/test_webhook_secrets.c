@@ -345,10 +345,10 @@ static void add_tests(Suite *suite) {
     TCase *settings = suite_case(suite, "settings", 60);
     tcase_add_test(settings, a_change_of_settings_is_followed_while_it_runs);
     TCase *page = suite_case(suite, "page", 60);
-    tcase_add_loop_test(page, receivers_verify_as_the_page_says, 0, (int)(sizeof receivers / sizeof *receivers));
+    add_sampled_loop_test(page, receivers_verify_as_the_page_says, 0, (int)(sizeof receivers / sizeof *receivers));
     TCase *field = suite_case(suite, "field", 60);
     tcase_add_test(field, field_11_customers_errors_are_told_apart);
-    tcase_add_test(field, field_10_a_requeue_by_time_survives_its_own_death_and_misses_none);
+    add_long_test(field, field_10_a_requeue_by_time_survives_its_own_death_and_misses_none);
 }
 
 int main(void) {

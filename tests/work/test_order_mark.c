@@ -133,7 +133,7 @@ END_TEST
 
 void order_mark_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "order_mark", 120);
-    tcase_add_test(tcase, the_order_mark_stays_below_all_open_work);
-    tcase_add_test(tcase, an_ordered_claim_starts_above_a_writer_until_it_ends);
-    tcase_add_test(tcase, an_ordered_claim_starts_above_parked_work_until_it_moves);
+    add_long_test(tcase, the_order_mark_stays_below_all_open_work);
+    add_long_test(tcase, an_ordered_claim_starts_above_a_writer_until_it_ends);
+    add_long_test(tcase, an_ordered_claim_starts_above_parked_work_until_it_moves);
 }

@@ -150,6 +150,6 @@ END_TEST
 void statements_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "statements", 600);
     tcase_add_test(tcase, every_statement_has_a_case);
-    tcase_add_test(tcase, every_statement_is_bounded_in_a_small_database);
+    add_long_test(tcase, every_statement_is_bounded_in_a_small_database);
     tcase_add_test(suite_long_case(suite, "full_size", 1200), no_statement_grows_with_a_million_events);
 }

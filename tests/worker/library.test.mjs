@@ -5,6 +5,7 @@ import { test } from 'node:test';
 import pg from 'pg';
 import { PermanentError, Postpone, startWorker } from '../../client/worker.js';
 import { psql, root, until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { ATTEMPTS, ERRORS, HANG, JOBS, numbers, poolerStart, queue, serverStop } from './queue.mjs';
 
 const HOUR_MS = 3_600_000;
@@ -117,7 +118,7 @@ test('library: after the grace, a stop aborts handlers, and their early return c
   assert.deepEqual([await q.value(JOBS), await q.value(ATTEMPTS), await q.value(GREETINGS)], ['ready 0, ready 0', null, 0]);
 });
 
-test('library: a stop ends even if a handler never does, and leaves its job to the lease', HANG, async t => {
+test('library: a stop ends even if a handler never does, and leaves its job to the lease', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);
   let started = false;
@@ -145,7 +146,7 @@ test('library: a handler that takes too long is aborted, and its attempt fails',
   assert.equal(await q.value(JOBS), 'waiting 1');
 });
 
-test('library: a handler is aborted if another worker has its job, or the database does not answer', HANG, async t => {
+test('library: a handler is aborted if another worker has its job, or the database does not answer', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   for (const fault of [`update rowbell.jobs set lease_token = 1, lease_until = now() + '1 h'`, 'select from rowbell.jobs for update']) {
     await q.add(['1']);
@@ -188,7 +189,7 @@ test('library: a transaction commits with its job, or not at all', HANG, async t
   assert.deepEqual(errors.slice(-2).map(error => error.message), ['after the commit', 'rowbell: job.transaction completes the job, so it can be used only once']);
 });
 
-test('library: handlers that hold the whole pool do not stop fetches or extensions', HANG, async t => {
+test('library: handlers that hold the whole pool do not stop fetches or extensions', { ...HANG, ...LONG }, async t => {
   for (const max of [1, 2]) {
     const q = await queue(t);
     await q.add(numbers(40));
@@ -202,7 +203,7 @@ test('library: handlers that hold the whole pool do not stop fetches or extensio
   }
 });
 
-test('library: a notification wakes it, also after its sessions were killed and the server has restarted', HANG, async t => {
+test('library: a notification wakes it, also after its sessions were killed and the server has restarted', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   const { open, handler, reached } = gate();
   const mail = job => (job.subject === 'held' ? handler(job) : greet(job));
@@ -231,7 +232,7 @@ test('library: a notification wakes it, also after its sessions were killed and 
   await deliver(3);
 });
 
-test('library: behind a transaction pooler it polls and leaves the sessions as they were; directUrl brings notifications back', HANG, async t => {
+test('library: behind a transaction pooler it polls and leaves the sessions as they were; directUrl brings notifications back', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   const connectionString = await poolerStart(q);
   const polling = work(q, { mail: greet }, { concurrency: 4, prefetch: 8, pollMs: 50 }, { connectionString, max: 2 });
@@ -290,7 +291,7 @@ test('library: prefetch keeps the order of a subject', HANG, async t => {
   }
 });
 
-test('library: a job that ends the process is poisoned without the jobs beside it', HANG, async t => {
+test('library: a job that ends the process is poisoned without the jobs beside it', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(numbers(4));
   // No handler ever ends beside the first job.
@@ -323,7 +324,7 @@ test('library: only the owner of a subscription learns that a job is alone', HAN
   assert.equal(psql(q.superuserUrl, asStranger), 'f');
 });
 
-test('library: it stops by itself without its subscription or login, and stores the results that it holds', HANG, async t => {
+test('library: it stops by itself without its subscription or login, and stores the results that it holds', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);
   const { open, handler, reached } = gate();

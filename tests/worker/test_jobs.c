@@ -287,7 +287,7 @@ END_TEST
 void job_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "jobs", 600), *large = suite_long_case(suite, "backlog", 600);
     tcase_add_test(tcase, a_job_is_leased_to_one_worker_and_completed_once);
-    tcase_add_loop_test(tcase, successes_of_one_fetch_share_a_row_and_are_read_one_by_one, 0, 2);
+    add_sampled_loop_test(tcase, successes_of_one_fetch_share_a_row_and_are_read_one_by_one, 0, 2);
     tcase_add_test(tcase, a_stale_token_cannot_touch_the_next_attempt);
     tcase_add_test(tcase, worker_next_completes_the_last_batch_first);
     tcase_add_test(tcase, worker_next_completes_a_whole_batch);

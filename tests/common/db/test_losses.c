@@ -195,7 +195,7 @@ END_TEST
 void losses_tests(Suite *suite) {
     TCase *losses = loop_case(suite, "losses", 30);
     tcase_add_test(losses, terminated_backend_is_replaced);
-    tcase_add_test(losses, server_away_for_a_while);
+    add_long_test(losses, server_away_for_a_while);
     tcase_add_test(losses, black_holed_connection_is_dropped_at_the_deadline);
     tcase_add_test(losses, stopped_backend_is_left_at_the_deadline);
     tcase_add_test(losses, large_batch_to_a_dead_peer_does_not_block);

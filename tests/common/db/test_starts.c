@@ -176,7 +176,7 @@ void starts_tests(Suite *suite) {
     tcase_add_test(starts, names_are_resolved);
     tcase_add_test(starts, schema_that_is_too_new_is_refused_until_it_fits);
     tcase_add_test(starts, login_without_permission_is_told_the_grant);
-    tcase_add_test(starts, silent_server_is_given_up);
+    add_long_test(starts, silent_server_is_given_up);
     tcase_add_test(starts, refusals_are_told_apart);
     tcase_add_test(starts, errors_have_the_class_of_their_sqlstate);
 }

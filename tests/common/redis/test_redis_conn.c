@@ -596,9 +596,9 @@ static void add_tests(Suite *suite) {
     tcase_add_test(links, a_cluster_takes_a_url_with_a_database);
     tcase_add_test(links, a_publisher_leaves_a_replica_until_it_is_the_primary_again);
     tcase_add_test(links, a_publisher_needs_no_right_to_info);
-    tcase_add_test(links, server_away_for_a_while);
+    add_long_test(links, server_away_for_a_while);
     tcase_add_test(links, silent_link_is_dead_after_three_seconds);
-    tcase_add_test(links, silent_server_is_given_up);
+    add_long_test(links, silent_server_is_given_up);
     TCase *starts = with_loop(suite_case(suite, "starts", 30));
     tcase_add_test(starts, connect_tells_why_it_failed);
     tcase_add_test(starts, password_opens);

@@ -212,10 +212,10 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "fairness", 240);
     tcase_add_test(tcase, healthy_deliveries_complete_while_slow_endpoints_are_held);
-    tcase_add_test(tcase, more_slow_endpoints_than_slots_leave_room_for_newcomers);
+    add_long_test(tcase, more_slow_endpoints_than_slots_leave_room_for_newcomers);
     tcase_add_test(suite_long_case(suite, "sizes", 600), events_of_any_size_stop_nobody);
     tcase_add_test(tcase, a_429_with_retry_after_uses_no_step_of_the_schedule);
-    tcase_add_test(tcase, a_dispatcher_whose_clock_is_wrong_does_no_harm);
+    add_long_test(tcase, a_dispatcher_whose_clock_is_wrong_does_no_harm);
 #ifdef __SANITIZE_ADDRESS__
     suite_skip_case(tcase, "not under the sanitizers");
 #endif

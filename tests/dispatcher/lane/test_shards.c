@@ -114,5 +114,5 @@ void shards_tests(Suite *suite) {
     tcase_add_test(tcase, shards_are_spread_and_taken_over);
     tcase_add_test(tcase, a_stranger_cannot_pose_as_a_dispatcher);
     tcase_add_test(tcase, a_stopped_owner_is_replaced_and_claims_no_more);
-    tcase_add_test(tcase, field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_what_is_in_flight);
+    add_long_test(tcase, field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_what_is_in_flight);
 }

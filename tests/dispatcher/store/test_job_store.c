@@ -676,8 +676,8 @@ static void add_tests(Suite *suite) {
     TCase *rounds = suite_case(suite, "rounds", 60);
     tcase_add_test(rounds, a_claim_takes_what_is_free_in_order);
     tcase_add_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
-    tcase_add_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
-    tcase_add_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
+    add_sampled_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
+    add_long_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
     tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
     tcase_add_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);

@@ -196,7 +196,7 @@ END_TEST
 void append_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "append", 60);
     tcase_add_test(tcase, a_stream_job_that_is_held_after_the_resume_is_appended);
-    tcase_add_test(tcase, the_chain_has_no_gap_with_two_appenders);
+    add_long_test(tcase, the_chain_has_no_gap_with_two_appenders);
     tcase_add_loop_test(tcase, an_emptied_log_starts_again, 0, 2);
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
     tcase_add_test(tcase, a_bad_entry_does_not_block_the_others);

@@ -191,8 +191,8 @@ END_TEST
 
 void isolation_tests(Suite *suite) {
     TCase *replay = suite_case(suite, "replay", 60);
-    tcase_add_test(replay, a_quiet_tenant_is_replayed_its_few);
-    tcase_add_test(replay, replay_looks_at_a_bounded_number_of_rows);
+    add_long_test(replay, a_quiet_tenant_is_replayed_its_few);
+    add_long_test(replay, replay_looks_at_a_bounded_number_of_rows);
     TCase *isolation = suite_case(suite, "isolation", 60);
-    tcase_add_loop_test(isolation, nobody_ever_sees_anothers_events, 0, 4);
+    add_sampled_loop_test(isolation, nobody_ever_sees_anothers_events, 0, 4);
 }

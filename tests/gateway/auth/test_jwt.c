@@ -383,6 +383,6 @@ void jwt_tests(Suite *suite) {
     tcase_add_test(jwt, a_tenant_named_like_a_digest_has_its_own_scope);
     tcase_add_test(jwt, an_expired_credential_ends_the_stream_and_is_401_afterwards);
     tcase_add_test(jwt, a_stream_has_a_greatest_age);
-    tcase_add_test(jwt, rotated_keys_are_followed);
+    add_long_test(jwt, rotated_keys_are_followed);
     tcase_add_test(jwt, a_set_that_is_not_there_at_the_start_admits_nobody);
 }

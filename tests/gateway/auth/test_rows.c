@@ -276,7 +276,7 @@ END_TEST
 
 void row_tests(Suite *suite) {
     TCase *rows = suite_case(suite, "rows", 60);
-    tcase_add_loop_test(rows, filters_and_grants_select_exactly_their_rows, 0, WAYS);
+    add_sampled_loop_test(rows, filters_and_grants_select_exactly_their_rows, 0, WAYS);
     tcase_add_test(rows, one_invalid_entry_refuses_the_grant);
     tcase_add_test(rows, invalid_and_misspelled_row_filters_are_refused);
     tcase_add_test(rows, row_filters_and_rules_are_bounded);

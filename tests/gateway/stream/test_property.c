@@ -262,5 +262,5 @@ END_TEST
 
 void property_tests(Suite *suite) {
     TCase *property = suite_case(suite, "property", 180);
-    tcase_add_loop_test(property, received_is_expected_or_a_reset_covers_it, 0, 3);
+    add_sampled_loop_test(property, received_is_expected_or_a_reset_covers_it, 0, 3);
 }

@@ -224,9 +224,9 @@ END_TEST
 
 void index_joins_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "index_joins", 120);
-    tcase_add_test(tcase, a_change_of_a_joined_row_rewrites_exactly_its_parents);
+    add_long_test(tcase, a_change_of_a_joined_row_rewrites_exactly_its_parents);
     tcase_add_test(tcase, joins_change_online_and_follow_their_tables);
-    tcase_add_test(tcase, the_many_parents_of_a_joined_row_are_queued_in_steps_that_a_receipt_awaits);
-    tcase_add_test(tcase, a_row_with_too_many_joined_rows_is_given_up_alone);
-    tcase_add_test(tcase, a_join_that_cannot_work_is_refused_with_its_remedy);
+    add_long_test(tcase, the_many_parents_of_a_joined_row_are_queued_in_steps_that_a_receipt_awaits);
+    add_long_test(tcase, a_row_with_too_many_joined_rows_is_given_up_alone);
+    add_long_test(tcase, a_join_that_cannot_work_is_refused_with_its_remedy);
 }

@@ -1,6 +1,6 @@
 // `index verify` with the target postgres; its rights; and how it reaches an engine.
-#include "tests/index/commands/verify_cases.h"
 #include "tests/cli/world.h"
+#include "tests/index/commands/verify_cases.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -196,7 +196,7 @@ static void add_tests(Suite *suite) {
         verify_cases_add(suite, "meilisearch", meilisearch);
     }
     TCase *tcase = suite_case(suite, "verify", 60);
-    tcase_add_test(tcase, an_operator_verifies_only_the_tables_that_it_may_read);
+    add_long_test(tcase, an_operator_verifies_only_the_tables_that_it_may_read);
     tcase_add_test(tcase, the_code_of_a_table_s_owner_runs_only_if_this_login_trusts_it);
     tcase_add_test(tcase, it_stops_where_the_owner_of_the_index_may_not_read);
     tcase_add_test(tcase, it_needs_an_index_with_tables);

@@ -307,12 +307,12 @@ void verify_cases_add(Suite *suite, const char *target, const char *url) {
     snprintf(names[i], sizeof names[i], "verify_%s", target);
     TCase *tcase = suite_case(suite, names[i], 120);
     tcase_add_loop_test(tcase, differences_are_listed_and_repaired, i, i + 1);
-    tcase_add_loop_test(tcase, pending_work_is_no_difference_but_poisoned_work_is, i, i + 1);
-    tcase_add_loop_test(tcase, a_writer_causes_no_false_difference, i, i + 1);
-    tcase_add_loop_test(tcase, joined_documents_mirror_their_tables_under_writers_and_kills, i, i + 1);
-    tcase_add_loop_test(tcase, a_walk_repairs_many_differences, i, i + 1);
-    tcase_add_loop_test(tcase, a_document_whose_key_no_longer_fits_its_type_is_removed, i, i + 1);
-    tcase_add_loop_test(tcase, values_of_every_kind_equal_their_documents, i, i + 1);
-    tcase_add_loop_test(tcase, large_rows_are_compared_in_smaller_steps, i, i + 1);
+    add_long_loop_test(tcase, pending_work_is_no_difference_but_poisoned_work_is, i, i + 1);
+    add_long_loop_test(tcase, a_writer_causes_no_false_difference, i, i + 1);
+    add_long_loop_test(tcase, joined_documents_mirror_their_tables_under_writers_and_kills, i, i + 1);
+    add_long_loop_test(tcase, a_walk_repairs_many_differences, i, i + 1);
+    add_long_loop_test(tcase, a_document_whose_key_no_longer_fits_its_type_is_removed, i, i + 1);
+    add_long_loop_test(tcase, values_of_every_kind_equal_their_documents, i, i + 1);
+    add_long_loop_test(tcase, large_rows_are_compared_in_smaller_steps, i, i + 1);
     tcase_add_loop_test(tcase, an_index_that_was_never_written_has_no_documents, i, i + 1);
 }

@@ -63,7 +63,7 @@ END_TEST
 
 void add_empty_schema(Suite *suite) {
     TCase *tcase = suite_case(suite, "empty_schema", 180);
-    tcase_add_loop_test(tcase, empty_schema_is_adopted, 0, 2);
-    tcase_add_loop_test(tcase, empty_schema_is_adopted_only_if_it_is_ours_alone, 0, sizeof refused / sizeof *refused);
-    tcase_add_test(tcase, empty_schema_does_not_skip_the_check_of_roles);
+    add_long_loop_test(tcase, empty_schema_is_adopted, 0, 2);
+    add_sampled_loop_test(tcase, empty_schema_is_adopted_only_if_it_is_ours_alone, 0, sizeof refused / sizeof *refused);
+    add_long_test(tcase, empty_schema_does_not_skip_the_check_of_roles);
 }

@@ -160,12 +160,12 @@ END_TEST
 
 void add_structure(Suite *suite) {
     TCase *tcase = suite_case(suite, "structure", 180);
-    tcase_add_test(tcase, structure_stable);
-    tcase_add_test(tcase, structure_stable_after_it_was_loaded);
-    tcase_add_test(tcase, structure_stable_with_a_schema_for_each_tenant);
-    tcase_add_test(tcase, structure_types);
-    tcase_add_test(tcase, structure_types_survive_a_type_that_is_declared_before_migrate);
+    add_long_test(tcase, structure_stable);
+    add_long_test(tcase, structure_stable_after_it_was_loaded);
+    add_long_test(tcase, structure_stable_with_a_schema_for_each_tenant);
+    add_long_test(tcase, structure_types);
+    add_long_test(tcase, structure_types_survive_a_type_that_is_declared_before_migrate);
     tcase_add_test(tcase, structure_types_of_other_roles_stay_out);
-    tcase_add_test(tcase, structure_with_a_detached_partition);
-    tcase_add_test(tcase, structure_as_statements);
+    add_long_test(tcase, structure_with_a_detached_partition);
+    add_long_test(tcase, structure_as_statements);
 }

@@ -243,8 +243,8 @@ void proxy_tests(Suite *suite) {
     tcase_add_test(tcase, a_proxy_that_resolves_gets_the_name);
     tcase_add_test(tcase, only_the_bypass_list_goes_around_a_dead_proxy);
     tcase_add_test(tcase, refusals_of_tinyproxy_are_told_apart);
-    tcase_add_loop_test(tcase, each_answer_to_connect_has_its_culprit, 0,
-                        (int)(sizeof proxy_answers / sizeof *proxy_answers));
+    add_long_loop_test(tcase, each_answer_to_connect_has_its_culprit, 0,
+                       (int)(sizeof proxy_answers / sizeof *proxy_answers));
     tcase_add_loop_test(tcase, a_silent_destination_is_told_from_a_silent_proxy, 0, 2);
     tcase_add_test(tcase, closing_ends_a_tunnel_that_is_being_opened);
 }

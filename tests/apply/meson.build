@@ -1,0 +1,18 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'application_tests-integration': {
+  'sources': files('test_application_tests.c'),
+  'suites': ['apply'],
+  'logins': 'long',
+}}
+
+test_scripts += {'apply-e2e': {
+  'sources': files('apply.test.mjs', 'file.test.mjs'),
+  'needs': ['npm'],
+}}
+
+test_scripts += {'apply_features-e2e': {
+  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'values.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['apply', 'long'],
+}}

@@ -1,0 +1,22 @@
+# The keys are explained in tests/meson.build.
+
+if rdkafka.found() and nats.found()
+  test_programs += {'broker-e2e': {
+    'sources': files(
+      'servers.c',
+      'world.c',
+      'test_access.c',
+      'test_faults.c',
+      'test_messages.c',
+      'test_settings.c',
+    ),
+    'links': [brokers],
+    'shares': 4,
+  }}
+endif
+
+test_scripts += {'kafka-e2e': {
+  'sources': files('kafka/sink.test.mjs', 'kafka/three_by_three.test.mjs'),
+  'needs': ['npm', 'kafka'],
+  'suites': ['named'],
+}}

@@ -1,0 +1,6 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'console-e2e': {
+  'sources': files('test_console.c', '../cli/world.c'),
+  'logins': 'long',
+}}

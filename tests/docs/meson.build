@@ -1,0 +1,25 @@
+# The keys are explained in tests/meson.build.
+
+test_scripts += {'docs-e2e': {
+  'sources': files(
+    'brokers.test.mjs',
+    'examples.test.mjs',
+    'firewall.test.mjs',
+    'links.test.mjs',
+    'schema.test.mjs',
+  ),
+  'needs': ['npm'],
+}}
+
+test_scripts += {'guides-e2e': {
+  'sources': files(
+    'backfill.test.mjs',
+    'commands.test.mjs',
+    'dev_test.test.mjs',
+    'scaling.test.mjs',
+    'timers.test.mjs',
+    'values.test.mjs',
+  ),
+  'needs': ['npm'],
+  'suites': ['docs', 'long'],
+}}

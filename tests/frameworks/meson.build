@@ -1,0 +1,7 @@
+# The keys are explained in tests/meson.build.
+
+test_scripts += {'frameworks-e2e': {
+  'sources': files('frameworks.test.mjs'),
+  'needs': ['npm', 'frameworks'],
+  'suites': ['named'],
+}}

@@ -1,0 +1,12 @@
+# The keys are explained in tests/meson.build.
+
+test_scripts += {'package-e2e': {
+  'sources': files('install.test.mjs', 'version.test.mjs'),
+  'needs': ['node'],
+}}
+
+test_scripts += {'package_release-e2e': {
+  'sources': files('release/programs.test.mjs', 'release/release.test.mjs'),
+  'needs': ['node'],
+  'suites': ['package', 'named'],
+}}

@@ -1,0 +1,5 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'fixture-integration': {
+  'sources': files('test_fixture.c'),
+}}

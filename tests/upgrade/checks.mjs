@@ -1,0 +1,175 @@
+// Opens the fixture of a release, and checks it after an upgrade.
+import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { makeCalls, narrowedTo } from './calls.mjs';
+import { assertFeaturesDelivered, continueFeatures, FEATURE_EVENT } from './features.mjs';
+import { loadFixture, readKnown } from './fixture.mjs';
+import { eventually, Installation, PROCESSES, readStream, SECRET_KEY } from './installation.mjs';
+import { Receiver } from './receiver.mjs';
+import { SINCE } from './releases.mjs';
+import { available, commit, eventsFor, WEBHOOKS, WRITES } from './shop.mjs';
+
+export const MODES = {
+  'with roles': { roles: true },
+  'without roles': { roles: false },
+  'with follow_ddl': { roles: true, followsDdl: true },
+};
+
+// The only changes that an upgrade makes to stored rows. A field that becomes undefined is not compared.
+const CHANGES = {
+  // The files of schema/ are applied again. Only table migrations have a version.
+  'rowbell.migrations': row => (row.version === null ? {} : row),
+  // An object id gives way to the table's name.
+  'rowbell.published': row => ({ ...row, relation: undefined }),
+  // The types of a table go to that table's owner.
+  'rowbell.event_types': row => ({ ...row, relation: undefined, owner: row.published_id ? 'app' : row.owner }),
+  // This was a copy of the subscription's setting.
+  'rowbell.search': row => ({ ...row, language: undefined }),
+  // These are written again with the capture functions.
+  'rowbell.capture_made': row => ({ ...row, fingerprint: undefined }),
+  // like_regex is not allowed in conditions.
+  'rowbell.subscriptions': row => (row.name === 'by_pattern' ? { ...row, state: 'disabled' } : row),
+};
+
+// Returns the shop as `release` left it, with today's programs.
+export async function openShop(t, release, mode, settings) {
+  const shop = new Installation(process.env.ROWBELL_TEST_BIN, mode);
+  const known = readKnown(release, mode);
+  const receiver = new Receiver(known.secrets, known.tls);
+  receiver.documents = known.documents;
+  t.after(() => {
+    receiver.close();
+    return shop.close();
+  });
+  await Promise.all([shop.open(settings), receiver.open()]);
+  await loadFixture(shop, release, receiver.origins);
+  if (mode.followsDdl) await shop.sql('postgres', 'select rowbell.follow_ddl()');
+  return Object.assign(shop, { release, known, receiver });
+}
+
+// The shortest command that upgrades the shop.
+export const migrateLine = ({ roles, release }) => `migrate${!roles ? ' --no-roles' : release.schema < SINCE.owners ? ' --owner app' : ''}`;
+
+// { table: rows }, of Rowbell and of the application.
+export async function readRows(shop) {
+  const tables = await shop.values('postgres', `select format('%I.%I', schemaname, tablename) from pg_tables
+                                                 where schemaname in ('rowbell', 'public') union select 'rowbell.attempts'`);
+  const lists = tables.map(table => `select '${table}', to_jsonb(array(select to_jsonb(t) from ${table} t order by 1))`);
+  return Object.fromEntries((await shop.sql('postgres', lists.join(' union all '))).map(Object.values));
+}
+
+export async function assertRowsKept(shop, before) {
+  const after = await readRows(shop);
+  const lost = Object.entries(before).flatMap(([table, rows]) => rows
+    .map(CHANGES[table] ?? (row => row))
+    .filter(row => !after[table]?.some(kept => Object.keys(row).every(key => row[key] === undefined || isDeepStrictEqual(kept[key], row[key]))))
+    .map(row => `${table} ${JSON.stringify(row)}`));
+  assert.deepEqual(lost, []);
+}
+
+export async function assertCallsKept(shop) {
+  const results = await makeCalls(shop, shop.release);
+  assert.deepEqual(Object.keys(results), Object.keys(shop.known.calls), 'calls.mjs has changed: run make-fixtures.mjs');
+  const changed = Object.entries(shop.known.calls)
+    .filter(([call, earlier]) => !isDeepStrictEqual(narrowedTo(earlier, results[call]), earlier))
+    .map(([call, earlier]) => `${call}\n  gave  ${JSON.stringify(earlier)}\n  gives ${JSON.stringify(results[call])}`);
+  assert.equal(changed.length, 0, changed.join('\n'));
+}
+
+// The endpoints work again, so the operator puts back all that had stopped.
+async function repair(shop) {
+  for (const line of [
+    'subscription resume paused', 'subscription enable gone', 'requeue events --all', 'requeue jobs --all --state poisoned --state cancelled',
+    'requeue jobs --subscription failing --state waiting',
+  ]) await shop.rowbell('operator', line);
+}
+
+const isOfShop = event => !event.startsWith('rowbell.') && !FEATURE_EVENT.test(event);
+
+function assertWebhooksDelivered({ receiver, known, release }) {
+  const forEach = list => Object.fromEntries(Object.entries(WEBHOOKS).map(([name, { wants }]) => [name, list(name, wants).sort()]));
+  assert.deepEqual(receiver.faults, []);
+  assert.deepEqual(forEach(name => [...known.accepted[name], ...receiver.accepted(name)].filter(isOfShop)),
+    forEach((name, wants) => eventsFor(wants, release)));
+  const ofP1 = events => events.filter(event => event.endsWith('/p1'));
+  assert.deepEqual(ofP1(receiver.accepted('ordered')), ofP1(eventsFor(WEBHOOKS.ordered.wants, release)));
+  const requestsTo = name => receiver.requests.filter(({ webhook }) => webhook === name);
+  assert.deepEqual(new Set(requestsTo('tuned').map(({ headers }) => headers['x-token'])), new Set(['kept']));
+  for (const earlier of known.refused) {
+    assert.deepEqual(narrowedTo(earlier, requestsTo('refusing').find(({ event }) => event.id === earlier.id)?.event), earlier);
+  }
+}
+
+async function assertIndexed(shop) {
+  const titles = Object.fromEntries((await shop.sql('app', 'select id, title from posts where deleted_at is null')).map(Object.values));
+  const titlesOf = documents => Object.fromEntries(documents.map(([key, { title }]) => [key, title]));
+  assert.deepEqual(titlesOf((await shop.sql('app', 'select key, document from found_posts')).map(Object.values)), titles);
+  assert.deepEqual(titlesOf(Object.entries(shop.receiver.documents)), titles);
+  assert.deepEqual(await shop.values('app', `select key from rowbell.search_documents('größer or second') order by 1`), ['1/a%2Fb', '2/c%20d']);
+}
+
+export const doubtfulMappings = shop => shop.values('postgres', `select subject from rowbell.doctor() where problem = 'index mapping'`);
+
+async function assertStreamResumes(shop, gateway) {
+  const expected = eventsFor(write => write.event.startsWith('posts.'), shop.release);
+  const changesOf = messages => messages.filter(({ event }) => event === 'change').map(({ data }) => JSON.parse(data));
+  const messages = await readStream(gateway, { 'last-event-id': shop.known.position },
+    read => changesOf(read).length >= expected.length || read.some(({ event }) => event === 'reset'));
+  assert.deepEqual(changesOf(messages).map(({ table, op, key }) => `${table}.${op} ${table}/${key}`).sort(), expected.sort());
+}
+
+async function assertReceiptsAnswer(shop, gateway) {
+  for (const [name, token] of Object.entries(shop.known.receipts)) {
+    const expected = { state: 'committed', events: available(WRITES[name], shop.release).length, fanned_out: true, indexed: true };
+    const [byFunction] = await shop.sql('app', `select state, events::int, fanned_out, indexed from rowbell.receipt_status('${token}')`);
+    assert.deepEqual(byFunction, expected);
+    assert.deepEqual(narrowedTo(expected, await (await fetch(`http://${gateway}/receipts/${token}`)).json()), expected);
+  }
+}
+
+// The worker holds a lease from before the upgrade, on the first job.
+async function assertWorkerFinishes(shop) {
+  await shop.sql('app', `select rowbell.worker_complete('{${shop.known.leases}}')`);
+  const jobs = await shop.sql('app', `select token, type || ' ' || subject as event from rowbell.worker_fetch('mailer', 100)`);
+  assert.deepEqual(jobs.map(({ event }) => event), eventsFor(write => write.event.startsWith('posts.'), shop.release).slice(1));
+  await shop.sql('app', `select rowbell.worker_complete('{${jobs.map(({ token }) => token)}}')`);
+}
+
+export async function stopWithoutComplaints(shop) {
+  assert.deepEqual((await shop.stop()).filter(status => status !== 0), [], shop.log);
+  assert.deepEqual(shop.log.split('\n').filter(line => /level=(warn|error)/.test(line)), []);
+}
+
+// Runs the processes until all old and new work is done, and checks every lane.
+export async function assertAllDelivered(shop) {
+  await repair(shop);
+  await commit(shop, WRITES.upgraded, shop.release);
+  if (shop.release.schema >= SINCE.features) await continueFeatures(shop);
+  const [, , gateway] = await Promise.all(PROCESSES.map(name => shop.start(name)));
+  await eventually(async () => assert.deepEqual(await shop.sql('postgres', `
+    select s.name, j.state from rowbell.job_states j join rowbell.subscriptions s on s.id = subscription_id where s.kind <> 'worker'
+    union all select 'event', seq::text from rowbell.events where fanned_out_at is null`), [], shop.log));
+  assertWebhooksDelivered(shop);
+  await assertIndexed(shop);
+  await assertStreamResumes(shop, gateway);
+  await assertReceiptsAnswer(shop, gateway);
+  if (shop.release.schema >= SINCE.workers) await assertWorkerFinishes(shop);
+  if (shop.release.schema >= SINCE.features) await assertFeaturesDelivered(shop);
+  await stopWithoutComplaints(shop);
+}
+
+export async function assertRekeys(shop) {
+  const forms = () => shop.values('postgres', `select unnest(secrets || (settings ->> 'client_key')) from rowbell.subscriptions`);
+  const before = (await forms()).filter(Boolean);
+  await shop.rowbell('admin', 'secrets rekey', { variables: { ROWBELL_SECRET_KEY: `${randomBytes(32).toString('base64')},${SECRET_KEY}` } });
+  const after = (await forms()).filter(Boolean);
+  assert.equal(after.length, before.length);
+  assert.deepEqual(after.filter(form => before.includes(form)), []);
+}
+
+// Only the event trigger gives a new partition its capture triggers.
+export async function assertFollowsDdl(shop) {
+  await shop.sql('app', 'create table visits_late partition of visits for values from (100) to (200); insert into visits_late values (100)');
+  assert.deepEqual(await shop.values('postgres', `select subject from rowbell.events where key = '100'`), ['visits/100']);
+}

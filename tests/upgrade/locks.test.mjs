@@ -1,0 +1,176 @@
+// An upgrade beside the application and the old processes: what it locks, and what it leaves for after its commit.
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import pg from 'pg';
+import { LONG } from '../support/long.mjs';
+import { assertAllDelivered, migrateLine, MODES, openShop } from './checks.mjs';
+import { eventually } from './installation.mjs';
+import { buildRelease, isInHistory, RELEASES } from './releases.mjs';
+
+const LAST = RELEASES.at(-1);
+const PREVIOUS = RELEASES.at(-2);
+
+// The script of `migrate --print` up to the end of one step, and the rest.
+async function scriptAround(shop, text) {
+  const script = await shop.rowbell('admin', `${migrateLine(shop)} --print`);
+  const start = script.indexOf(text);
+  assert.notEqual(start, -1, text);
+  const end = script.indexOf(';\n', start + text.length - 2) + 2;
+  return [script.slice(0, end), script.slice(end)];
+}
+const COMMIT = '\ncommit;\n';
+
+const printed = (shop, script) => shop.output('admin', ['psql', '-qXAt', '-v', 'ON_ERROR_STOP=1', shop.url('admin')], { input: script });
+
+async function connect(t, shop, who) {
+  const client = new pg.Client(shop.url(who)).on('error', () => {}); // the server may stop first
+  await client.connect();
+  t.after(() => client.end());
+  return client;
+}
+
+test('an upgrade takes every lock that stops a reader or writer before it changes a table', async t => {
+  for (const release of RELEASES) {
+    await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {
+      const shop = await openShop(t, release, MODES['with follow_ddl']);
+      const [before, after] = await scriptAround(shop, `values ('functions/upgrade_locks'`);
+      const strongest = `
+        select relation, max(array_position('{ShareLock,ShareRowExclusiveLock,ExclusiveLock,AccessExclusiveLock}'::text[], mode)) as mode
+          from pg_locks where pid = pg_backend_pid() and relation is not null group by relation`;
+      const late = await printed(shop, `${before}
+        create temporary table early as
+          select c.oid as relation, l.mode from pg_class c left join (${strongest}) l on l.relation = c.oid where c.relkind in ('r', 'v');
+        ${after.slice(0, after.indexOf(COMMIT))}
+        select 'late: ' || relation::regclass from early e join (${strongest}) l using (relation) where l.mode > coalesce(e.mode, 0)
+        union all select 'early: ' || relation::regclass from early where mode > 0;`);
+      assert.deepEqual(late.match(/^late: .*/gm), null, 'add these to migrations/upgrade_locks.sql');
+      assert.match(late, /^early: rowbell.caller$|^early: rowbell.status$/m);
+      assert.doesNotMatch(late, /^early: (rowbell.events|rowbell.event_values|public\..*)$/m);
+    });
+  }
+});
+
+test('no function of ours stops a new column, in our tables or in those of the application', async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.rowbell('admin', migrateLine(shop));
+  const alterAll = schema => `
+    select format('alter table %s add column added int not null default 1', oid::regclass),
+           format('alter table %s alter column added type bigint', oid::regclass)
+      from pg_class where relnamespace = '${schema}'::regnamespace and relkind in ('r', 'p') and not relispartition \\gexec`;
+  await shop.psql('app', alterAll('public'));
+  await shop.psql('admin', `begin; set local role rowbell_owner; set local search_path = pg_catalog, pg_temp; set local rowbell.upgraded_from = 1;
+    ${readFileSync(new URL('../../migrations/upgrade_functions.sql', import.meta.url), 'utf8')}
+    ${alterAll('rowbell')}
+    select rowbell.declare_type('triggers.work'); rollback`);
+});
+
+test('an upgrade with follow_ddl warns of nothing', async t => {
+  const shop = await openShop(t, PREVIOUS, MODES['with follow_ddl']);
+  const { status, errors } = await shop.run('admin', ['rowbell', 'migrate']);
+  assert.deepEqual({ status, errors }, { status: 0, errors: '' });
+});
+
+test('old capture functions work until their table has its turn, and the next migrate continues', async t => {
+  for (const release of RELEASES.slice(1)) {
+    await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {
+      const shop = await openShop(t, release, MODES['with roles']);
+      const sources = () => shop.values('postgres', `select cmin || ' ' || prosrc from pg_proc where proname ~ '^capture_[0-9]' order by oid`);
+      const renewed = async () => (await shop.values('postgres', 'select count(*)::int from rowbell.capture_made'))[0];
+      const earlier = await sources();
+      await shop.psql('admin', (await scriptAround(shop, COMMIT))[0]);
+      assert.deepEqual(await sources(), earlier);
+      await assertAllDelivered(shop);
+      await shop.sql('app', 'truncate visits');
+      assert.deepEqual(await shop.values('postgres', `select op from rowbell.events where subject = 'visits'`), ['delete']);
+
+      // Each table is committed while the last one waits.
+      const [tables] = await shop.values('postgres', 'select count(*)::int from rowbell.published');
+      const holder = await connect(t, shop, 'postgres');
+      await holder.query('begin; select from rowbell.published order by id desc limit 1 for update');
+      const migration = shop.rowbell('admin', 'migrate');
+      await eventually(async () => assert.equal(await renewed(), tables - 1));
+      await holder.query('rollback');
+      assert.match(await migration, /renewed the capture functions/);
+      assert.equal(await renewed(), tables);
+      assert.doesNotMatch(await shop.rowbell('admin', 'migrate'), /renewed/);
+    });
+  }
+});
+
+test('the scripts renew the capture functions too', LONG, async t => {
+  for (const flag of ['--print', '--sql']) {
+    const shop = await openShop(t, PREVIOUS, MODES['with roles']);
+    await shop.psql('admin', await shop.rowbell('admin', `migrate ${flag}`));
+    const [{ tables, transactions }] = await shop.sql('postgres',
+      'select count(*)::int as tables, count(distinct xmin::text)::int as transactions from rowbell.capture_made');
+    assert.deepEqual([tables], await shop.values('postgres', 'select count(*)::int from rowbell.published'));
+    if (flag === '--print') assert.equal(transactions, tables);
+  }
+});
+
+// Each session holds one table for a while, and then wants the other. Neither fixed order of locking gets past both.
+test('an upgrade gets its locks beside transactions that take them in opposite orders', async t => {
+  const shop = await openShop(t, PREVIOUS, MODES['without roles']);
+  let migrated = false;
+  const sessions = [['subscriptions', 'installation'], ['installation', 'subscriptions']].map(async ([first, second]) => {
+    const client = await connect(t, shop, 'app');
+    while (!migrated) {
+      await client.query(`begin; lock rowbell.${first} in access share mode; select pg_sleep(random() / 200);
+                          lock rowbell.${second} in access share mode; commit`);
+      await client.query('select pg_sleep(random() / 200)');
+    }
+  });
+  const { status, errors } = await shop.run('admin', ['rowbell', 'migrate', '--no-roles']);
+  migrated = true;
+  await Promise.all(sessions);
+  assert.equal(status, 0, errors);
+});
+
+test('autovacuum gives way to an upgrade', LONG, async t => {
+  const shop = await openShop(t, PREVIOUS, MODES['without roles'], ['autovacuum=on', 'autovacuum_naptime=1']);
+  await shop.sql('postgres', `
+    alter table rowbell.attempts set (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1);
+    insert into rowbell.attempts select a.* from (table rowbell.attempts limit 1) a, generate_series(1, 100000)`);
+  await eventually(async () => assert.deepEqual(
+    await shop.values('postgres', `select count(*)::int from pg_stat_activity where query like 'autovacuum:%rowbell.attempts%'`), [1]));
+  await shop.rowbell('admin', migrateLine(shop));
+});
+
+const skip = LONG.skip || !isInHistory(PREVIOUS) && `the commit ${PREVIOUS.commit} is not in the history of this copy`;
+
+test('an upgrade succeeds at once while the old processes and a worker deliver', { skip }, async t => {
+  for (const release of [PREVIOUS, LAST]) {
+    const build = await buildRelease(release);
+    await t.test(release.commit, async t => {
+      const shop = await openShop(t, release, MODES['with roles']);
+      await shop.sql('app', `create table busy (id bigserial primary key); select rowbell.publish('busy');
+        grant select on busy to rowbell_dispatcher;
+        select rowbell.add_index('busy', '{busy.*}', null, '{"target": "postgres"}', true), rowbell.add_worker('busy_work', '{busy.*}', null, '{}', true)`);
+      const today = shop.build;
+      shop.build = build;
+      await Promise.all([shop.start('relay'), shop.start('dispatcher')]);
+      shop.build = today;
+
+      let migrated = false;
+      const repeat = async statement => {
+        const client = await connect(t, shop, 'app');
+        while (!migrated) await client.query(statement).then(() => client.query('select pg_sleep(0.003)'));
+      };
+      const work = `select rowbell.worker_complete(array(select token from rowbell.worker_fetch('busy_work', 50)))`;
+      const sessions = ['insert into busy default values', `select choose_plan('busy', 'free'), rowbell.receipt()`, work].map(repeat);
+      const arrived = () => new Set(shop.receiver.accepted('everything').filter(event => event.startsWith('busy.'))).size;
+      await eventually(() => assert.ok(arrived() > 200));
+      const { status, errors } = await shop.run('admin', ['rowbell', 'migrate']);
+      migrated = true;
+      await Promise.all(sessions);
+      assert.equal(status, 0, errors);
+      // The processes of the last release go on, and lose nothing.
+      if (release !== LAST) return;
+      const [written] = await shop.values('app', 'select count(*)::int from busy');
+      await eventually(() => assert.equal(arrived(), written));
+      await eventually(async () => assert.deepEqual(await shop.values('postgres', `select count(*)::int from rowbell.search where name = 'busy'`), [written]));
+      assert.doesNotMatch(shop.log, /level=error/);
+    });
+  }
+});

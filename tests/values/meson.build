@@ -1,0 +1,14 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'values-e2e': {
+  'sources': files(
+    'main.c',
+    'world.c',
+    'test_capture.c',
+    'test_subscriptions.c',
+    'test_versions.c',
+    '../worker/world.c',
+  ),
+  'suites': ['capture'],
+  'logins': 'long',
+}}

@@ -1,0 +1,15 @@
+# The keys are explained in tests/meson.build.
+
+test_programs += {'work-integration': {
+  'sql_only': true,
+  'sources': files(
+    'main.c',
+    'world.c',
+    'test_functions.c',
+    'test_locks.c',
+    'test_order_mark.c',
+    'test_statements.c',
+  ),
+  'links': [relay_dependency, dispatcher_dependency, gateway],
+  'shares': 2,
+}}
