@@ -186,7 +186,7 @@ END
     echo "* 127.0.0.1:$backend" >"$run/pushpin/routes"
     # Debian's zurl is a service with sockets elsewhere; ours is pushpin's own child.
     sed 's|ipc:///var/run/zurl/|ipc://{rundir}/{ipc_prefix}|' /usr/lib/pushpin/internal.conf >"$run/pushpin/internal.conf"
-    sed -e "s|^rundir=.*|rundir=$run/pushpin|; s|^http_port=.*|http_port=$port|; s|^logdir=.*|logdir=$run/pushpin/log|" \
+    sed -e "s|^rundir=.*|rundir=$run/pushpin|; s|^http_port=.*|http_port=127.0.0.1:$port|; s|^logdir=.*|logdir=$run/pushpin/log|" \
         -e "s|^routesfile=.*|routesfile=$run/pushpin/routes|; s|^push_in_http_port=.*|push_in_http_port=$control|" \
         -e "s|^push_in_spec=.*|push_in_spec=ipc://$run/pushpin/in|; s|^push_in_sub_specs=.*|push_in_sub_specs=ipc://$run/pushpin/sub|" \
         -e "s|^command_spec=.*|command_spec=ipc://$run/pushpin/command|; s|^log_level=.*|log_level=1|" \
