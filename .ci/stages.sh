@@ -26,6 +26,26 @@ skip() {
     exit 0
 }
 
+# The stages use the newest PostgreSQL that Debian offers, because that is what a new user gets. If an older one is installed, the
+# newest is unpacked beside it, so that no running server is upgraded.
+use_newest_postgresql() {
+    local major newest place
+    [ -z "${ROWBELL_PG_BIN:-}" ] && [[ $(pg_bin_find) =~ ^/usr/lib/postgresql/([0-9]+)/ ]] || return 0
+    major=${BASH_REMATCH[1]}
+    [ "$(id -u)" -ne 0 ] || apt-get update >>"$state/apt.log" 2>&1 </dev/null || die "apt-get update failed: see $state/apt.log"
+    newest=$(apt-cache madison "postgresql-$major" | awk '{print $3}' | sort -V | tail -n 1)
+    dpkg --compare-versions "$newest" gt "$(dpkg-query -W -f '${Version}' "postgresql-$major")" || return 0
+    if [ ! -d "$state/postgresql-$newest/usr" ]; then
+        say "unpacking PostgreSQL $newest"
+        place=$(mktemp -d /var/tmp/rowbell-postgresql.XXXXXX) # where the user postgres can read it
+        (cd "$place" && apt-get download "postgresql-$major=$newest" "postgresql-client-$major=$newest" >>"$state/apt.log" 2>&1 &&
+            printf '%s\n' ./*.deb | xargs -I{} dpkg -x {} . && chmod 755 .) || die "PostgreSQL $newest was not unpacked: see $state/apt.log"
+        ln -sfn "$place" "$state/postgresql-$newest"
+    fi
+    ROWBELL_PG_BIN=$(realpath "$state/postgresql-$newest/usr/lib/postgresql/$major/bin")
+    export ROWBELL_PG_BIN
+}
+
 # with_postgresql VERSION COMMAND...: with that server from conda-forge, which is installed once.
 with_postgresql() {
     conda_need "postgresql-$1" "postgresql=$1" || skip 'needs micromamba'
@@ -38,12 +58,14 @@ with_mounts() {
     "$@"
 }
 
-build_with_clang() { CC=clang build build-clang-werror -Dwerror=true -Doptimization=0 >/dev/null; }
+# The build of `sanitized`, made by a run of its smallest suite. The analyzers read its commands and generated headers.
+clang_build=build-clang-sanitize-werror
+build_with_clang() { ./dev/test --clang --sanitize --werror --suite http_request >/dev/null; }
 
 # check_tidy STEPS: the path analysis of a function ends after this many steps. Clang's default is 225000.
 check_tidy() {
     build_with_clang
-    git ls-files '*.c' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$state/build-clang-werror" \
+    git ls-files '*.c' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$state/$clang_build" \
         --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$1"} 2>&1 |
         sed -E '/^[0-9]+ warnings? (generated|treated)|^Suppressed|^Use -header-filter/d'
 }
@@ -52,7 +74,7 @@ check_tidy() {
 sanitized() {
     local suite arguments=()
     for suite in story restore docs package surface upgrade browser client reconcile night; do arguments+=(--without "$suite"); done
-    ./dev/test --sanitize "${arguments[@]}" "$@"
+    ./dev/test --clang --sanitize --werror "${arguments[@]}" "$@"
 }
 
 # reconcile ARGUMENT...: dev/reconcile as one test. Each fault that this machine cannot cause is a skip.
@@ -147,6 +169,7 @@ stages_run() {
     flock -n 5 || die "$0 runs already in this checkout" 2
     rm -f "$logs"/*
     packages_need "${needs[@]}"
+    use_newest_postgresql
     trap stages_stop INT TERM HUP
     for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done
     stages_report "${chosen[@]}"
