@@ -395,8 +395,8 @@ static bool renew_tables(struct cli *cli, bool roles, struct error *ret_error) {
               cli_script(cli, "commit", ret_error);
     for (int row = 0; ok && row < PQntuples(renewals); row++) {
         progress_show("capture functions: step %d of %d", row + 1, PQntuples(renewals));
-        ok = cli_script(cli, buffer_cstr(&begin), ret_error) &&
-             cli_script(cli, db_text(renewals, row, 0), ret_error) && cli_script(cli, "commit", ret_error);
+        ok = cli_script(cli, buffer_cstr(&begin), ret_error) && cli_script(cli, db_text(renewals, row, 0), ret_error) &&
+             cli_script(cli, "commit", ret_error);
     }
     progress_clear();
     if (!ok) {

@@ -147,10 +147,9 @@ START_TEST(test_migrate_stops_nobody_while_it_waits) {
     sql_run(writer, "set lock_timeout = '1s'; set statement_timeout = '60s'");
     struct daemon *migrate = daemon_start("rowbell", (const char *const[]){"migrate", NULL});
     for (int i = 0; i < 3; i++) {
-        sql_wait(
-            conn, 20000,
-            "select count(*) from pg_locks where relation = 'rowbell.attempts_stored'::regclass and not granted and "
-            "database = (select oid from pg_database where datname = current_database())");
+        sql_wait(conn, 20000,
+                 "select count(*) from pg_locks where relation = 'rowbell.attempts'::regclass and not granted and "
+                 "database = (select oid from pg_database where datname = current_database())");
         sql_run_behind_lock(writer, write);
     }
     daemon_wait_log(migrate, "trying again for a minute", 1000);

@@ -95,10 +95,12 @@ static const char *database_new(const char *template_clause) {
     char *name = NULL;
     ck_assert_int_gt(asprintf(&name, "t_%d_%d_%d", (int)getppid(), (int)getpid(), ++serial), 0);
     char *sql = NULL;
-    ck_assert_int_gt(asprintf(&sql, "create database %s %s %s%s", name, template_clause,
+    PGconn *server = connect_to_server();
+    // Without a disk, copying the files costs less than passing each block through the shared buffers.
+    const char *strategy = PQserverVersion(server) >= 150000 ? "strategy file_copy" : "";
+    ck_assert_int_gt(asprintf(&sql, "create database %s %s %s %s%s", name, template_clause, strategy,
                               fixture_is_superuser() ? "" : "owner ", fixture_is_superuser() ? "" : owner_login),
                      0);
-    PGconn *server = connect_to_server();
     sql_run(server, sql);
     PQfinish(server);
     free(sql);
@@ -108,7 +110,7 @@ static const char *database_new(const char *template_clause) {
 }
 
 const char *fixture_database(void) {
-    const char *url = database_new("template rowbell_template"); // before PostgreSQL 15 this forces checkpoints
+    const char *url = database_new("template rowbell_template");
     const char *wake = getenv("ROWBELL_TEST_WAKE");
     char sql[200];
     // A clone is another installation: its receipts are its own. Writers wake relays as

@@ -1,6 +1,6 @@
 // Exactly once: 200 worker processes, four at a time, are killed with SIGKILL at every step of their work.
-#include "tests/worker/world.h"
 #include "tests/support/support.h"
+#include "tests/worker/world.h"
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>

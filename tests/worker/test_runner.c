@@ -1,6 +1,6 @@
 // `rowbell worker` with real commands.
-#include "tests/worker/world.h"
 #include "tests/support/pgbouncer.h"
+#include "tests/worker/world.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
