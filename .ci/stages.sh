@@ -58,9 +58,9 @@ with_mounts() {
     "$@"
 }
 
-# The build of `sanitized`, made by a run of its smallest suite. The analyzers read its commands and generated headers.
+# The build of `sanitized`. The analyzers read its commands and generated headers.
 clang_build=build-clang-sanitize-werror
-build_with_clang() { ./dev/test --clang --sanitize --werror --suite http_request >/dev/null; }
+build_with_clang() { CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null; }
 
 # check_tidy STEPS: the path analysis of a function ends after this many steps. Clang's default is 225000.
 check_tidy() {

@@ -165,6 +165,7 @@ conda_need() {
 # ARGUMENTs are those of `meson setup`; CC counts when the directory is made; build_targets limits what is built.
 programs=(relay/rowbell-relay dispatcher/rowbell-dispatcher gateway/rowbell-gateway cli/rowbell)
 build_targets=()
+sanitize_arguments=(-Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1)
 build() {
     local directory=$state/$1 log=$state/$1.log
     shift

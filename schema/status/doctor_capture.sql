@@ -70,7 +70,7 @@ begin
     from rowbell.published_tables() p cross join rowbell.published_parts_changed(p) c group by p.*, p.relation
   union all
   select 'captured as it was', p.relation::text,
-         'a captured column was renamed or has another type, or the table has another name, or a dump was restored', rowbell.publish_command(p)
+         'a captured column was renamed or has another type, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
     from rowbell.published_tables() p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)
