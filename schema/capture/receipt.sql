@@ -41,6 +41,11 @@ begin
   return left(encode(sha256(int8send((pg_control_system()).system_identifier)), 'hex'), 8);
 end $$;
 
+-- The last field of a receipt: 8 digits name its cluster, and 24 sign that and the other fields.
+create or replace function rowbell.receipt_signature(body text, cluster text) returns text
+language sql stable
+return cluster || left(rowbell.receipt_hash(body || '.' || cluster), 24);
+
 -- PUBLIC
 -- Returns a receipt for this transaction. Call it last: it does not cover later changes.
 create or replace function rowbell.receipt() returns text
@@ -50,9 +55,8 @@ declare
   began  bigint := extract(epoch from transaction_timestamp()) * 1000000;
   body   text;
 begin
-  select format('r2.%s.%s.%s.%s.%s', i.id, pg_current_xact_id(), began, newest, rowbell.receipt_cluster()) into body
-    from rowbell.installation i;
-  return body || rowbell.receipt_hash(body);
+  select format('r2.%s.%s.%s.%s', i.id, pg_current_xact_id(), began, newest) into body from rowbell.installation i;
+  return body || '.' || rowbell.receipt_signature(body, rowbell.receipt_cluster());
 end $$;
 
 -- A seq below all events of a transaction that began at this time, in microseconds. 1 s allows for a clock that is set back.
@@ -65,8 +69,8 @@ return rowbell.seq_before(timestamptz 'epoch' + began * interval '1 microsecond'
 create or replace function rowbell.receipt_events(token text, out state text, out writer xid8, out low bigint, out newest bigint)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  -- The last field is the cluster and the hash. In receipts of 0.2 and earlier, it is only the hash.
-  part text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{8})?([0-9a-f]{32})$');
+  part text[] := regexp_match(token, '^(r2\.([0-9a-f]{1,64})\.([0-9]{1,20})\.([0-9]{1,19})\.([0-9]{1,19}))\.([0-9a-f]{32})$');
+  cluster text := left(part[6], 8);
 begin
   if token ~ '^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$' then
     newest := rowbell.event_seq(token::uuid);
@@ -76,19 +80,22 @@ begin
     state := case when not found then 'unknown' when writer = pg_current_xact_id_if_assigned() then 'in_progress' else 'committed' end;
     return;
   end if;
-  if part is null or rowbell.receipt_hash(concat_ws('.', part[1], part[6])) <> part[7]
+  if part[6] = rowbell.receipt_hash(part[1]) then
+    cluster := null;   -- a receipt of 0.2 or earlier names none
+  end if;
+  if part is null or cluster is not null and rowbell.receipt_signature(part[1], cluster) <> part[6]
      or not exists (select from rowbell.installation i where i.id = part[2]) then
     state := 'unknown';
     return;
   end if;
   writer := part[3]::xid8;
   newest := part[5]::bigint;
-  if part[6] is distinct from rowbell.receipt_cluster() then
+  if cluster is distinct from rowbell.receipt_cluster() then
     low := rowbell.receipt_low(part[4]::bigint);
     if exists (select from rowbell.events e where e.seq > low and e.seq <= newest and e.xact = writer) then
       state := 'committed';
       return;
-    elsif part[6] is not null or (select i.system_identifier from rowbell.installation i) <> (pg_control_system()).system_identifier then
+    elsif cluster is not null or (select i.system_identifier from rowbell.installation i) <> (pg_control_system()).system_identifier then
       state := 'unknown';
       return;
     end if;

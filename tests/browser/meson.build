@@ -13,6 +13,6 @@ test_scripts += {'clients-browser': {
 
 test_scripts += {'console-browser': {
   'sources': files('console.test.mjs'),
-  'needs': ['browser', 'npm'],
+  'needs': ['browser', 'fonts', 'npm'],
   'suites': ['long'],
 }}
