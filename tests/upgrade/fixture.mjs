@@ -33,6 +33,12 @@ export const readKnown = (release, mode) => JSON.parse(readFileSync(fileOf(relea
 const passTransactions = ({ xact }) => `
   do $$ begin while pg_current_xact_id() <= '${xact}' loop commit; end loop; end $$;`;
 
+// The tables must not get object ids that other tables had.
+const passObjectIds = ({ tables }) => `
+  do $$ declare id oid; begin
+    loop id := lo_create(0); perform lo_unlink(id); exit when id > ${Math.max(...Object.keys(tables).map(Number))}; end loop;
+  end $$;`;
+
 // No time has passed since the dump, so nothing has expired or become due. occurred_at stays, because event ids are made of it.
 const shiftTimes = ({ at }) => `
   select format('update %s set %I = %2$I + %L::interval', attrelid::regclass, attname, now() - '${at}')
@@ -70,7 +76,7 @@ export async function loadFixture(installation, release, origins) {
   dump = dump.replaceAll(BROKER_URL, process.env.ROWBELL_TEST_REDIS);
   const [version] = await installation.values('postgres', 'show server_version_num');
   if (version < 150000) dump = dump.replaceAll('CREATE UNLOGGED SEQUENCE', 'CREATE SEQUENCE');
-  await installation.psql('postgres', `${passTransactions(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
+  await installation.psql('postgres', `${passTransactions(known.saved)}${passObjectIds(known.saved)}\n${dump}\nalter database ${installation.database} owner to app;`);
   const repairs = [shiftTimes, adoptCluster, adoptTables, adoptBackfills].map(step => step(known.saved, release));
   await installation.psql('postgres', `set session_replication_role = replica; ${repairs.join('\n')}`);
 }
