@@ -20,6 +20,9 @@ foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'c
   subdir(folder)
 endforeach
 
+if get_option('b_sanitize') != 'none'
+  strict += '-DSANITIZED'
+endif
 check = dependency('check')
 support_libraries = [pq, curl, uv, hiredis, json, check, dependency('libssl'), dependency('libcrypto'), dependency('threads')]
 support = declare_dependency(

@@ -248,7 +248,7 @@ START_TEST(field_06_thousands_of_abrupt_closes_leave_nothing) {
         wait_for(is_back_at_base, &base, SOON_MS, "the base");
         grows = resident_kib(base.gateway.daemon->pid) > kib + 40; // KiB: 40 bytes each
     }
-#if !defined(__SANITIZE_ADDRESS__) // which keeps what was freed for a while
+#ifndef SANITIZED // the address sanitizer keeps what was freed for a while
     ck_assert_msg(rounds < ROUNDS, "it grew in each of %d rounds", ROUNDS);
 #else
     fixture_skip_part("not under the sanitizers");
