@@ -62,12 +62,17 @@ with_mounts() {
 clang_build=build-clang-sanitize-werror
 build_with_clang() { CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null; }
 
-# check_tidy STEPS: the path analysis of a function ends after this many steps. Clang's default is 225000.
-check_tidy() {
-    build_with_clang
-    git ls-files '*.c' | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$state/$clang_build" \
+# tidy STEPS PATHSPEC...: the path analysis of a function ends after this many steps. Clang's default is 225000.
+tidy() {
+    git ls-files "${@:2}" | xargs -P "$(nproc)" -n 4 clang-tidy --quiet -p "$state/$clang_build" \
         --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes="$1"} 2>&1 |
         sed -E '/^[0-9]+ warnings? (generated|treated)|^Suppressed|^Use -header-filter/d'
+}
+# check_tidy STEPS STEPS_IN_TESTS
+check_tidy() {
+    build_with_clang
+    tidy "$1" '*.c' ':!tests'
+    tidy "$2" 'tests/*.c'
 }
 
 # sanitized ARGUMENT...: dev/test with the sanitizers. The suites that it leaves out test SQL, JavaScript or old releases.
