@@ -133,7 +133,7 @@ test('autovacuum gives way to an upgrade', LONG, async t => {
     alter table rowbell.attempts set (autovacuum_vacuum_cost_delay = 100, autovacuum_vacuum_cost_limit = 1);
     insert into rowbell.attempts select a.* from (table rowbell.attempts limit 1) a, generate_series(1, 100000)`);
   await eventually(async () => assert.deepEqual(
-    await shop.values('postgres', `select count(*)::int from pg_stat_activity where query like 'autovacuum:%rowbell.attempts%'`), [1]));
+    await shop.values('postgres', `select count(*)::int from pg_stat_activity where query like 'autovacuum: VACUUM%rowbell.attempts'`), [1]));
   await shop.rowbell('admin', migrateLine(shop));
 });
 
