@@ -149,7 +149,9 @@ START_TEST(a_delivery_arrives_byte_for_byte_and_signed) {
     ck_assert_str_eq(received_header(&received, "user-agent"), "rowbell/" ROWBELL_VERSION);
     ck_assert_str_eq(received_header(&received, "webhook-id"), usual.event_id);
     long long stamp = strtoll(received_header(&received, "webhook-timestamp"), NULL, 10);
-    ck_assert(before <= stamp && stamp <= time(NULL));
+    struct timespec after; // time() can be a tick behind the sink's clock
+    clock_gettime(CLOCK_REALTIME, &after);
+    ck_assert(before <= stamp && stamp <= after.tv_sec);
     char signature[64];
     expected_signature(&received, SECRET_1, signature);
     ck_assert_str_eq(received_header(&received, "webhook-signature"), signature);

@@ -15,7 +15,9 @@ START_TEST(answers_have_the_headers_of_their_protocol) {
     struct tm tm = {0};
     const char *rest = strptime(strstr(got, "Date: ") + 6, "%a, %d %b %Y %H:%M:%S GMT\r\n", &tm);
     ck_assert_ptr_nonnull(rest);
-    ck_assert(before - 1 <= timegm(&tm) && timegm(&tm) <= time(NULL)); // made once a second
+    struct timespec after; // time() can be a tick behind the server's clock
+    clock_gettime(CLOCK_REALTIME, &after);
+    ck_assert(before - 1 <= timegm(&tm) && timegm(&tm) <= after.tv_sec); // made once a second
     ck_assert_ptr_nonnull(strstr(got, "\r\nContent-Type: text/plain\r\nContent-Length: 21\r\nX-Extra: 1\r\n"));
     ck_assert_ptr_nonnull(strstr(got, "\r\nConnection: keep-alive\r\n\r\n"));
     client_close(&client);
