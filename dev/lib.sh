@@ -72,13 +72,15 @@ package_installed() {
     docker.io) command -v dockerd >/dev/null && return ;;
     postgresql) pg_bin_find >/dev/null && return ;;
     esac
-    [ "$(dpkg-query -W -f '${db:Status-Status}' "$1" 2>/dev/null)" = installed ]
+    [[ ${installed:-$(packages_installed)} == *" $1=installed"* ]]
 }
+packages_installed() { dpkg-query -W -f ' ${Package}=${db:Status-Status}' 2>/dev/null; }
 
 # packages_need NEED...: installs what is missing, as root; for another user it prints the command.
 packages_need() {
     command -v dpkg-query >/dev/null || return 0 # not Debian: the tools are looked for when they are used
-    local need package missing=()
+    local need package installed missing=()
+    installed=$(packages_installed) # once, because dpkg reads its whole database for each question
     [[ " $* " != *' build '* ]] || lists_need
     for need in "$@"; do
         for package in $(packages_for "$need"); do
