@@ -757,6 +757,10 @@ bool db_conn_is_up(const struct db_conn *conn) {
     return conn->state == STATE_UP;
 }
 
+bool db_conn_is_starting(const struct db_conn *conn) {
+    return !conn->ever_up && !conn->down_told;
+}
+
 uint64_t db_conn_answered_ms(const struct db_conn *conn) {
     return conn->answered_ms;
 }

@@ -25,6 +25,7 @@
 // Runs no callback before it returns.
 struct db_conn *db_conn_new(uv_loop_t *loop, const struct db_conn_options *options);
 bool db_conn_is_up(const struct db_conn *conn);
+bool db_conn_is_starting(const struct db_conn *conn);     // its first try to connect has not ended
 uint64_t db_conn_answered_ms(const struct db_conn *conn); // clock_ms of the last answer; 0 before the first
 int db_conn_backend_pid(const struct db_conn *conn);      // 0 when down
 // In later turns of the loop batches in flight get ERROR_CANCELLED, then on_closed (may be NULL) is called, when the

@@ -45,6 +45,10 @@ static void queue_advance(struct index_queue *queue) {
 
 static void on_flush(uv_prepare_t *prepare) {
     struct index_sink *sink = prepare->data;
+    // The lane may connect first. A statement would then fail, and cost its job an attempt.
+    if (sink->io.state == INDEX_RUNNING && db_conn_is_starting(sink->io.conn)) {
+        return;
+    }
     while (sink->io.queues_changed) {
         sink->io.queues_changed = false;
         struct index_queue *queue, *next;

@@ -28,3 +28,9 @@ test_programs += {'index_failover-e2e': {
   'suites': ['index', 'long'],
   'shares': 2,
 }}
+
+test_programs += {'sink_index-integration': {
+  'sources': files('test_sink_index.c'),
+  'suites': ['index'],
+  'links': [dispatcher_dependency],
+}}

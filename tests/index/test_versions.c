@@ -73,7 +73,10 @@ START_TEST(a_conflict_with_a_newer_write_of_ours_rebuilds_nothing) {
     sql_wait(conn, WAIT_MS, QUIET);
     ck_assert_int_eq(search_fake_requests(fake), 2);
     ck_assert_int_lt(sql_int(conn, LAST_SEQ), seq + 10);
-    ck_assert_int_eq(attempts_of_index(conn), 2);
+    ck_assert_str_eq(sql_text(conn, "select string_agg(concat_ws(' ', t.type, a.class, a.error), ', ' order by e.seq) "
+                                    "from rowbell.attempts a join rowbell.events e on e.seq = a.event_seq "
+                                    "join rowbell.event_types t on t.id = e.type_id"),
+                     "rowbell.index.rebuild delivered, posts.create delivered");
     compare(conn, OPENSEARCH, fake, "null");
 }
 END_TEST
