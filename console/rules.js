@@ -1,4 +1,4 @@
-// The names of states and classes, each with its colour, and the kinds of subscription.
+// The names of states and classes, each with its colour, the kinds of subscription, and their forms.
 // generated from common/rules
 const eventStates = {
   "pending": "busy", "retrying": "warn", "poisoned": "bad", "cancelled": "", "fanned-out": "good",
@@ -23,10 +23,37 @@ const kinds = new Map([
 ]);
 // end
 
+// The fields of the forms. Each name is a flag.
+// generated from common/rules/options.def: forms
+const formFields = {
+  webhook: [
+    { name: "url", key: "url", holds: "text", required: true, label: "URL", example: "https://example.com/hooks" },
+    { name: "type", key: "types", holds: "patterns", required: true, label: "Event types", example: "posts.*, order.paid" },
+    { name: "scope", key: "scope", holds: "text", label: "Scope", hint: "If empty, it gets the events of all tenants." },
+    { name: "condition", key: "condition", holds: "text", label: "Condition", example: '$.plan == "pro"' },
+    { name: "ordered", key: "ordered", holds: "boolean", label: "Keep the order of each subject" },
+    { name: "retry", key: "retry", holds: "delays", label: "Retry delays", example: "5s,5m,30m,…" },
+    { name: "deadline", key: "deadline_ms", holds: "duration", label: "Request deadline", example: "20s" },
+    { name: "max-in-flight", key: "max_in_flight", holds: "integer", label: "Concurrent requests", example: "adaptive" },
+    { name: "rate", key: "rate", holds: "rate", label: "Requests per second", example: "no limit" },
+    { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
+  ],
+  broker: [
+    { name: "url", key: "url", holds: "text", required: true, label: "URL", example: "kafka://host:9092", hint: "Or nats://host:4222, or redis://host:6379." },
+    { name: "type", key: "types", holds: "patterns", required: true, label: "Event types", example: "posts.*, order.paid" },
+    { name: "scope", key: "scope", holds: "text", label: "Scope", hint: "If empty, it gets the events of all tenants." },
+    { name: "condition", key: "condition", holds: "text", label: "Condition", example: '$.plan == "pro"' },
+    { name: "rate", key: "rate", holds: "rate", label: "Messages per second", example: "no limit" },
+    { name: "topic", key: "topic", holds: "text", label: "Topic", example: "rowbell.{table}" },
+    { name: "format", key: "format", holds: "text", label: "Format", example: "rowbell, cloudevents or debezium" },
+  ],
+};
+// end
+
 /**
  * What an operator can do with a kind (common/rules/kinds.h). For a kind of a newer release, the database decides.
  * @param {string} name
  */
 const kindOf = (name) => kinds.get(name) ?? { repairs: true, replays: true };
 
-export { attemptClasses, eventStates, jobStates, kindOf };
+export { attemptClasses, eventStates, formFields, jobStates, kindOf };

@@ -1,28 +1,21 @@
 // Forms that add and change a webhook or a broker. They need `rowbell console --edit-webhooks`.
 import { actionButton } from "./dialog.js";
 import { make, snippet } from "./dom.js";
+import { formFields } from "./rules.js";
 
-// Each name is a flag. stored(subscription) returns the present value as that flag takes it.
-const fields = [
-  { name: "url", label: "URL", required: true, example: "https://example.com/hooks", stored: (it) => it.settings.url },
-  { name: "type", label: "Event types", required: true, example: "posts.*, order.paid", stored: (it) => it.types.join(", ") },
-  { name: "scope", label: "Scope", hint: "If empty, it gets the events of all tenants.", stored: (it) => it.scope },
-  { name: "condition", label: "Condition", example: '$.plan == "pro"', stored: (it) => it.condition },
-  { name: "retry", label: "Retry delays", example: "5s,5m,30m,…", stored: (it) => it.settings.retry?.map(durationFlag).join(",") },
-  { name: "deadline", label: "Request deadline", example: "20s", stored: (it) => durationFlag(it.settings.deadline_ms) },
-  { name: "rate", label: "Requests per second", example: "no limit", stored: (it) => it.settings.rate?.toString() },
-  { name: "max-in-flight", label: "Concurrent requests", example: "adaptive", stored: (it) => it.settings.max_in_flight?.toString() },
-  { name: "ordered", label: "Keep the order of each subject", check: true, stored: (it) => it.ordered },
-  { name: "allow-http", label: "Allow an http: URL", check: true, stored: (it) => it.settings.allow_http },
-];
+// Check boxes come last.
+const formOf = (kind) => formFields[kind].map((field) => ({ ...field, check: field.holds === "boolean" })).sort((a, b) => a.check - b.check);
+const fields = formOf("webhook");
+const brokerFields = formOf("broker");
 
-const shared = (...names) => fields.filter(({ name }) => names.includes(name));
-const brokerFields = [
-  { ...shared("url")[0], example: "kafka://host:9092", hint: "Or nats://host:4222, or redis://host:6379." },
-  ...shared("type", "scope", "condition"),
-  { name: "topic", label: "Topic", example: "rowbell.{table}", stored: (it) => it.settings.topic },
-  { name: "format", label: "Format", example: "rowbell, cloudevents or debezium", stored: (it) => it.settings.format },
-];
+// The present value of a field, as its flag takes it.
+function stored(subscription, { key, holds }) {
+  const value = subscription.settings[key] ?? subscription[key];
+  if (holds === "patterns") return value.join(", ");
+  if (holds === "delays") return value?.map(durationFlag).join(",");
+  if (holds === "duration") return durationFlag(value);
+  return holds === "boolean" ? value : value?.toString();
+}
 
 function durationFlag(ms) {
   if (ms === undefined) return undefined;
@@ -61,7 +54,7 @@ export const addBroker = () => actionButton({
 // Sends only the fields that were edited, so that a colleague's change to another field is kept.
 export function changeSubscription(subscription) {
   const shown = subscription.kind === "broker" ? brokerFields : fields;
-  const values = Object.fromEntries(shown.map(({ name, stored }) => [name, stored(subscription)]));
+  const values = Object.fromEntries(shown.map((field) => [field.name, stored(subscription, field)]));
   function calls(after, before) {
     const changed = Object.fromEntries(Object.entries(after).filter(([name, value]) => value !== before[name]));
     const unset = Object.keys(before).filter((name) => !after[name]);

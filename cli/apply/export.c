@@ -69,8 +69,8 @@ static json_object *export_entry(const char *section, json_object *options) {
     struct file_keys keys;
     file_keys_init(&keys, kind ? kind : section);
     for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
-        json_object *value = json_object_object_get(options, key->json);
-        json_object *reference = json_object_object_get(json_object_object_get(references, key->json), key->name);
+        json_object *value = json_object_object_get(options, key->rule.key);
+        json_object *reference = json_object_object_get(json_object_object_get(references, key->rule.key), key->name);
         if (json_object_is_type(value, json_type_object) && json_object_is_type(reference, json_type_object)) {
             json_object_object_foreach(reference, name, text) {
                 if (json_object_object_get_ex(value, name, NULL)) {
@@ -79,8 +79,8 @@ static json_object *export_entry(const char *section, json_object *options) {
             }
             reference = value;
         }
-        bool in_ms = key->setting && (key->setting->type == SETTING_DURATION || key->setting->type == SETTING_DELAYS);
-        if (value && key->type == KEY_JSON) {
+        bool in_ms = key->rule.type == VALUE_DURATION || key->rule.type == VALUE_DELAYS;
+        if (value && key->rule.type == VALUE_JSON) {
             json_object_object_add(entry, key->name, written_data(value));
         } else if (reference || value) {
             json_object_object_add(entry, key->name, reference ? json_object_get(reference) : written(value, in_ms));
@@ -116,9 +116,9 @@ static json_object *export_document(json_object *document) {
     struct file_keys top;
     file_keys_init(&top, "");
     for (const struct file_key *key = top.keys; key < top.keys + top.count; key++) {
-        json_object *value = json_object_object_get(document, key->json);
+        json_object *value = json_object_object_get(document, key->rule.key);
         json_object_object_add(file, key->name,
-                               key->type == KEY_SECTION ? export_section(key->json, value) : written(value, false));
+                               key->is_section ? export_section(key->rule.key, value) : written(value, false));
     }
     return file;
 }
@@ -174,12 +174,12 @@ static json_object *schema_of_section(const char *section) {
     } else {
         json_object *kinds = json_object_new_array();
         json_object_object_add(entry = json_object_new_object(), "oneOf", kinds);
-        for (int i = 0; file_keys_kind(i); i++) {
-            json_object *kind = schema_of_place(file_keys_kind(i));
+        for (int i = 0; option_kinds[i]; i++) {
+            json_object *kind = schema_of_place(option_kinds[i]);
             json_object_object_add(kind, "type", json_object_new_string("object"));
             json_object_object_add(kind, "required", json_tokener_parse("[\"kind\", \"types\"]"));
             json_object_object_add(json_object_object_get(json_object_object_get(kind, "properties"), "kind"), "const",
-                                   json_object_new_string(file_keys_kind(i)));
+                                   json_object_new_string(option_kinds[i]));
             json_object_array_add(kinds, kind);
         }
     }
@@ -194,11 +194,12 @@ static json_object *schema_of_key(const struct file_key *key) {
             "{\"anyOf\": [{\"type\": " SCALAR "}, {\"type\": \"array\", \"items\": {\"type\": " SCALAR "}}]}",
         [SHAPE_MAP] = "{\"type\": \"object\"}",
     };
-    json_object *schema = key->type == KEY_SECTION   ? schema_of_section(key->json)
-                          : key->type == KEY_BOOLEAN ? json_tokener_parse("{\"type\": [\"boolean\", \"string\"]}")
-                                                     : json_tokener_parse(shapes[file_key_shape(key)]);
+    json_object *schema = key->is_section ? schema_of_section(key->rule.key)
+                          : key->rule.type == VALUE_BOOLEAN
+                              ? json_tokener_parse("{\"type\": [\"boolean\", \"string\"]}")
+                              : json_tokener_parse(shapes[file_key_shape(key)]);
     struct buffer help = {0};
-    buffer_format(&help, "%s%s", strncmp(key->option.flag, "no-", 3) == 0 ? "false: " : "", key->option.help);
+    buffer_format(&help, "%s%s", option_rule_is_negated(&key->rule) ? "false: " : "", key->rule.help);
     json_object_object_add(schema, "description", json_object_new_string(help.bytes));
     buffer_free(&help);
     return schema;
@@ -211,7 +212,9 @@ static json_object *schema_of_place(const char *place) {
     struct file_keys keys;
     file_keys_init(&keys, place);
     for (int i = 0; i < keys.count; i++) {
-        json_object_object_add(properties, keys.keys[i].name, schema_of_key(&keys.keys[i]));
+        if (!keys.keys[i].is_hidden) {
+            json_object_object_add(properties, keys.keys[i].name, schema_of_key(&keys.keys[i]));
+        }
     }
     return schema;
 }

@@ -15,8 +15,7 @@ static bool unknown_key(struct reading *reading, const struct file_keys *keys, c
     struct buffer all = {0};
     const char *nearest = file_keys_nearest(keys, typed);
     for (int i = 0; i < keys->count; i++) {
-        bool negated;
-        if (file_keys_find(keys, keys->keys[i].name, &negated) == &keys->keys[i]) {
+        if (!keys->keys[i].is_hidden) {
             buffer_format(&all, "%s%s", i > 0 ? ", " : "", keys->keys[i].name);
         }
     }
@@ -37,7 +36,7 @@ static const char *kind_of(struct reading *reading, json_object *map) {
             reading->line = yaml_tree_line(node);
         }
     }
-    for (int i = 0; (kind = file_keys_kind(i)) && strcasecmp(kind, typed) != 0; i++) {
+    for (int i = 0; (kind = option_kinds[i]) && strcasecmp(kind, typed) != 0; i++) {
         buffer_format(&kinds, "%s%s", i > 0 ? ", " : "", kind);
     }
     if (!kind) {
@@ -127,8 +126,8 @@ static void note_reference(json_object *options, const struct file_key *key, jso
     if (!references) {
         json_object_object_add(options, "references", references = json_object_new_object());
     }
-    json_object_object_add(references, key->json, written);
-    if (!json_object_is_type(node, json_type_object) || key->setting->type != SETTING_HEADERS) {
+    json_object_object_add(references, key->rule.key, written);
+    if (!json_object_is_type(node, json_type_object) || key->rule.type != VALUE_HEADERS) {
         json_object_object_add(written, key->name, json_object_get(node));
         return;
     }
@@ -143,13 +142,13 @@ static void note_reference(json_object *options, const struct file_key *key, jso
 
 static bool read_key(struct reading *reading, const struct file_key *key, bool negated, json_object *node,
                      json_object *json) {
-    if (json_object_object_get_ex(json, key->json, NULL)) {
+    if (json_object_object_get_ex(json, key->rule.key, NULL)) {
         return error_set(reading->error, ERROR_USAGE, "%s is given twice, in two ways", key->name);
     }
-    if (key->type == KEY_SECTION) {
+    if (key->is_section) {
         json_object *entries = json_object_new_object();
-        json_object_object_add(json, key->json, entries);
-        return read_section(reading, key->json, node, entries);
+        json_object_object_add(json, key->rule.key, entries);
+        return read_section(reading, key->rule.key, node, entries);
     }
     int uses = reading->expansion->uses;
     reading->used_file = false;
@@ -157,7 +156,7 @@ static bool read_key(struct reading *reading, const struct file_key *key, bool n
         return error_wrap(reading->error, "%s", key->name);
     }
     if (negated) {
-        json_object *value = json_object_object_get(json, key->json);
+        json_object *value = json_object_object_get(json, key->rule.key);
         json_object_set_boolean(value, !json_object_get_boolean(value));
     }
     if (reading->keeps_references && (reading->used_file || reading->expansion->uses > uses)) {

@@ -1,143 +1,97 @@
 #include "cli/apply/file_keys.h"
+#include "cli/line/option_flags.h"
 #include "common/base/typed.h"
 #include <assert.h>
 #include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
-static const char add_prefix[] = "subscription add ";
+#define ROW(name, value, ...) {.key = #name, .type = VALUE_##value, OPTION_FLAG(__VA_ARGS__)},
+#define KEY(name, value, text) {.key = #name, .type = VALUE_##value, .flag = #name, .help = (text)}
 
-static const struct command_option top_options[] = {
-    FLAG("name", "NAME", "tells this file from others that manage the same database (default)"),
-    FLAG("tables", "SECTION", "tables to publish, by name or by a pattern such as public.*"),
-    FLAG("types", "SECTION", "types of the events that the application records"),
-    FLAG("subscriptions", "SECTION", "subscriptions, by name"),
-    FLAG("schedules", "SECTION", "events at the times of a cron expression, by name"),
+static const struct option_rule top_rules[] = {
+    KEY(name, TEXT, "tells this file from others that manage the same database (default)"),
+    KEY(tables, JSON, "tables to publish, by name or by a pattern such as public.*"),
+    KEY(types, JSON, "types of the events that the application records"),
+    KEY(subscriptions, JSON, "subscriptions, by name"),
+    KEY(schedules, JSON, "events at the times of a cron expression, by name"),
     {0},
 };
-static const struct command_option table_options[] = {
-    FLAG("exclude", "A,B", "tables that the pattern leaves out"),
+static const struct option_rule table_rules[] = {
+    KEY(exclude, LIST, "tables that the pattern leaves out"),
+#define PUBLISH_OPTION ROW
+#define PUBLISH_STORED(...)
+#include "common/rules/publish_options.def"
+    {.key = "webhook", .type = VALUE_BOOLEAN, .flag = "no-webhook"},
     {0},
 };
-static const struct command_option type_options[] = {
-    FLAG("description", "TEXT", "what the event means"),
-    FLAG("webhook", NULL, "its events may be sent to webhooks"),
+static const struct option_rule type_rules[] = {
+    KEY(description, TEXT, "what the event means"),
+    KEY(webhook, BOOLEAN, "its events may be sent to webhooks"),
     {0},
 };
-static const struct command_option subscription_options[] = {
-    FLAG("kind", "KIND", "how its events are delivered"),
-    FLAG("owner", "ROLE", "the role whose members may manage it and run its jobs; else whoever adds it"),
-    FLAG("renamed-from", "NAME", "its former name; it keeps its jobs, secret and history"),
+static const struct option_rule schedule_rules[] = {
+    KEY(cron, TEXT, "minute, hour, day of month, month and day of week, in quotes"),
+#define SCHEDULE_OPTION ROW
+#include "common/rules/schedule_options.def"
     {0},
 };
-static const struct command_option url_options[] = {FLAG("url", "URL", "where its events are sent"), {0}};
-static const struct command_option cron_options[] = {
-    FLAG("cron", "CRON", "minute, hour, day of month, month and day of week, in quotes"),
+static const struct option_rule subscription_rules[] = {
+    KEY(kind, TEXT, "how its events are delivered"),
+    KEY(owner, TEXT, "the role whose members may manage it and run its jobs; else whoever adds it"),
+    KEY(renamed_from, TEXT, "its former name; it keeps its jobs, secret and history"),
     {0},
 };
 
-static bool cut_suffix(char *text, const char *suffix) {
-    size_t length = strlen(text), cut = strlen(suffix);
-    bool has = length > cut && strcmp(text + length - cut, suffix) == 0;
-    text[has ? length - cut : length] = '\0';
-    return has;
-}
-
-static enum key_type type_of(const struct file_key *key) {
-    const char *argument = key->option.argument;
-    if (!argument || strcmp(argument, "true|false") == 0) {
-        return KEY_BOOLEAN;
-    }
-    if (key->setting) {
-        return key->setting->type == SETTING_CERTIFICATES || key->setting->type == SETTING_SEALED ? KEY_PEM
-                                                                                                  : KEY_SETTING;
-    }
-    return strcmp(argument, "SECTION") == 0                            ? KEY_SECTION
-           : strcmp(argument, "FILE") == 0                             ? KEY_SECRET_FILE
-           : strcmp(argument, "JSON") == 0                             ? KEY_JSON
-           : strcmp(argument, "N") == 0                                ? KEY_INTEGER
-           : strchr(argument, ',') || strcmp(argument, "PATTERN") == 0 ? KEY_LIST
-                                                                       : KEY_TEXT;
-}
-
-static struct file_key *add_key(struct file_keys *keys, const struct file_key *key) {
+static struct file_key *add_key(struct file_keys *keys, const struct option_rule *rule, const char *suffix) {
     assert(keys->count < (int)(sizeof keys->keys / sizeof *keys->keys));
-    keys->keys[keys->count] = *key;
-    return &keys->keys[keys->count++];
+    struct file_key *key = &keys->keys[keys->count++];
+    *key = (struct file_key){.rule = *rule, .is_hidden = !rule->help};
+    size_t unit = rule->type == VALUE_DURATION ? strlen("_ms") : 0; // in the file, the value has its unit
+    snprintf(key->name, sizeof key->name, "%.*s%s", (int)(strlen(rule->key) - unit), rule->key, suffix);
+    return key;
 }
 
-static void add_option(struct file_keys *keys, const struct command_option *option) {
-    struct file_key key = {.option = *option, .setting = option->setting ? setting_find(option->setting) : NULL};
-    const char *flag = option->flag + (strncmp(option->flag, "no-", 3) == 0 ? 3 : 0);
-    snprintf(key.json, sizeof key.json, "%s",
-             key.setting                                                             ? key.setting->key
-             : strcmp(flag, "type") == 0 && strcmp(option->argument, "PATTERN") == 0 ? "types"
-                                                                                     : flag);
-    for (char *dash = strchr(key.json, '-'); dash; dash = strchr(dash, '-')) {
-        *dash = '_';
+// A secret has two keys, NAME and NAME_file. The document calls it `secret`, whatever its kind does.
+static void add_secret(struct file_keys *keys, const struct option_rule *rule) {
+    add_key(keys, rule, "")->rule = (struct option_rule){
+        .key = "secret", .type = VALUE_SECRET, .flag = "", .help = "the secret, from a variable: ${NAME}"};
+    struct file_key *path = add_key(keys, rule, "_file");
+    path->rule.key = "secret";
+    path->is_path = true;
+}
+
+static void add_kind(struct file_keys *keys, unsigned kind) {
+    struct option_rule url = option_rule_for(option_rule_find("url"), kind);
+    if (url.traits & TRAIT_POSITIONAL) {
+        add_key(keys, &url, "");
     }
-    memcpy(key.name, key.json, sizeof key.name);
-    cut_suffix(key.name, "_ms");
-    key.type = type_of(&key);
-    if (key.type == KEY_SECRET_FILE) {
-        // A subscription has one secret, whatever its kind calls it.
-        snprintf(key.json, sizeof key.json, "secret");
-        struct file_key *direct = add_key(keys, &key);
-        cut_suffix(direct->name, "_file");
-        direct->type = KEY_SECRET;
-        direct->option = (struct command_option)FLAG("", "TEXT", "the secret, from a variable: ${NAME}");
-    }
-    add_key(keys, &key);
-}
-
-// These flags ask for an action, which a file cannot declare.
-static bool is_action(const char *flag) {
-    return strcmp(flag, "unset") == 0 || strcmp(flag, "ed25519") == 0 || strcmp(flag, "credentials-file") == 0;
-}
-
-static void add_options(struct file_keys *keys, const struct command_option *options) {
-    for (; options->flag; options++) {
-        if (!is_action(options->flag)) {
-            add_option(keys, options);
+    for (const struct command_option *option = option_flags_to_add(kind); option->flag; option++) {
+        if (option->rule && option->rule->type == VALUE_SECRET) {
+            add_secret(keys, option->rule);
+        } else if (option->rule) {
+            add_key(keys, option->rule, "")->is_hidden = !option->help;
         }
     }
 }
 
-bool file_keys_init(struct file_keys *keys, const char *place) {
+void file_keys_init(struct file_keys *keys, const char *place) {
+    const struct option_rule *rules = *place == '\0'                    ? top_rules
+                                      : strcmp(place, "tables") == 0    ? table_rules
+                                      : strcmp(place, "types") == 0     ? type_rules
+                                      : strcmp(place, "schedules") == 0 ? schedule_rules
+                                                                        : subscription_rules;
     keys->count = 0;
-    if (*place == '\0' || strcmp(place, "types") == 0) {
-        add_options(keys, *place == '\0' ? top_options : type_options);
-        return true;
-    }
-    if (strcmp(place, "schedules") == 0) {
-        add_options(keys, cron_options);
-        add_options(keys, command_find("schedule add")->options);
-        return true;
-    }
-    bool is_table = strcmp(place, "tables") == 0;
-    char path[100] = "published set";
-    if (!is_table) {
-        snprintf(path, sizeof path, "%s%s", add_prefix, place);
-    }
-    const struct command *command = command_find(path);
-    if (!command) {
-        return false;
-    }
-    add_options(keys, is_table ? table_options : subscription_options);
-    if (strstr(command->arguments, "URL")) {
-        add_options(keys, url_options);
-    }
-    add_options(keys, command->options);
-    return true;
-}
-
-const char *file_keys_kind(int index) {
-    for (const struct command *command = commands; command->path; command++) {
-        if (strncmp(command->path, add_prefix, sizeof add_prefix - 1) == 0 && index-- == 0) {
-            return command->path + sizeof add_prefix - 1;
+    for (const struct option_rule *rule = rules; rule->key; rule++) {
+        struct file_key *key = add_key(keys, rule, "");
+        key->is_section = rules == top_rules && rule->type == VALUE_JSON;
+        if (rules == table_rules && strcmp(rule->key, "scope") == 0) {
+            key->rule.type = VALUE_LIST; // it has the columns of subscope too
         }
     }
-    return NULL;
+    if (rules == subscription_rules) {
+        add_kind(keys, option_kind_find(place));
+    }
 }
 
 static bool is_spelling(const char *typed, const char *name) {
@@ -152,9 +106,9 @@ static bool is_spelling(const char *typed, const char *name) {
 
 const struct file_key *file_keys_find(const struct file_keys *keys, const char *typed, bool *ret_negated) {
     for (const struct file_key *key = keys->keys; key < keys->keys + keys->count; key++) {
-        bool by_flag = *key->option.flag != '\0' && is_spelling(typed, key->option.flag);
+        bool by_flag = *key->rule.flag != '\0' && is_spelling(typed, key->rule.flag);
         if (by_flag || is_spelling(typed, key->name)) {
-            *ret_negated = by_flag && strncmp(key->option.flag, "no-", 3) == 0;
+            *ret_negated = by_flag && option_rule_is_negated(&key->rule);
             return key;
         }
     }
@@ -164,7 +118,7 @@ const struct file_key *file_keys_find(const struct file_keys *keys, const char *
 const char *file_keys_nearest(const struct file_keys *keys, const char *typed) {
     const char *nearest = keys->keys[0].name;
     for (int i = 1; i < keys->count; i++) {
-        if (typed_distance(typed, keys->keys[i].name) < typed_distance(typed, nearest)) {
+        if (!keys->keys[i].is_hidden && typed_distance(typed, keys->keys[i].name) < typed_distance(typed, nearest)) {
             nearest = keys->keys[i].name;
         }
     }
@@ -172,11 +126,18 @@ const char *file_keys_nearest(const struct file_keys *keys, const char *typed) {
 }
 
 enum key_shape file_key_shape(const struct file_key *key) {
-    if (key->type == KEY_JSON ||
-        (key->setting && (key->setting->type == SETTING_HEADERS || key->setting->type == SETTING_STATUSES ||
-                          key->setting->type == SETTING_PROPERTIES))) {
+    switch (key->rule.type) {
+    case VALUE_DELAYS:
+    case VALUE_NAMES:
+    case VALUE_LIST:
+    case VALUE_PATTERNS:
+        return SHAPE_LIST;
+    case VALUE_HEADERS:
+    case VALUE_STATUSES:
+    case VALUE_PROPERTIES:
+    case VALUE_JSON:
         return SHAPE_MAP;
+    default:
+        return SHAPE_ONE;
     }
-    return key->type == KEY_LIST || (key->option.argument && strchr(key->option.argument, ',')) ? SHAPE_LIST
-                                                                                                : SHAPE_ONE;
 }

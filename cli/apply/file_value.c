@@ -2,7 +2,7 @@
 #include "cli/apply/yaml_tree.h"
 #include "cli/line/arguments.h"
 #include "cli/secrets.h"
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "common/base/config_parse.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
@@ -27,7 +27,7 @@ static char *text_of(struct reading *reading, const struct file_key *key, json_o
     }
     struct buffer text = {0};
     bool ok = expansion_run(reading->expansion, json_object_get_string(node), &text, reading->error);
-    char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->option.flag, key->option.argument)) : NULL;
+    char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->rule.flag, key->rule.argument)) : NULL;
     secret_wipe(&text);
     return clean;
 }
@@ -37,80 +37,46 @@ static bool add_item(void *list, const char *item) {
     return true;
 }
 
-// The items of a YAML list are whole. A single text is split at commas, as the value of a flag is.
-static bool read_list(struct reading *reading, const struct file_key *key, json_object *node, json_object *list) {
+// A single text is split at commas, as the value of a flag is. The items of a YAML list of texts are whole.
+static bool read_list(struct reading *reading, const struct file_key *key, json_object *node, json_object *json) {
+    json_object *list = json_object_new_array();
+    json_object_object_add(json, key->rule.key, list);
+    bool of_texts = key->rule.type == VALUE_LIST || key->rule.type == VALUE_PATTERNS;
     bool is_list = json_object_is_type(node, json_type_array), ok = true;
     for (size_t i = 0; ok && i < (is_list ? json_object_array_length(node) : 1); i++) {
         char *text = text_of(reading, key, is_list ? json_object_array_get_idx(node, i) : node);
         ok = text && (*text != '\0' || refuse(reading, "an item is empty")) &&
-             option_each_part(text, is_list ? 0 : ',', add_item, list);
+             (of_texts ? option_each_part(text, is_list ? 0 : ',', add_item, list)
+                       : option_values_add(&key->rule, "", text, json, reading->error));
         free(text);
     }
     return ok;
 }
 
 // A header without a value keeps the one that is stored.
-static bool read_pairs(struct reading *reading, const struct file_key *key, json_object *map, json_object *texts) {
-    bool is_header = key->setting->type == SETTING_HEADERS;
+static bool read_pairs(struct reading *reading, const struct file_key *key, json_object *map, json_object *json) {
+    json_object *pairs = json_object_new_object();
+    json_object_object_add(json, key->rule.key, pairs);
+    bool is_header = key->rule.type == VALUE_HEADERS;
     json_object_object_foreach(map, name, node) {
-        char *value = is_header && yaml_tree_is_empty(node) ? memory_copy_text("") : text_of(reading, key, node);
+        bool keeps = is_header && yaml_tree_is_empty(node);
+        char *value = keeps ? memory_copy_text("") : text_of(reading, key, node);
         if (!value) {
             return false;
         }
         struct buffer pair = {0};
         buffer_format(&pair, "%s%s%s", name, is_header ? ": " : "=", value);
-        add_item(texts, pair.bytes);
+        bool ok = option_values_add(&key->rule, "", pair.bytes, json, reading->error);
         secret_wipe(&pair);
         free(value);
-    }
-    return true;
-}
-
-// Hands the texts to the reader of the flag, as if they had been typed.
-static bool read_as_flag(struct reading *reading, const struct file_key *key, json_object *texts, json_object *json) {
-    const struct command_option options[] = {key->option, {0}};
-    struct cli cli = {.command = &(struct command){.options = options},
-                      .given_count = (int)json_object_array_length(texts)};
-    cli.given = memory_alloc((size_t)(cli.given_count + 1) * sizeof *cli.given);
-    for (int i = 0; i < cli.given_count; i++) {
-        const char *text = json_object_get_string(json_object_array_get_idx(texts, (size_t)i));
-        cli.given[i] = (struct given_option){options, memory_copy_text(text)};
-    }
-    struct error problem = {0};
-    bool ok = setting_flag_read(&cli, key->option.flag, key->setting, json, &problem);
-    arguments_free(&cli);
-    const char *text = problem.text + (strncmp(problem.text, "--", 2) == 0 ? 2 + strlen(key->option.flag) : 0);
-    return ok || refuse(reading, text + strspn(text, ": "));
-}
-
-static bool read_setting(struct reading *reading, const struct file_key *key, json_object *node, json_object *json) {
-    bool is_map = json_object_is_type(node, json_type_object), is_list = json_object_is_type(node, json_type_array);
-    enum key_shape shape = file_key_shape(key);
-    if (shape == SHAPE_MAP && !is_map) {
-        return refuse(reading, "expected keys below it, each as `name: value`");
-    }
-    json_object *texts = json_object_new_array();
-    bool ok;
-    if (shape == SHAPE_ONE || !(is_map || is_list)) {
-        char *text = text_of(reading, key, node);
-        ok = text && add_item(texts, text);
-        free(text);
-    } else {
-        ok = shape == SHAPE_MAP ? read_pairs(reading, key, node, texts) : read_list(reading, key, node, texts);
-    }
-    if (ok && json_object_array_length(texts) == 0) {
-        json_object_object_add(json, key->json, is_map ? json_object_new_object() : json_object_new_array());
-    }
-    ok = ok && read_as_flag(reading, key, texts, json);
-    json_object_put(texts);
-    if (ok && is_map) {
-        json_object_object_foreach(node, name, value) {
-            if (yaml_tree_is_empty(value)) {
-                json_object_object_add(json_object_object_get(json, key->json), name, NULL);
-            }
+        if (!ok) {
+            return false;
+        }
+        if (keeps) {
+            json_object_object_add(pairs, name, NULL);
         }
     }
-    return ok;
+    return true;
 }
 
 static bool read_other_file(struct reading *reading, const struct file_key *key, const char *name,
@@ -118,7 +84,7 @@ static bool read_other_file(struct reading *reading, const struct file_key *key,
     const char *base = reading->path, *slash = strrchr(base, '/');
     struct buffer path = {0};
     buffer_format(&path, "%.*s%s", *name != '/' && slash ? (int)(slash + 1 - base) : 0, base, name);
-    bool ok = key->type == KEY_PEM
+    bool ok = key->rule.type != VALUE_SECRET
                   ? text_file_read(buffer_cstr(&path), PEM_MAX_BYTES, ret_text, reading->error)
                   : text_file_read_line(buffer_cstr(&path), SEAL_TEXT_MAX_BYTES, ret_text, reading->error);
     buffer_free(&path);
@@ -129,8 +95,8 @@ static bool read_other_file(struct reading *reading, const struct file_key *key,
 // A secret, a private key or certificates.
 static json_object *read_credential(struct reading *reading, const struct file_key *key, const char *text,
                                     bool is_literal) {
-    bool is_secret = key->type != KEY_PEM || key->setting->type == SETTING_SEALED;
-    bool is_inline = key->type == KEY_SECRET || (key->type == KEY_PEM && strstr(text, "-----BEGIN"));
+    bool is_secret = key->rule.type != VALUE_CERTIFICATES;
+    bool is_inline = key->rule.type == VALUE_SECRET ? !key->is_path : strstr(text, "-----BEGIN") != NULL;
     if (is_secret && is_inline && is_literal) {
         refuse(reading,
                "a secret does not belong in the file: write ${NAME} for a variable, or name a file that has it");
@@ -149,20 +115,24 @@ static json_object *read_credential(struct reading *reading, const struct file_k
     return json;
 }
 
-static json_object *read_scalar(struct reading *reading, const struct file_key *key, const char *text,
-                                bool is_literal) {
+static bool read_scalar(struct reading *reading, const struct file_key *key, const char *text, bool is_literal,
+                        json_object *json) {
+    json_object *value;
     bool truth = false;
-    long number = 0;
-    switch (key->type) {
-    case KEY_BOOLEAN:
-        return config_parse_boolean(text, &truth, reading->error) ? json_object_new_boolean(truth) : NULL;
-    case KEY_INTEGER:
-        return config_parse_integer(text, &number, reading->error) ? json_object_new_int64(number) : NULL;
-    case KEY_TEXT:
-        return json_object_new_string(text);
+    switch (key->rule.type) {
+    case VALUE_BOOLEAN:
+        value = config_parse_boolean(text, &truth, reading->error) ? json_object_new_boolean(truth) : NULL;
+        break;
+    case VALUE_SECRET:
+    case VALUE_SEALED:
+    case VALUE_CERTIFICATES:
+        value = read_credential(reading, key, text, is_literal);
+        break;
     default:
-        return read_credential(reading, key, text, is_literal);
+        return option_values_add(&key->rule, "", text, json, reading->error);
     }
+    json_object_object_add(json, key->rule.key, value);
+    return value != NULL;
 }
 
 // As JSON writes numbers. So 007 and 1_000 stay text.
@@ -218,26 +188,22 @@ static bool read_data(struct reading *reading, json_object *node, json_object **
 }
 
 bool file_value_read(struct reading *reading, const struct file_key *key, json_object *node, json_object *json) {
-    if (key->type == KEY_SETTING) {
-        return read_setting(reading, key, node, json);
+    enum key_shape shape = file_key_shape(key);
+    if (shape == SHAPE_MAP && !json_object_is_type(node, json_type_object)) {
+        return refuse(reading, "expected keys below it, each as `name: value`");
     }
-    if (key->type == KEY_JSON) {
+    if (key->rule.type == VALUE_JSON) {
         json_object *data = NULL;
-        bool ok = json_object_is_type(node, json_type_object)
-                      ? read_data(reading, node, &data)
-                      : refuse(reading, "expected keys below it, each as `name: value`");
-        json_object_object_add(json, key->json, data);
+        bool ok = read_data(reading, node, &data);
+        json_object_object_add(json, key->rule.key, data);
         return ok;
     }
-    if (key->type == KEY_LIST) {
-        json_object *list = json_object_new_array();
-        json_object_object_add(json, key->json, list);
-        return read_list(reading, key, node, list);
+    if (shape != SHAPE_ONE) {
+        return shape == SHAPE_MAP ? read_pairs(reading, key, node, json) : read_list(reading, key, node, json);
     }
     int uses = reading->expansion->uses;
     char *text = text_of(reading, key, node);
-    json_object *value = text ? read_scalar(reading, key, text, reading->expansion->uses == uses) : NULL;
+    bool ok = text && read_scalar(reading, key, text, reading->expansion->uses == uses, json);
     free(text);
-    json_object_object_add(json, key->json, value);
-    return value != NULL;
+    return ok;
 }

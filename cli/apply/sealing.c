@@ -37,7 +37,8 @@ static void take_secrets(struct sealing *sealing, const char *name, json_object 
             json_object_object_add(texts, key, text);
             json_object_object_add(fingerprints, key,
                                    fingerprints_of(&sealing->keys, key, json_object_get_string(text)));
-            json_object_object_add(options, key, json_object_new_string("sealed:")); // see rowbell.apply_subscription
+            json_object_object_add(options, key,
+                                   json_object_new_string("sealed:")); // see rowbell.subscription_secrets_problem
         }
     }
 }

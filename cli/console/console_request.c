@@ -8,8 +8,13 @@
 #define TIMER_FILTERS "key= type= scope= owner= failing limit="
 #define PAGING " limit= after= page"
 // Not --header: its value may be a credential, and other users of the machine can see command lines.
+// clang-format off
+// generated from common/rules/options.def: flags of forms
 #define WEBHOOK_OPTIONS "type= scope= condition= ordered retry= deadline= max-in-flight= rate= allow-http"
-#define BROKER_OPTIONS "type= scope= condition= topic= format= rate="
+#define BROKER_OPTIONS "type= scope= condition= rate= topic= format="
+#define SET_OPTIONS "url= type= scope= condition= ordered retry= deadline= max-in-flight= rate= allow-http topic= format="
+// end
+// clang-format on
 
 // No row may read a local file, print a stored secret, delete a subscription, change the schema or run without end.
 const struct runnable runnables[] = {
@@ -45,7 +50,7 @@ const struct runnable runnables[] = {
     {"subscription add kafka", BROKER_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription add nats", BROKER_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription add redis", BROKER_OPTIONS, CONSOLE_EDIT, 0},
-    {"subscription set", WEBHOOK_OPTIONS " url= topic= format= unset=", CONSOLE_EDIT, 0},
+    {"subscription set", SET_OPTIONS " unset=", CONSOLE_EDIT, 0},
     {"subscription rotate-secret", "grace= ed25519", CONSOLE_EDIT, 0},
 };
 const size_t runnables_count = sizeof runnables / sizeof *runnables;

@@ -7,7 +7,7 @@
 #include "cli/line/patterns.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "common/db/db_row.h"
 #include <stdlib.h>
 
@@ -47,7 +47,7 @@ bool run_replay(struct cli *cli, struct error *ret_error) {
     }
     char *since = NULL, *until = NULL;
     json_object *settings = json_object_new_object();
-    bool ok = setting_flag_read(cli, "rate", setting_find("rate"), settings, ret_error) &&
+    bool ok = option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) && parameter_time(cli, "since", &since, ret_error) &&
               parameter_time(cli, "until", &until, ret_error) &&
               replay(cli, since, until, json_object_get_string(json_object_object_get(settings, "rate")), ret_error);

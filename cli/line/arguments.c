@@ -1,10 +1,11 @@
 #include "cli/line/arguments.h"
+#include "cli/line/option_flags.h"
 #include "common/base/aliases.h"
 #include "common/base/config_parse.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
-#include "common/rules/settings.h"
+#include "common/rules/options.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +22,7 @@ static const struct command_option global_options[] = {
 
 // command may be NULL: only the global options exist then.
 static const struct command_option *find_option(const struct command *command, const char *flag) {
-    const struct command_option *const tables[] = {global_options, command ? command->options : NULL};
+    const struct command_option *const tables[] = {global_options, command ? option_flags_of(command) : NULL};
     for (size_t i = 0; i < 2; i++) {
         for (const struct command_option *option = tables[i]; option && option->flag; option++) {
             if (strcmp(option->flag, flag) == 0) {
@@ -204,11 +205,14 @@ static void write_choices(const char *const *choices, const char *prefix, struct
 static void print_options(FILE *file, const struct command_option *options) {
     struct buffer out = {0}, text = {0};
     for (const struct command_option *option = options; option->flag; option++) {
+        if (!option->help) {
+            continue;
+        }
         buffer_clear(&text);
         buffer_text(&text, option->help);
         write_choices(option->choices, ": ", &text);
-        if (option->setting) {
-            setting_write_range(setting_find(option->setting), "; ", &text);
+        if (option->rule) {
+            option_rule_write_range(option->rule, "; ", &text);
         }
         flags_help(&out, option->flag, option->argument, text.bytes);
     }
@@ -260,9 +264,9 @@ void arguments_print_command(FILE *file, const struct command *command) {
     int length = program ? (int)(program - command->arguments) : (int)strlen(command->arguments);
     fprintf(file, "Usage: rowbell %s%s%.*s [FLAGS]%s\n\n%s.\n\n", command->path, length > 0 ? " " : "", length,
             command->arguments, command->arguments + length, command->sentence);
-    if (command->options) {
+    if (option_flags_of(command)) {
         fputs("Flags:\n", file);
-        print_options(file, command->options);
+        print_options(file, option_flags_of(command));
         fputs("\n", file);
     }
     fputs("Flags of every command:\n", file);

@@ -5,15 +5,16 @@
 #include <stdbool.h>
 
 struct cli;
+struct option_rule;
 
 enum { COMMAND_ARGUMENTS_MAX = 100000 };
 
 struct command_option {
-    const char *flag;           // without dashes; NULL ends a table
-    const char *argument;       // for --help; NULL: the flag takes no value
-    const char *help;           // without a full stop
-    const char *const *choices; // --help lists them; may be NULL
-    const char *setting;        // --help shows the range of this key of settings.def; may be NULL
+    const char *flag;               // without dashes; NULL ends a table
+    const char *argument;           // for --help; NULL: the flag takes no value
+    const char *help;               // without a full stop; NULL: --help hides the flag
+    const char *const *choices;     // --help lists them; may be NULL
+    const struct option_rule *rule; // if it is an option of a subscription; --help shows its range
 };
 #define FLAG(...) {.flag = __VA_ARGS__}
 
@@ -55,14 +56,11 @@ bool run_publish(struct cli *cli, struct error *ret_error);
 bool run_published_set(struct cli *cli, struct error *ret_error);
 bool run_published_list(struct cli *cli, struct error *ret_error);
 bool run_unpublish(struct cli *cli, struct error *ret_error);
-bool run_subscription_add_index(struct cli *cli, struct error *ret_error);
-bool run_subscription_add_worker(struct cli *cli, struct error *ret_error);
-bool run_subscription_add_broker(struct cli *cli, struct error *ret_error);
 bool run_worker(struct cli *cli, struct error *ret_error);
 bool run_index_rebuild(struct cli *cli, struct error *ret_error);
 bool run_index_status(struct cli *cli, struct error *ret_error);
 bool run_index_verify(struct cli *cli, struct error *ret_error);
-bool run_subscription_add_webhook(struct cli *cli, struct error *ret_error);
+bool run_subscription_add(struct cli *cli, struct error *ret_error);
 bool run_subscription_set(struct cli *cli, struct error *ret_error);
 bool run_subscription_set_owner(struct cli *cli, struct error *ret_error);
 bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error);

@@ -1,5 +1,7 @@
-// The table of commands: the parser, --help and docs/reference/cli.md come from it.
+// The table of commands: the parser, --help and docs/reference/cli.md come from it. The flags of `subscription add` and
+// `subscription set` come from option_flags.h.
 #include "cli/line/command.h"
+#include "cli/line/option_flags.h"
 #include "common/rules/states.h"
 #include <string.h>
 
@@ -25,11 +27,11 @@ static const struct command_option migrate_options[] = {
     {0},
 };
 
-#define PUBLISH_FLAG(key, type, name, argument, help) FLAG(name, argument, help),
+#define ROW_FLAG(key, type, name, argument, help) FLAG(name, argument, help),
 #define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "never send its events to webhooks")
 
 static const struct command_option publish_options[] = {
-#define PUBLISH_OPTION PUBLISH_FLAG
+#define PUBLISH_OPTION ROW_FLAG
 #define PUBLISH_STORED(...)
 #include "common/rules/publish_options.def"
     NO_WEBHOOK_OPTION,
@@ -39,94 +41,11 @@ static const struct command_option publish_options[] = {
 };
 
 static const struct command_option published_set_options[] = {
-#define PUBLISH_OPTION PUBLISH_FLAG
+#define PUBLISH_OPTION ROW_FLAG
 #define PUBLISH_STORED(...)
 #include "common/rules/publish_options.def"
     NO_WEBHOOK_OPTION,
     FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, watch, soft-delete, ..."),
-    {0},
-};
-
-// Options of a webhook that are columns of rowbell.subscriptions. The others are rows of settings.def.
-#define SELECTING_OPTIONS                                                                                              \
-    FLAG("type", "PATTERN", "events to send: posts.update, 'posts.*', '*'; can be repeated"),                          \
-        FLAG("scope", "SCOPE", "only events of this scope; omitting it needs the all_scopes right"),                   \
-        FLAG("condition", "JSONPATH", "only events whose data matches, such as '$.plan == \"pro\"'")
-#define ROUTING_OPTIONS                                                                                                \
-    SELECTING_OPTIONS, FLAG("ordered", NULL, "send the events of each subject one at a time, in order")
-#define SECRET_OPTIONS                                                                                                 \
-    FLAG("ed25519", NULL, "sign with a new Ed25519 key (v1a) and print its public key"),                               \
-        FLAG("secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)")
-#define BACKFILL_OPTION FLAG("backfill", NULL, "also send the rows that exist when it is added")
-#define VALUES_OPTIONS                                                                                                 \
-    FLAG("include", "A,B", "add the old and new values of these columns to the data", .setting = "include"),           \
-        FLAG("numbers", "json|strings", "give the numbers in those values as strings", .setting = "numbers"),          \
-        FLAG("context", NULL, "add the writer's rowbell.context and rowbell.traceparent to the data",                  \
-             .setting = "context")
-#define SETTING_OPTION(key, type, name, argument, help, ...) FLAG(name, argument, help, .setting = #key),
-
-static const struct command_option webhook_options[] = {
-    ROUTING_OPTIONS,
-#define SETTING SETTING_OPTION
-#define BROKER_SETTING(...)
-#define STORED(...)
-#include "common/rules/settings.def"
-    SECRET_OPTIONS,
-    BACKFILL_OPTION,
-    {0},
-};
-
-#define PASSWORD_OPTIONS                                                                                               \
-    FLAG("password-file", "FILE", "its first line is a broker's password, token or seed (- for standard input)"),      \
-        FLAG("credentials-file", "FILE",                                                                               \
-             "for NATS: a .creds file, instead of --user, --mechanism and --password-file")
-#define UNORDERED_OPTION FLAG("no-ordered", NULL, "for a broker: the events of a subject may overtake each other")
-
-static const struct command_option broker_options[] = {
-    SELECTING_OPTIONS,
-    UNORDERED_OPTION,
-#define SETTING(...)
-#define BROKER_SETTING SETTING_OPTION
-#define STORED(...)
-#include "common/rules/settings.def"
-    PASSWORD_OPTIONS,
-    FLAG("format", "FORMAT", "the shape of a message: rowbell, cloudevents, debezium, supabase or hasura",
-         .setting = "format"),
-    VALUES_OPTIONS,
-    FLAG("rate", "10|30/m", "maximum messages per second, minute (/m) or hour (/h)", .setting = "rate"),
-    FLAG("ca", "FILE", "certificate authorities to trust (PEM)", .setting = "ca"),
-    FLAG("client-certificate", "FILE", "client certificate for mutual TLS (PEM)", .setting = "client_certificate"),
-    FLAG("client-key", "FILE", "its private key (PEM); stored encrypted with ROWBELL_SECRET_KEY",
-         .setting = "client_key"),
-    BACKFILL_OPTION,
-    {0},
-};
-
-static const struct command_option index_options[] = {
-    FLAG("target", "TARGET", "postgres (rowbell.search), opensearch, elasticsearch or meilisearch"),
-    FLAG("type", "PATTERN", "tables to index: 'posts.*', '*'; can be repeated"),
-    FLAG("url", "URL", "the search engine's URL; not for postgres"),
-    FLAG("columns", "A,B", "columns to index, instead of all; with postgres the first has the highest weight"),
-    FLAG("join", "PATH,PATH",
-         "add columns of related tables, by the foreign keys: actors.name, studios.countries.name"),
-    FLAG("language", "NAME", "text search configuration for postgres: simple (default), english, german, ..."),
-    FLAG("index", "NAME", "the name of each table's index in the engine, such as app-{table} ({table})"),
-    FLAG("scope", "SCOPE", "only rows of this scope; omitting it needs the all_scopes right"),
-    FLAG("authorization-file", "FILE",
-         "its first line is the Authorization header for the engine (- for standard input)"),
-    FLAG("max-in-flight", "N", "changes in one batch, 1 to 1000 (200)"),
-    FLAG("no-coalesce", NULL, "make a job for every change, even if a later change of the row is queued with it"),
-    FLAG("allow-http", NULL, "allow an http: URL"),
-    {0},
-};
-
-static const struct command_option add_worker_options[] = {
-    ROUTING_OPTIONS,
-    FLAG("coalesce", NULL, "skip an event if a later one of its subject is queued with it"),
-    FLAG("retry", "1s,5s,5m", "delays between attempts; the default is that of webhooks", .setting = "retry"),
-    FLAG("max-in-flight", "N", "limit the running jobs of all workers together", .setting = "max_in_flight"),
-    VALUES_OPTIONS,
-    BACKFILL_OPTION,
     {0},
 };
 
@@ -145,28 +64,10 @@ static const struct command_option index_rebuild_options[] = {
     {0},
 };
 
-static const struct command_option set_options[] = {
-    FLAG("url", "URL", "the new URL"),
-    ROUTING_OPTIONS,
-#define SETTING SETTING_OPTION
-#define STORED(...)
-#include "common/rules/settings.def"
-    PASSWORD_OPTIONS,
-    UNORDERED_OPTION,
-    FLAG("add-header", "'NAME: VALUE'", "add or change one header, and keep the others; can be repeated"),
-    FLAG("remove-header", "NAME", "remove one header; can be repeated"),
-    FLAG("coalesce", NULL, "for a worker: skip an event if a later one of its subject is queued with it"),
-    FLAG("no-coalesce", NULL, "for an index: make a job for every change"),
-    FLAG("columns", "A,B", "for an index: the columns to index; it is rebuilt online"),
-    FLAG("join", "PATH,PATH", "for an index: all its columns of related tables; it is rebuilt online"),
-    FLAG("language", "NAME", "for an index in postgres: its text search configuration; it is rebuilt online"),
-    FLAG("unset", "FLAG,FLAG", "restore the default of a flag: scope, rate, header, ordered, ..."),
-    {0},
-};
-
 static const struct command_option rotate_secret_options[] = {
     FLAG("grace", "24h", "how long the old secret also signs, 0s to 7d"),
-    SECRET_OPTIONS,
+    ED25519_FLAG,
+    FLAG("secret-file", "FILE", "sign with the secret in the file's first line (- for standard input)"),
     {0},
 };
 
@@ -333,13 +234,8 @@ static const struct command_option timer_list_options[] = {
 };
 
 static const struct command_option schedule_add_options[] = {
-    FLAG("zone", "ZONE", "the time zone of the expression, such as Europe/Berlin (UTC)"),
-    FLAG("type", "TYPE", "the declared type of its events"),
-    FLAG("subject", "SUBJECT", "the subject of its events, instead of its name"),
-    FLAG("scope", "SCOPE", "the scope of its events"),
-    FLAG("data", "JSON", "an object for its events; each run adds planned_at"),
-    FLAG("catch-up", "N", "how many of the latest missed runs fire after an outage, 1 to 100 (1)"),
-    FLAG("owner", "ROLE", "one of your roles, with whose rights it fires; else whoever adds it"),
+#define SCHEDULE_OPTION ROW_FLAG
+#include "common/rules/schedule_options.def"
     {0},
 };
 
@@ -440,24 +336,21 @@ const struct command commands[] = {
     {"apply", "", 0, 0, "Make the database match rowbell.yaml", apply_options, run_apply},
     {"export", "", 0, 0, "Write the tables, types, subscriptions and schedules as a rowbell.yaml", export_options,
      run_export},
-    {"subscription add webhook", "NAME URL", 2, 2, "Send events to an endpoint; prints its secret once",
-     webhook_options, run_subscription_add_webhook},
-    {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows",
-     index_options, run_subscription_add_index},
-    {"subscription add worker", "NAME", 1, 1, "Queue events for your own code", add_worker_options,
-     run_subscription_add_worker},
+    {"subscription add webhook", "NAME URL", 2, 2, "Send events to an endpoint; prints its secret once", NULL,
+     run_subscription_add},
+    {"subscription add index", "NAME", 1, 1, "Keep a search index of tables, including their existing rows", NULL,
+     run_subscription_add},
+    {"subscription add worker", "NAME", 1, 1, "Queue events for your own code", NULL, run_subscription_add},
     {"subscription add kafka", "NAME URL", 2, 2, "Send events to Kafka: kafka://host:port,... or kafkas:// with TLS",
-     broker_options, run_subscription_add_broker},
-    {"subscription add nats", "NAME URL", 2, 2, "Send events to NATS JetStream: nats://host:port,... or tls://",
-     broker_options, run_subscription_add_broker},
+     NULL, run_subscription_add},
+    {"subscription add nats", "NAME URL", 2, 2, "Send events to NATS JetStream: nats://host:port,... or tls://", NULL,
+     run_subscription_add},
     {"subscription add redis", "NAME URL", 2, 2,
-     "Send events to Redis streams: redis://host:port/0 or rediss:// with TLS", broker_options,
-     run_subscription_add_broker},
+     "Send events to Redis streams: redis://host:port/0 or rediss:// with TLS", NULL, run_subscription_add},
     {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
     {"subscription pause", "NAME", 1, 1, "Hold its jobs until it is resumed", NULL, run_subscription_pause},
-    {"subscription set", "NAME", 1, 1, "Change the given settings of a subscription", set_options,
-     run_subscription_set},
+    {"subscription set", "NAME", 1, 1, "Change the given settings of a subscription", NULL, run_subscription_set},
     {"subscription set-owner", "NAME ROLE", 2, 2,
      "Give a subscription to another role, whose members may then change it", NULL, run_subscription_set_owner},
     {"subscription rotate-secret", "NAME", 1, 1, "Sign with a new secret, and with the old one for a while",

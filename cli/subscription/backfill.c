@@ -5,7 +5,7 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "common/base/plain_text.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
@@ -117,7 +117,7 @@ bool run_backfill(struct cli *cli, struct error *ret_error) {
     const char *table = option_value(cli, "table");
     bool waits = false;
     bool ok = check_flags(cli, ret_error) &&
-              setting_flag_read(cli, "rate", setting_find("rate"), settings, ret_error) &&
+              option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error) &&
               cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
     if (ok && option_given(cli, "cancel")) {
         ok = change(cli, &sql_backfill_cancel, table, ret_error);

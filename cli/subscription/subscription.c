@@ -6,7 +6,7 @@
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/sql.h"
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
 #include <string.h>
@@ -104,7 +104,7 @@ static bool finish_pause(struct cli *cli, struct error *ret_error) {
 
 bool run_subscription_resume(struct cli *cli, struct error *ret_error) {
     json_object *settings = json_object_new_object();
-    bool ok = setting_flag_read(cli, "rate", setting_find("resume_rate"), settings, ret_error);
+    bool ok = option_values_of_flag(cli, "rate", option_rule_find("resume_rate"), settings, ret_error);
     const char *rate = json_object_get_string(json_object_object_get(settings, "resume_rate"));
     ok = ok && cli_connect(cli, CONNECT_FOR_WORK, ret_error) && (!rate || finish_pause(cli, ret_error)) &&
          change(cli, &sql_subscription_resume, DB_VALUES(cli->arguments[0], rate), ret_error) &&

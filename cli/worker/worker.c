@@ -1,7 +1,7 @@
 // worker: the command line of `rowbell worker`.
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "cli/worker/child.h"
 #include "cli/worker/runner.h"
 #include "common/base/config.h"
@@ -29,7 +29,7 @@ static bool read_options(const struct cli *cli, struct runner_options *options, 
               read_duration(cli, "lease", 1000, &options->lease_ms, ret_error) &&
               read_duration(cli, "try-later", 0, &options->try_later_ms, ret_error) &&
               read_duration(cli, "poll", 10, &options->poll_ms, ret_error) &&
-              setting_flag_read(cli, "rate", setting_find("rate"), settings, ret_error);
+              option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error);
     options->concurrency = (int)concurrency;
     options->rate = json_object_get_double(json_object_object_get(settings, "rate"));
     json_object_put(settings);

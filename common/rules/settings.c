@@ -1,28 +1,18 @@
 #include "common/rules/settings.h"
-#include "common/base/config.h"
-#include <assert.h>
 #include <json-c/json.h>
 #include <math.h>
 #include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
 
-const struct setting setting_table[] = {
-#define NO_LIMITS .most = 0
-#define STORED(name, kind, ...)                                                                                        \
-    {.key = #name, .type = SETTING_##kind, .offset = offsetof(struct settings, name), __VA_ARGS__},
-#define SETTING(name, kind, option, argument, help, ...) STORED(name, kind, .flag = (option), __VA_ARGS__)
-#include "common/rules/settings.def"
+static const struct field {
+    const char *key;
+    size_t offset;
+} fields[] = {
+#define SETTING(key, ...) {#key, offsetof(struct settings, key)},
+#include "common/rules/options.def"
     {0},
 };
-
-const struct setting *setting_find(const char *key) {
-    const struct setting *setting = setting_table;
-    while (strcmp(setting->key, key) != 0) {
-        setting++;
-        assert(setting->key);
-    }
-    return setting;
-}
 
 bool setting_property_is_allowed(const char *name) {
 #define ROW(allowed, values) strcmp(name, allowed) == 0 ||
@@ -30,43 +20,19 @@ bool setting_property_is_allowed(const char *name) {
 #undef ROW
 }
 
-static void write_number(const struct setting *setting, const char *prefix, double number, struct buffer *out) {
-    buffer_text(out, prefix);
-    if (setting->type == SETTING_DURATION || setting->type == SETTING_DELAYS) {
-        config_write_duration(out, (long)number);
-    } else {
-        buffer_format(out, "%.10g%s", number, setting->type == SETTING_RATE ? "/s" : "");
-    }
-}
-
-void setting_write_range(const struct setting *setting, const char *prefix, struct buffer *out) {
-    if (setting->most > 0) {
-        write_number(setting, prefix, setting->least, out);
-        write_number(setting, " to ", setting->most, out);
-    }
-    if (setting->fallback > 0) {
-        write_number(setting, ", default ", setting->fallback, out);
-    }
-}
-
-static double most_of(const struct setting *setting) {
-    return setting->stored_most > 0 ? setting->stored_most : setting->most;
-}
-
 // 500.0 is a whole number, as it is in SQL.
-static bool is_in_range(const struct setting *setting, json_object *value) {
+static bool is_in_range(const struct option_rule *rule, json_object *value) {
     double number = json_object_get_double(value);
     return (json_object_is_type(value, json_type_int) || json_object_is_type(value, json_type_double)) &&
-           number >= setting->least && number <= most_of(setting) &&
-           (setting->type == SETTING_RATE || number == floor(number));
+           number >= rule->least && number <= rule->most && (rule->type == VALUE_RATE || number == floor(number));
 }
 
-static bool read_number(const struct setting *setting, json_object *value, void *field, struct error *ret_error) {
-    if (value && !is_in_range(setting, value)) {
-        return error_set(ret_error, ERROR_USAGE, "must be %.10g to %.10g", setting->least, most_of(setting));
+static bool read_number(const struct option_rule *rule, json_object *value, void *field, struct error *ret_error) {
+    if (value && !is_in_range(rule, value)) {
+        return error_set(ret_error, ERROR_USAGE, "must be %.10g to %.10g", rule->least, rule->most);
     }
-    double number = value ? json_object_get_double(value) : setting->fallback;
-    if (setting->type == SETTING_RATE) {
+    double number = value ? json_object_get_double(value) : strtod(rule->fallback ? rule->fallback : "0", NULL);
+    if (rule->type == VALUE_RATE) {
         *(double *)field = number;
     } else {
         *(unsigned *)field = (unsigned)number;
@@ -74,27 +40,27 @@ static bool read_number(const struct setting *setting, json_object *value, void 
     return true;
 }
 
-static bool read_delays(const struct setting *setting, json_object *array, struct setting_delays *delays,
+static bool read_delays(const struct option_rule *rule, json_object *array, struct setting_delays *delays,
                         struct error *ret_error) {
-    bool ok = json_object_is_type(array, json_type_array) && json_object_array_length(array) <= SETTINGS_DELAYS_MOST;
+    bool ok = json_object_is_type(array, json_type_array) && json_object_array_length(array) <= OPTION_DELAYS_MOST;
     for (size_t i = 0; ok && i < json_object_array_length(array); i++) {
         json_object *delay = json_object_array_get_idx(array, i);
-        ok = is_in_range(setting, delay);
+        ok = is_in_range(rule, delay);
         delays->ms[delays->count++] = ok ? (uint64_t)json_object_get_double(delay) : 0;
     }
     delays->given = ok;
     return ok || error_set(ret_error, ERROR_USAGE, "must be an array of at most %d delays, %.10g to %.10g ms",
-                           SETTINGS_DELAYS_MOST, setting->least, most_of(setting));
+                           OPTION_DELAYS_MOST, rule->least, rule->most);
 }
 
-static bool read_text(const struct setting *setting, json_object *value, const char **text, struct error *ret_error) {
+static bool read_text(const struct option_rule *rule, json_object *value, const char **text, struct error *ret_error) {
     if (!json_object_is_type(value, json_type_string)) {
         return error_set(ret_error, ERROR_USAGE, "must be a text");
     }
     *text = json_object_get_string(value);
-    bool ok = !setting->choices;
+    bool ok = !rule->choices;
     struct buffer list = {0};
-    for (const char *const *choice = setting->choices; !ok && *choice; choice++) {
+    for (const char *const *choice = rule->choices; !ok && *choice; choice++) {
         ok = strcmp(*choice, *text) == 0;
         buffer_format(&list, "%s%s", list.length > 0 ? ", " : "", *choice);
     }
@@ -104,29 +70,27 @@ static bool read_text(const struct setting *setting, json_object *value, const c
 }
 
 // value is NULL if the key is missing.
-static bool read_value(const struct setting *setting, json_object *value, void *field, struct error *ret_error) {
-    switch (setting->type) {
-    case SETTING_BOOLEAN:
+static bool read_value(const struct option_rule *rule, json_object *value, void *field, struct error *ret_error) {
+    switch (rule->type) {
+    case VALUE_BOOLEAN:
         *(bool *)field = json_object_get_boolean(value);
         return !value || json_object_is_type(value, json_type_boolean) ||
                error_set(ret_error, ERROR_USAGE, "must be true or false");
-    case SETTING_INTEGER:
-    case SETTING_DURATION:
-    case SETTING_RATE:
-        return read_number(setting, value, field, ret_error);
-    case SETTING_DELAYS:
-        return !value || read_delays(setting, value, field, ret_error);
-    case SETTING_TEXT:
-    case SETTING_CERTIFICATES:
-    case SETTING_SEALED:
-        return !value || read_text(setting, value, field, ret_error);
-    case SETTING_NAMES:
+    case VALUE_INTEGER:
+    case VALUE_DURATION:
+    case VALUE_RATE:
+        return read_number(rule, value, field, ret_error);
+    case VALUE_DELAYS:
+        return !value || read_delays(rule, value, field, ret_error);
+    case VALUE_TEXT:
+    case VALUE_CERTIFICATES:
+    case VALUE_SEALED:
+        return !value || read_text(rule, value, field, ret_error);
+    case VALUE_NAMES:
         *(json_object **)field = value;
         return !value || json_object_is_type(value, json_type_array) ||
                error_set(ret_error, ERROR_USAGE, "must be an array");
-    case SETTING_HEADERS:
-    case SETTING_STATUSES:
-    case SETTING_PROPERTIES:
+    default:
         break;
     }
     *(json_object **)field = value;
@@ -139,10 +103,10 @@ bool settings_init(struct settings *settings, const char *json, struct error *re
     if (!json_object_is_type(settings->json, json_type_object)) {
         return error_set(ret_error, ERROR_USAGE, "settings: not a JSON object");
     }
-    for (const struct setting *setting = setting_table; setting->key; setting++) {
-        json_object *value = json_object_object_get(settings->json, setting->key);
-        if (!read_value(setting, value, (char *)settings + setting->offset, ret_error)) {
-            return error_wrap(ret_error, "%s", setting->key);
+    for (const struct field *field = fields; field->key; field++) {
+        json_object *value = json_object_object_get(settings->json, field->key);
+        if (!read_value(option_rule_find(field->key), value, (char *)settings + field->offset, ret_error)) {
+            return error_wrap(ret_error, "%s", field->key);
         }
     }
     return true;

@@ -1,6 +1,6 @@
 // webhook_settings: a webhook's checked settings and opened secrets, and the request that is made from them. The
 // dispatcher and `rowbell subscription test` both use it, so they send the same bytes. The keys are in
-// common/rules/settings.def.
+// common/rules/options.def.
 #pragma once
 #include "common/base/buffer.h"
 #include "common/http/http_client.h"

@@ -12,7 +12,7 @@ import tables
 from database import query
 
 ROOT = Path(__file__).resolve().parents[2]
-FILES_WITH_PARTS = ("docs/reference/*.md", "schema/**/*.sql", "console/rules.js")
+FILES_WITH_PARTS = ("docs/reference/*.md", "schema/**/*.sql", "console/rules.js", "cli/console/console_request.c")
 
 
 def from_parts(printer: str) -> dict[Path, str]:

@@ -4,9 +4,7 @@
 #include "common/base/buffer.h"
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
-#include "common/webhook/pem.h"
-#include "common/webhook/status_policy.h"
-#include "common/webhook/webhook_header.h"
+#include "dev/generator/option_parts.h"
 #include "dispatcher/lane_texts.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -45,14 +43,6 @@ static const struct metric_row gateway_metrics[] = {
 #include "gateway/metrics.def"
     {0}};
 #undef METRIC
-
-static const struct setting_row {
-    const char *key, *type, *help;
-} setting_rows[] = {
-#define STORED(key, type, ...) {#key, #type, NULL},
-#define SETTING(key, type, flag, argument, help, ...) {#key, #type, help},
-#include "common/rules/settings.def"
-    {0}};
 
 struct state_row {
     const char *name, *colour, *meaning;
@@ -120,62 +110,6 @@ static void metrics_markdown(struct buffer *text, const void *rows) {
         buffer_format(text, "%s%s | ", *row->labels ? "; " : "", row->labels);
         add_cell(text, row->help);
         buffer_text(text, " |\n");
-    }
-}
-
-static void settings_markdown(struct buffer *text, const void *rows) {
-    buffer_text(text, "| flag | key | range | |\n|---|---|---|---|\n");
-    for (const struct setting_row *row = rows; row->key; row++) {
-        const struct setting *setting = setting_find(row->key);
-        if (setting->flag) {
-            buffer_format(text, "| `--%s` | `%s` |", setting->flag, row->key);
-            setting_write_range(setting, " ", text);
-            buffer_format(text, " | %s |\n", row->help);
-        }
-    }
-}
-
-static void properties_sql(struct buffer *text, const void *rows) {
-    const char *start = "  allowed constant jsonb := '{";
-#define ROW(name, values) buffer_format(text, "%s\n    \"%s\": \"%s\"", start, name, values), start = ",";
-    SETTINGS_PROPERTIES(ROW)
-#undef ROW
-    buffer_text(text, "}'::jsonb;\n");
-}
-
-static void settings_sql(struct buffer *text, const void *rows) {
-    buffer_text(text, "  rules constant jsonb := '{");
-    for (const struct setting_row *row = rows; row->key; row++) {
-        const struct setting *setting = setting_find(row->key);
-        if (setting->no_webhook) {
-            continue;
-        }
-        buffer_format(text, "%s\n    \"%s\": {\"type\": \"", row == rows ? "" : ",", row->key);
-        add_lower_case(text, row->type);
-        buffer_char(text, '"');
-        if (setting->most > 0) {
-            buffer_format(text, ", \"min\": %.10g, \"max\": %.10g", setting->least, setting->most);
-        }
-        for (const char *const *choice = setting->choices; choice && *choice; choice++) {
-            buffer_format(text, ", %s\"%s\"%s", choice == setting->choices ? "\"choices\": [" : "", *choice,
-                          choice[1] ? "" : "]");
-        }
-        buffer_char(text, '}');
-    }
-    buffer_format(text,
-                  "}'::jsonb;\n"
-                  "  max_delays       constant int := %d;\n"
-                  "  max_names        constant int := %d;\n"
-                  "  max_pem_bytes    constant int := %d;\n"
-                  "  max_statuses     constant int := %d;\n"
-                  "  max_headers      constant int := %d;\n"
-                  "  max_header_bytes constant int := %d;\n"
-                  "  reserved_headers constant text[] := array[",
-                  SETTINGS_DELAYS_MOST, SETTINGS_NAMES_MOST, PEM_MAX_BYTES, STATUS_POLICY_MAX, WEBHOOK_HEADERS_MAX,
-                  WEBHOOK_HEADER_MAX_BYTES);
-    for (int i = 0; webhook_reserved_headers[i]; i++) {
-        buffer_format(text, "%s'%s'%s", i % 7 == 0 ? "\n    " : " ", webhook_reserved_headers[i],
-                      webhook_reserved_headers[i + 1] ? "," : "];\n");
     }
 }
 
@@ -300,14 +234,16 @@ static const struct part {
     {"metrics of rowbell-relay", metrics_markdown, relay_metrics},
     {"metrics of rowbell-dispatcher", metrics_markdown, dispatcher_metrics},
     {"metrics of rowbell-gateway", metrics_markdown, gateway_metrics},
-    {"settings", settings_markdown, setting_rows},
+    {"options", option_parts_reference, NULL},
+    {"generated from common/rules/options.def", option_parts_table, NULL},
+    {"generated from common/rules/options.h and common/webhook", option_parts_limits, NULL},
+    {"generated from common/rules/options.def: forms", option_parts_forms, NULL},
+    {"generated from common/rules/options.def: flags of forms", option_parts_form_flags, NULL},
     {"event states", states_markdown, event_states},
     {"job states", states_markdown, job_states},
     {"attempt classes", states_markdown, attempt_classes},
     {"event types", types_markdown, event_types},
-    {"generated from common/rules/settings.h: properties", properties_sql, NULL},
     {"generated from common/rules/settings.h", retry_sql, NULL},
-    {"generated from common/rules/settings.def and common/webhook", settings_sql, setting_rows},
     {"generated from common/rules/event_types.def", types_sql, event_types},
     {"generated from common/rules/publish_options.def", publish_options_sql, NULL},
     {"generated from common/rules/kinds.def: events", kind_events_sql, NULL},

@@ -11,7 +11,7 @@
 struct retry_schedule {
     int count;
     bool forever; // the last delay repeats, as long as attempts can be counted
-    uint64_t delay_ms[SETTINGS_DELAYS_MOST];
+    uint64_t delay_ms[OPTION_DELAYS_MOST];
 };
 
 extern const struct retry_schedule retry_schedule_of_brokers;

@@ -15,7 +15,15 @@ begin
   end if;
 end $$;
 
--- Each call checks that the caller has EXECUTE on the function of the same name (calls.sql).
+-- Each function NAME_as checks the grant of its public function itself (caller.sql).
+do $$
+begin
+  execute (select format('grant execute on function %s to public', string_agg(f.oid::regprocedure::text, ', ')) from pg_proc f
+            where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '_as$' and 'ticket' = any (f.proargnames));
+end $$;
+grant execute on function rowbell.caller_first_ticket, rowbell.caller_key_make to public;
+-- These, and the view, only pass arguments on with the caller's rights.
+grant execute on function rowbell.subscription_arguments, rowbell.refuse, rowbell.apply_note, rowbell.calls_by_name to public;
 grant insert (name, arguments), select (result) on rowbell.calls to public;
 grant select on rowbell.caller to public;
 -- lastval() needs this privilege; see lastval.sql.

@@ -1,4 +1,4 @@
--- Permissions on subscriptions. A caller is a role name that rowbell.calls recorded.
+-- Permissions on subscriptions. A caller is a role name from rowbell.caller_of.
 
 -- Two empty functions that serve as privileges: a role has the privilege if it has EXECUTE on the function.
 -- administer: manage every subscription, type, event and job of the installation.
@@ -14,11 +14,27 @@ begin
   return has_function_privilege(caller, 'rowbell.administer()', 'execute');
 end $$;
 
+-- True if the caller has the rights of the owner. Nobody has those of a dropped role.
+create or replace function rowbell.acts_as(caller name, owner name) returns boolean
+language sql stable
+return pg_has_role(to_regrole(quote_ident(caller))::oid, to_regrole(quote_ident(owner))::oid, 'usage') is true;
+
+-- Raises an error unless the caller has the rights of the owner. Operators may manage every object, but must not decide
+-- what is done with another role's rights. `purpose` completes "with whose rights ...".
+create or replace function rowbell.acts_as_check(called text, caller name, owner name, purpose text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if not rowbell.acts_as(caller, owner) then
+    raise exception '%: must be a member of role %, with whose rights %', called, quote_ident(owner), purpose
+      using errcode = 'insufficient_privilege';
+  end if;
+end $$;
+
 -- Members of the owner and operators may change an object. If the owner was dropped, only operators may.
 create or replace function rowbell.may_manage(caller name, owner name) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return rowbell.is_operator(caller) or exists (select from pg_roles r where r.rolname = owner and pg_has_role(caller, r.oid, 'usage'));
+  return rowbell.is_operator(caller) or rowbell.acts_as(caller, owner);
 end $$;
 
 -- Returns the named subscription if the caller may manage it, otherwise NULL. change: also locks its row. Subscriptions of other owners
@@ -55,7 +71,7 @@ begin
   return found_row;
 end $$;
 
--- Reads a text array from the arguments of a call. Returns NULL if it is absent.
+-- Reads a text array from a JSON object. Returns NULL if it is absent.
 create or replace function rowbell.call_texts(arguments jsonb, key text) returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -110,19 +126,24 @@ end $$;
 -- roles.
 create or replace function rowbell.set_subscription_owner(name text, owner name) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('set_subscription_owner', jsonb_build_object('name', name, 'owner', owner)) returning result into answer;
-  return answer::boolean;
+  return rowbell.set_subscription_owner_as(name, owner);
 end $$;
 
-create or replace function rowbell.set_subscription_owner_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.set_subscription_owner.
+create or replace function rowbell.set_subscription_owner_as(
+  name text, owner name, ticket text default rowbell.caller_ticket())
+returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.subscription_give(rowbell.caller_of(ticket, 'rowbell.set_subscription_owner'), name, owner);
+end $$;
+
+-- Gives one of the caller's subscriptions to another role. Returns false if there is no such subscription.
+create or replace function rowbell.subscription_give(caller name, name text, new_owner name) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  new_owner constant name := arguments ->> 'owner';
-  found_row rowbell.subscriptions := rowbell.subscription_find(caller, arguments ->> 'name', true);
+  found_row constant rowbell.subscriptions := rowbell.subscription_find(caller, name, true);
 begin
   if not exists (select from pg_roles r where r.rolname = new_owner) then
     raise exception 'rowbell.set_subscription_owner: there is no role %', coalesce(quote_ident(new_owner), 'NULL') using errcode = 'undefined_object';
@@ -131,17 +152,15 @@ begin
     raise exception 'rowbell.set_subscription_owner: must be a member of role %', quote_ident(new_owner) using errcode = 'insufficient_privilege';
   end if;
   if found_row.id is null then
-    return to_jsonb(false);
+    return false;
   end if;
-  -- An index reads with its owner's privileges and sends the rows to its target, so this applies to operators too.
-  if found_row.kind = 'index' and not pg_has_role(caller, new_owner, 'usage') then
-    raise exception 'rowbell.set_subscription_owner: must be a member of role %, with whose rights the index will read', quote_ident(new_owner)
-      using errcode = 'insufficient_privilege';
+  if found_row.kind = 'index' then
+    perform rowbell.acts_as_check('rowbell.set_subscription_owner', caller, new_owner, 'the index will read');
   end if;
   if found_row.owner <> new_owner then
     perform rowbell.owner_limit_check(new_owner);
     update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
     perform rowbell.values_check(caller, found_row, found_row.id);
   end if;
-  return to_jsonb(true);
+  return true;
 end $$;

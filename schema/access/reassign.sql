@@ -12,11 +12,7 @@ begin
   if not exists (select from rowbell.timers t where t.owner = old_owner) then
     return 0;
   end if;
-  -- This applies to operators too, because they may not record events.
-  if not pg_has_role(caller, new_owner, 'usage') then
-    raise exception 'rowbell.reassign_owned: must be a member of role %, with whose rights the timers will fire',
-      quote_ident(new_owner) using errcode = 'insufficient_privilege';
-  end if;
+  perform rowbell.acts_as_check('rowbell.reassign_owned', caller, new_owner, 'the timers will fire');
   perform rowbell.timer_check_owner('rowbell.reassign_owned', new_owner);
 
   -- If the old role is gone, the application has set these keys again under its new login, which replaces a timer.
@@ -69,8 +65,7 @@ begin
   update rowbell.event_types t set owner = new_owner where t.owner = old_owner;
   get diagnostics moved = row_count;
   for subscription_name in select s.name from rowbell.subscriptions s where s.owner = old_owner order by s.id loop
-    perform rowbell.set_subscription_owner_as(caller,
-                                              jsonb_build_object('name', subscription_name, 'owner', new_owner));
+    perform rowbell.subscription_give(caller, subscription_name, new_owner);
     moved := moved + 1;
   end loop;
   -- The right to private types moves with them. Setting `types` computes the worker's routes again.

@@ -1,89 +1,118 @@
--- rowbell.apply: carries out a plan. It runs as the caller and uses the public functions, so it can do nothing that they would refuse.
+-- rowbell.apply carries out a plan. It runs as the caller, and each change needs the right to its own public function.
 
--- The steps of apply that need the schema's owner (arguments.step). `rename` renames a subscription. `note` stores that a file manages a
--- table, a subscription or a schedule. `age` returns whether this transaction has added the subscription.
-create or replace function rowbell.apply_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Notes that a file manages one of the caller's tables.
+create or replace function rowbell.apply_table_as(
+  file text, relation regclass, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  s       rowbell.subscriptions;
-  options jsonb;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
 begin
-  if arguments ->> 'object' = 'table' then
-    if not rowbell.is_operator(caller) and not rowbell.owns(caller, (arguments ->> 'relation')::oid) then
-      raise exception 'rowbell.apply: must be owner of table %', (arguments ->> 'relation')::oid::regclass using errcode = 'insufficient_privilege';
-    end if;
-    insert into rowbell.managed (file, published_id) values (arguments ->> 'file', (rowbell.published_of((arguments ->> 'relation')::oid)).id)
-      on conflict (published_id) do update set file = excluded.file;
-    return null;
+  if not rowbell.is_operator(caller) and not rowbell.owns(caller, relation) then
+    raise exception 'rowbell.apply: must be owner of table %', relation using errcode = 'insufficient_privilege';
   end if;
-  if arguments ->> 'object' = 'schedule' then
-    update rowbell.timers t set file = arguments ->> 'file'
-     where t.key = arguments ->> 'name' and coalesce(t.scope, '') = coalesce(rowbell.scope_named(arguments -> 'options' ->> 'scope'), '')
-       and t.owner = arguments -> 'options' ->> 'owner' and t.cron is not null and rowbell.may_manage(caller, t.owner);
-    return null;
-  end if;
-  s := rowbell.subscription_require(caller, arguments ->> case arguments ->> 'step' when 'rename' then 'stored_name' else 'name' end);
-  perform rowbell.plan_refuse('the stream is not part of a file') where s.kind = 'sse';
-  case arguments ->> 'step'
-  when 'age' then
-    return to_jsonb(s.created_at = now());
-  when 'rename' then
-    update rowbell.subscriptions o set name = arguments ->> 'name' where o.id = s.id;
-  when 'note' then
-    options := rowbell.plan_read_subscription(arguments -> 'given');
-    insert into rowbell.managed as m (file, subscription_id, sources, fingerprints)
-      values (arguments ->> 'file', s.id, options -> 'references', rowbell.apply_fingerprints(null, options))
-      on conflict (subscription_id) do update
-        set file = excluded.file, sources = excluded.sources, fingerprints = rowbell.apply_fingerprints(m.fingerprints, options);
-  end case;
-  return null;
+  insert into rowbell.managed (file, published_id) values (file, (rowbell.published_of(relation)).id)
+    on conflict (published_id) do update set file = excluded.file;
 end $$;
 
--- The secret `sealed:` is a stand-in. The CLI can seal only for a subscription that exists, so it applies a new one twice.
-create or replace function rowbell.apply_subscription(step jsonb) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Notes that a file manages one of the caller's schedules.
+create or replace function rowbell.apply_schedule_as(
+  file text, name text, scope text, owner name, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  name    constant text := step ->> 'name';
-  kind    constant text := step ->> 'kind';
-  types   constant text[] := rowbell.call_texts(step -> 'options', 'types');
-  scope   constant text := step -> 'options' ->> 'scope';
-  secret  constant text := nullif(step -> 'secrets' ->> 'secret', 'sealed:');
-  options jsonb := (step -> 'options') - 'owner' || (step -> 'secrets') - 'secret';
-  is_new  jsonb;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
 begin
-  if options ->> 'client_key' = 'sealed:' then
-    options := options - '{client_key,client_certificate}'::text[];
+  update rowbell.timers t set file = file
+   where t.key = name and coalesce(t.scope, '') = coalesce(rowbell.scope_named(scope), '') and t.owner = owner
+     and t.cron is not null and rowbell.may_manage(caller, t.owner);
+end $$;
+
+-- Returns a subscription that the holder of the ticket may put into a file, or raises an error.
+create or replace function rowbell.apply_require(ticket text, name text) returns rowbell.subscriptions
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
+  stored constant rowbell.subscriptions := rowbell.subscription_require(caller, name);
+begin
+  perform rowbell.plan_refuse('the stream is not part of a file') where stored.kind = 'sse';
+  return stored;
+end $$;
+
+-- Notes that a file manages one of the caller's subscriptions, with the references and fingerprints of its entry.
+create or replace function rowbell.apply_subscription_as(
+  file text, name text, entry jsonb, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  stored  constant rowbell.subscriptions := rowbell.apply_require(ticket, name);
+  options constant jsonb := rowbell.plan_read_subscription(entry);
+begin
+  insert into rowbell.managed as m (file, subscription_id, sources, fingerprints)
+    values (file, stored.id, options -> 'references', rowbell.apply_fingerprints(null, options))
+    on conflict (subscription_id) do update
+      set file = excluded.file, sources = excluded.sources,
+          fingerprints = rowbell.apply_fingerprints(m.fingerprints, options);
+end $$;
+
+-- Renames one of the caller's subscriptions.
+create or replace function rowbell.apply_rename_as(
+  old_name text, new_name text, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.subscriptions := rowbell.apply_require(ticket, old_name);
+begin
+  update rowbell.subscriptions s set name = new_name where s.id = stored.id;
+end $$;
+
+-- Returns how long the old secret of a subscription also signs. Nobody knows one that this transaction has made.
+create or replace function rowbell.apply_grace_as(name text, ticket text default rowbell.caller_ticket())
+returns interval
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when (rowbell.apply_require(ticket, name)).created_at = now() then interval '0' else '24 hours' end;
+end $$;
+
+-- Notes that a file manages the object of a step. `entry` is a subscription's entry in the file.
+create or replace function rowbell.apply_note(file text, step jsonb, entry jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  case step ->> 'object'
+  when 'table' then
+    perform rowbell.apply_table_as(file, (step ->> 'relation')::oid);
+  when 'schedule' then
+    perform rowbell.apply_schedule_as(file, step ->> 'name', step #>> '{options,scope}', step #>> '{options,owner}');
+  else
+    perform rowbell.apply_subscription_as(file, step ->> 'name', entry);
+  end case;
+end $$;
+
+-- Carries out the step of a subscription. The CLI can seal a secret only for a subscription that exists, so it applies
+-- a new one twice.
+create or replace function rowbell.apply_subscription(step jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  name        constant text := step ->> 'name';
+  stored_name constant text := coalesce(step ->> 'stored_name', name);
+  action      constant text := step ->> 'action';
+  options     constant jsonb := step -> 'options';
+begin
+  if action in ('remove', 'replace') then
+    perform rowbell.remove_subscription(stored_name);
   end if;
-  if step ->> 'action' in ('remove', 'replace') then
-    perform rowbell.remove_subscription(coalesce(step ->> 'stored_name', name));
+  if action in ('add', 'replace') then
+    perform rowbell.subscription_add_as(step ->> 'kind', name, options);
+  elsif action = 'change' then
+    perform rowbell.apply_rename_as(stored_name, name) where stored_name <> name;
+    perform rowbell.subscription_set_as(step ->> 'kind', name, options) where options <> '{}';
   end if;
-  if step ->> 'action' in ('add', 'replace') then
-    options := options - '{kind,types,scope}'::text[] || jsonb_strip_nulls(jsonb_build_object('secret', secret));
-    if kind = 'webhook' then
-      perform rowbell.add_webhook(name, options ->> 'url', types, scope, options - 'url', scope is null);
-    elsif kind = 'broker' then
-      perform rowbell.add_broker(name, options ->> 'url', types, scope, options - 'url' || ((step -> 'secrets') - 'client_key'), scope is null);
-    else
-      execute format('select rowbell.%I($1, $2, $3, $4, $5)', 'add_' || kind) using name, types, scope, options, scope is null;
-    end if;
-  elsif step ->> 'action' = 'change' then
-    if step ->> 'stored_name' <> name then
-      insert into rowbell.calls (name, arguments) values ('apply', step || '{"step": "rename"}');
-    end if;
-    if kind = 'broker' and secret is not null then   -- a new host needs it in the same call
-      options := options || jsonb_build_object('secret', secret);
-    end if;
-    if options <> '{}' then
-      execute format('select rowbell.%I($1, $2)', 'set_' || kind) using name, options;
-    end if;
-    if secret is not null and kind <> 'broker' then
-      insert into rowbell.calls (name, arguments) values ('apply', step || '{"step": "age"}') returning result into is_new;
-      perform rowbell.rotate_secret(name, case when is_new = 'true' then interval '0' else '24 hours' end, secret);
-    end if;
+  if step ->> 'rotation' <> 'sealed:' then
+    perform rowbell.rotate_secret(name, rowbell.apply_grace_as(name), step ->> 'rotation');
   end if;
-  if step -> 'options' ? 'owner' then
-    perform rowbell.set_subscription_owner(name, (step -> 'options' ->> 'owner')::name);
+  if step ->> 'owner' is not null then
+    perform rowbell.set_subscription_owner(name, step ->> 'owner');
   end if;
 end $$;
 
@@ -117,8 +146,7 @@ begin
       perform rowbell.publish_table((step ->> 'relation')::oid, step -> 'options');
     end if;
     if object <> 'type' and action <> 'remove' then
-      insert into rowbell.calls (name, arguments) values ('apply', step || jsonb_build_object(
-        'step', 'note', 'file', coalesce(document ->> 'name', 'default'), 'given', document -> 'subscriptions' -> name));
+      perform rowbell.apply_note(coalesce(document ->> 'name', 'default'), step, document -> 'subscriptions' -> name);
     end if;
     if action <> 'none' then
       return next;

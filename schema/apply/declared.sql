@@ -1,33 +1,5 @@
 -- What the database has, in the form of a document of rowbell.apply (docs/apply.md).
 
--- The options of a subscription in one spelling and without defaults, so that equal subscriptions have equal options. Secrets and
--- run-time state are not part of it.
-create or replace function rowbell.subscription_normal(options jsonb) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  defaults constant jsonb := case options ->> 'kind'
-    when 'index' then '{"coalesce": true, "max_in_flight": 200, "index": "{table}", "language": "simple"}'
-    when 'broker' then '{"ordered": true}' else '{"signature": "standard"}' end::jsonb;
-begin
-  options := options - '{secret,client_key,references,fingerprints,renamed_from,replace,backfill,resume_rate,retry_forever}'::text[]
-             || jsonb_build_object('types', array(select distinct t collate "C" from unnest(rowbell.call_texts(options, 'types')) t order by 1));
-  if options ->> 'kind' = 'index' then
-    options := options - '{retry,joined,unindexed}'::text[] - case when options -> 'join' <> 'null' then 'coalesce' else '' end;
-  end if;
-  if jsonb_typeof(options -> 'rate') = 'number' then   -- a rate such as 1/m has no last digit
-    options := options || jsonb_build_object('rate', trim_scale(round((options -> 'rate')::numeric, 9)));
-  end if;
-  return (select jsonb_object_agg(o.key, o.value) from jsonb_each(options) o
-           where o.value not in ('null', '{}', coalesce(defaults -> o.key, 'false')));
-end $$;
-
-create or replace function rowbell.subscription_declared(s rowbell.subscriptions) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return rowbell.subscription_normal((s).settings || jsonb_build_object(
-    'kind', (s).kind, 'types', (s).types, 'scope', (s).scope, 'condition', (s).condition::text, 'ordered', (s).ordered, 'coalesce', (s)."coalesce"));
-end $$;
-
 -- An endpoint that the application added for one of its tenants. A file does not get it by accident.
 create or replace function rowbell.subscription_is_customers(caller name, s rowbell.subscriptions) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

@@ -59,7 +59,8 @@ begin
     return case when stored.file is distinct from file then step || '{"action": "none"}' end;
   end if;
 
-  perform rowbell.schedule_check_owner(caller, wanted.owner), rowbell.timer_check_owner('rowbell', wanted.owner);
+  perform rowbell.acts_as_check('rowbell.add_schedule', caller, wanted.owner, 'the schedule will fire');
+  perform rowbell.timer_check_owner('rowbell', wanted.owner);
   if exists (select from rowbell.event_types t where t.type = wanted.type) then
     perform rowbell.record_check('rowbell', wanted.type, wanted.subject, rowbell.schedule_data(wanted.data, now(), now()));
   else

@@ -4,7 +4,8 @@
 --   name     its name; entry: the key of the document that asks for it
 --   changes  one line for each option; effects: what else happens
 --   problem  why it cannot be applied
---   options, secrets  what rowbell.apply passes on. They have only what the caller gave: nothing that is stored.
+--   options  what rowbell.apply passes on. It has only what the caller gave: nothing that is stored
+--   stored_name, rotation, owner  a subscription's present name, the secret to rotate to, and its new owner
 
 -- One line for each option that differs. The values of `hidden` are not shown.
 create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]
@@ -15,8 +16,7 @@ begin
              when k = any (hidden) then case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
              when before is null then (after -> k)::text
              else format('%s -> %s', coalesce((before -> k)::text, 'default'), coalesce((after -> k)::text, 'default')) end)
-      from jsonb_object_keys(coalesce(before, '{}') || after) k
-     where before -> k is distinct from after -> k order by k collate "C");
+      from unnest(rowbell.options_differing(before, after)) k);
 end $$;
 
 -- Raises the problem, if there is one. It is volatile, or the planner would call it early.

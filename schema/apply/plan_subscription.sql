@@ -1,219 +1,252 @@
 -- The step (plan_step.sql) for a subscription.
+--
+--   stored   its row; all NULL if it does not exist
+--   options  its entry in the document, as plan_read_subscription returns it
+--   before   the stored options and `after` those of the entry, both as rowbell.subscription_normal returns them
+--
+-- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps.
 
--- Makes the checks of add_KIND that need no write.
-create or replace function rowbell.plan_check_subscription(caller name, options jsonb) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  own constant jsonb := options - '{kind,types,scope,owner}'::text[];
-begin
-  perform rowbell.plan_refuse(case when not exists (select from pg_roles r where r.rolname = options ->> 'owner') then format('there is no role %I', options ->> 'owner')
-                                   when not rowbell.may_manage(caller, (options ->> 'owner')::name) then 'its owner must be one of your roles' end)
-    where options ? 'owner';
-  perform rowbell.subscription_patterns_check(rowbell.call_texts(options, 'types'));
-  perform rowbell.subscription_scope(caller, options ->> 'scope', not options ? 'scope');
-  case options ->> 'kind'
-  when 'webhook' then perform rowbell.plan_refuse(rowbell.webhook_settings_problem(own - '{ordered,condition}'::text[]));
-  when 'broker' then perform rowbell.plan_refuse(rowbell.broker_settings_problem(own - '{ordered,condition,secret}'::text[], own ? 'secret'));
-  when 'worker' then perform rowbell.plan_refuse(rowbell.worker_changes_problem(own));
-  when 'index' then perform rowbell.index_options_check('add_index', own);
-  end case;
-end $$;
-
--- The secrets among the options that are not the ones which were applied last. So a rotation by hand stays until the file's secret changes.
-create or replace function rowbell.plan_new_secrets(s rowbell.subscriptions, applied jsonb, options jsonb) returns text[]
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  return array(select k from unnest('{client_key,secret}'::text[]) k
-                where options ? k and (options -> 'fingerprints' -> k ? (applied ->> k)) is not true
-                  and (options ->> k = case k when 'secret' then (s).secrets[1] else (s).settings ->> k end) is not true
-                   or options ? k and k = 'client_key' and not (s).settings ? k);
-end $$;
-
--- The fingerprints to keep after these options are applied. `sealed:` alone stands for a secret that the CLI passes later.
-create or replace function rowbell.apply_fingerprints(applied jsonb, options jsonb) returns jsonb
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  return coalesce(applied, '{}') || (select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f
-                                      where options ->> f.key <> 'sealed:' or f.value ? (applied ->> f.key));
-end $$;
-
--- The options as they are stored. Each secret has a list of fingerprints; the CLI brings those of the secrets that it seals.
+-- Returns an entry with its kind, condition and secret as they are stored. Each secret gets a list of fingerprints; the
+-- CLI brings those of the secrets that it seals.
 create or replace function rowbell.plan_read_subscription(options jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  common constant jsonb := '{"kind": "string", "types": "array", "scope": "string", "condition": "string", "secret": "string",
-    "authorization": "string", "password": "string", "client_key": "string", "ordered": "boolean", "renamed_from": "string", "replace": "boolean",
-    "owner": "string", "references": "object", "fingerprints": "object", "backfill": "boolean"}'::jsonb;
+  -- These keys are read before subscription_checked sees them, or never reach it.
+  early constant jsonb := '{
+    "kind": "string", "owner": "string", "renamed_from": "string", "replace": "boolean", "references": "object",
+    "fingerprints": "object", "types": "array", "scope": "string", "condition": "string", "backfill": "boolean"}'::jsonb
+    || (select jsonb_object_agg(key, 'string'::text) from unnest(rowbell.option_keys('secret')) key);
+  kind   constant text := options ->> 'kind';
   secret text;
 begin
-  perform rowbell.plan_check_keys(case when jsonb_typeof(options) = 'object'
-    then (select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(options) o where common ? o.key) end, common);
-  if options ->> 'kind' in ('kafka', 'nats', 'redis') then
-    perform rowbell.plan_refuse(format('its url is that of %s, not of %s', b, options ->> 'kind'))
-       from rowbell.broker_of(rowbell.trimmed(options ->> 'url')) b where b <> options ->> 'kind';
-    options := options - 'password' || jsonb_strip_nulls(jsonb_build_object('kind', 'broker', 'secret', 'plain:' || (options ->> 'password')));
-  elsif rowbell.kind_events(options ->> 'kind') is null or options ->> 'kind' in ('sse', 'broker') then
+  perform rowbell.plan_refuse('expected a JSON object') where jsonb_typeof(options) is distinct from 'object';
+  perform rowbell.plan_check_keys(
+    (select coalesce(jsonb_object_agg(o.key, o.value), '{}') from jsonb_each(options) o where early ? o.key), early);
+  if (rowbell.option_rules() ? kind) is not true then
     perform rowbell.plan_refuse('kind must be webhook, index, worker, kafka, nats or redis');
   end if;
-  perform rowbell.plan_refuse('an index has no key backfill: it always reads the existing rows') where options ? 'backfill' and options ->> 'kind' = 'index';
   options := rowbell.options_read(options);
-  secret := coalesce(options ->> 'secret', options ->> 'authorization');
+  if rowbell.kind_events(kind) is null then   -- it names a broker
+    perform rowbell.plan_refuse(format('its url is that of %s, not of %s', broker, kind))
+       from rowbell.broker_of(options ->> 'url') broker where broker <> kind;
+    secret := 'plain:' || (options ->> 'password');
+    options := options - 'password' || '{"kind": "broker"}';
+  end if;
+  secret := coalesce(secret, options ->> 'secret', options ->> 'authorization');
   options := options - 'authorization' || jsonb_strip_nulls(jsonb_build_object(
     'condition', rowbell.condition_check(options ->> 'condition')::text,
     'secret', case when secret ~ '^(plain|sealed):' then secret else 'plain:' || secret end));
   return options || jsonb_build_object('fingerprints',
-    (select coalesce(jsonb_object_agg(k, array[encode(sha256(convert_to(options ->> k, 'UTF8')), 'hex')]), '{}')
-       from unnest('{client_key,secret}'::text[]) k where options ? k) || coalesce(options -> 'fingerprints', '{}'));
+    (select coalesce(jsonb_object_agg(key, array[encode(sha256(convert_to(options ->> key, 'UTF8')), 'hex')]), '{}')
+       from unnest(rowbell.option_keys('secret')) key where options ? key)
+    || coalesce(options -> 'fingerprints', '{}'));
 end $$;
 
-create or replace function rowbell.plan_dropped_jobs(s rowbell.subscriptions) returns text[]
-language sql stable
-return array(select format('drops %s undelivered job%s%s', n, case when n > 1 then 's' end, case when n = 100000 then ' or more' end)
-               from (select count(*) as n from (select from rowbell.job_states j where j.subscription_id = (s).id limit 100000) few) c where n > 0)
-       || array(select 'deletes its documents' where (s).settings ->> 'target' = 'postgres');
-
-create or replace function rowbell.plan_subscription_effects(before jsonb, after jsonb) returns text[]
+-- Returns the keys of the entry's secrets that are neither stored nor the ones that were applied last. So a rotation by
+-- hand stays until the file's secret changes. `applied` has the fingerprints of the last apply.
+create or replace function rowbell.plan_new_secrets(stored rowbell.subscriptions, applied jsonb, options jsonb)
+returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array_remove(array[
-    case when before ? 'scope' and not after ? 'scope' then 'wider access: it gets the events of every scope'
-         when before -> 'scope' <> after -> 'scope' then 'wider access: it gets the events of another scope' end,
-    case when exists (select from jsonb_array_elements_text(after -> 'types') n where before is not null and not exists (
-           select from jsonb_array_elements_text(before -> 'types') o where rowbell.type_matches(o, n))) then 'wider access: it gets more types' end,
-    case when before is not null and not coalesce(before -> 'include', '[]') @> (after -> 'include') then 'wider access: it gets the values of more columns' end,
-    case when before -> 'owner' <> after -> 'owner' then 'wider access: another role may manage it' end,
-    case when before ? 'condition' and not after ? 'condition' then 'wider access: no condition limits its events' end,
-    case when rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then 'wider access: its events go to another host' end],
-    null);
+  return array(
+    select s.key
+      from (values ('client_key', stored.settings ->> 'client_key'), ('secret', stored.secrets[1])) as s (key, form)
+     where options ? s.key and options ->> s.key is distinct from s.form
+       and ((options -> 'fingerprints' -> s.key ? (applied ->> s.key)) is not true
+            or s.key = 'client_key' and s.form is null));
 end $$;
 
-create or replace function rowbell.plan_subscription(caller name, file text, name text, given jsonb, prune boolean, adopt boolean) returns jsonb
+-- Returns the fingerprints to keep after an entry is applied. A secret that the CLI passes later has none yet.
+create or replace function rowbell.apply_fingerprints(applied jsonb, options jsonb) returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce(applied, '{}') || (
+    select coalesce(jsonb_object_agg(f.key, f.value -> 0), '{}') from jsonb_each(options -> 'fingerprints') f
+     where options ->> f.key <> 'sealed:' or f.value ? (applied ->> f.key));
+end $$;
+
+-- Returns the subscription that an entry stands for, by its name or its former name.
+create or replace function rowbell.plan_find_subscription(caller name, name text, renamed_from text)
+returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  s       rowbell.subscriptions;
-  m       rowbell.managed;
-  options jsonb;
+  stored rowbell.subscriptions;
+begin
+  select * into stored from rowbell.subscriptions s where s.name = plan_find_subscription.name;
+  if not found then
+    select * into stored from rowbell.subscriptions s where s.name = renamed_from;
+  elsif exists (select from rowbell.subscriptions s where s.name = renamed_from and s.id <> stored.id) then
+    perform rowbell.plan_refuse(
+      format('it exists, and so does %s: remove one, or leave renamed_from out', renamed_from));
+  end if;
+  if stored.kind = 'sse' or stored.id is not null and not rowbell.may_manage(caller, stored.owner) then
+    perform rowbell.plan_refuse('the name is taken: choose another');
+  end if;
+  return stored;
+end $$;
+
+-- Returns the two sets of options that a plan compares. `before` is NULL for a new subscription.
+create or replace function rowbell.plan_compared(
+  stored rowbell.subscriptions, options jsonb, out before jsonb, out after jsonb)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  header text;
+begin
+  before := case when stored.id is not null then rowbell.subscription_declared(stored) end;
+  after := rowbell.subscription_normal(options - '{references,fingerprints,renamed_from,replace}'::text[]);
+  if after ? 'owner' then   -- an entry without an owner accepts any
+    before := before || jsonb_build_object('owner', stored.owner);
+  end if;
+  if stored.scope = rowbell.scope_of(after ->> 'scope') then   -- a long scope is stored as its digest
+    before := before || jsonb_build_object('scope', after -> 'scope');
+  end if;
+  if jsonb_typeof(after -> 'headers') = 'object' then   -- a header without a value keeps the stored one
+    for header in select h.key from jsonb_each(after -> 'headers') h where h.value = 'null' loop
+      perform rowbell.plan_refuse(format('the header %s has no value, and none is stored: give one', header))
+        where before -> 'headers' -> header is null;
+      after := jsonb_set(after, array['headers', header], before -> 'headers' -> header);
+    end loop;
+  end if;
+end $$;
+
+-- Returns the options that add_KIND or set_KIND needs to get from `before` to `after`. They have only the entry's own
+-- values, and null for an option that it no longer has. `secrets` names the secrets to pass.
+create or replace function rowbell.plan_passed_options(options jsonb, before jsonb, after jsonb, secrets text[])
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  keys   text[] := rowbell.options_differing(before, after) || secrets;
+  passed jsonb;
+begin
+  -- Another host gets only credentials that are given again, and a certificate comes with its key.
+  keys := keys || array(select key from unnest('{headers,client_certificate}'::text[]) key
+                         where rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url')
+                           and after ? key);
+  keys := keys || array_remove(array[
+    case when 'client_certificate' = any (keys) and (options ? 'client_key' or not after ? 'client_certificate')
+         then 'client_key' end,
+    case when after ->> 'kind' <> 'broker' then null
+         when options ? 'secret' and 'url' = any (keys) then 'secret'
+         when not options ? 'secret' and before ? 'user' and not after ? 'user' then 'secret' end,
+    case when before is null and options -> 'backfill' = 'true' then 'backfill' end], null);
+  passed := (select coalesce(jsonb_object_agg(key, options -> key), '{}') from unnest(keys) key) - 'kind' - 'owner';
+
+  if not after ? 'scope' and (before is null or before ? 'scope') then
+    passed := '{"all_scopes": true}' || passed;
+  end if;
+  if before is not null and passed -> 'headers' <> jsonb_strip_nulls(passed -> 'headers') then
+    passed := passed - 'headers' || jsonb_build_object(
+      'add_headers', jsonb_strip_nulls(options -> 'headers'),
+      'remove_headers', array(select header from jsonb_object_keys(before -> 'headers') header
+                               where not after -> 'headers' ? header));
+  end if;
+  return passed;
+end $$;
+
+-- Returns the members `options`, `rotation` and `owner` of a step, after the checks that applying them will make.
+-- `was` is the row to change, or else a new one.
+create or replace function rowbell.plan_checked_call(
+  caller name, was rowbell.subscriptions, passed jsonb, new_owner name)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  rotation text;
+  wanted   rowbell.subscriptions;
+begin
+  if new_owner is not null then
+    perform rowbell.plan_refuse(case
+      when to_regrole(quote_ident(new_owner)) is null then format('there is no role %I', new_owner)
+      when not rowbell.may_manage(caller, new_owner) then 'its owner must be one of your roles' end);
+  end if;
+  if was.id is not null and 'secret' = any (rowbell.option_keys('add_only', was.kind)) then
+    rotation := passed ->> 'secret';
+    passed := passed - 'secret';
+  end if;
+  wanted := rowbell.subscription_checked(caller, was, passed, planning => true);
+  perform rowbell.plan_refuse(case
+    when rotation is not null and wanted.settings ->> 'target' = 'postgres' then 'it takes no secret'
+    else rowbell.given_secret_problem(wanted, nullif(rotation, 'sealed:')) end);
+  return jsonb_build_object('options', passed, 'rotation', rotation, 'owner', new_owner);
+end $$;
+
+-- Returns the step that adds, replaces or changes a subscription, or NULL if it equals its entry.
+create or replace function rowbell.plan_subscription_step(
+  caller name, name text, stored rowbell.subscriptions, managed rowbell.managed, options jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  secrets constant text[] := rowbell.plan_new_secrets(stored, managed.fingerprints, options);
   before  jsonb;
   after   jsonb;
-  kept    text[];   -- the headers that keep their stored values
-  secrets text[];
-  hidden  text[];
-  changes text[];
-  effects text[] := '{}'::text[];
-  passed  jsonb;
   action  text;
+  was     rowbell.subscriptions := stored;
+  passed  jsonb;
+  step    jsonb;
 begin
-  select * into s from rowbell.subscriptions o where o.name = plan_subscription.name;
-  if s.id is null then
-    select * into s from rowbell.subscriptions o where o.name = given ->> 'renamed_from';
-  elsif exists (select from rowbell.subscriptions o where o.name = given ->> 'renamed_from' and o.id <> s.id) then
-    perform rowbell.plan_refuse(format('it exists, and so does %s: remove one, or leave renamed_from out', given ->> 'renamed_from'));
+  select * into before, after from rowbell.plan_compared(stored, options);
+  if before = after and secrets = '{}' and stored.name = name then
+    return null;
   end if;
-  perform rowbell.plan_refuse(case
-    when name !~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$' then 'a name has letters, digits, . _ -, at most 100'
-    when s.kind = 'sse' or s.id is not null and not rowbell.may_manage(caller, s.owner) then 'the name is taken: choose another' end);
-  select * into m from rowbell.managed o where o.subscription_id = s.id;
-  perform rowbell.plan_check_manager(m.file, file, adopt);
+  action := case
+    when stored.id is null then 'add'
+    when stored.kind <> after ->> 'kind' then 'replace'
+    when rowbell.options_differing(before, after) && rowbell.option_keys('fixed', stored.kind) then 'replace'
+    else 'change' end;
+  if action = 'change' then
+    was.name := name;
+    passed := rowbell.plan_passed_options(options, before, after, secrets);
+  else
+    was := rowbell.subscription_new(name, after ->> 'kind', caller);
+    passed := rowbell.plan_passed_options(options, null, after, rowbell.plan_new_secrets(was, null, options));
+  end if;
+  step := rowbell.plan_checked_call(caller, was, passed, case
+            when action <> 'change' or before -> 'owner' <> after -> 'owner' then after ->> 'owner' end);
+  return step || jsonb_build_object(
+         'action', action, 'stored_name', stored.name, 'kind', was.kind,
+         'changes', array(select format('name: %s -> %s', stored.name, name) where stored.name <> name)
+                    || rowbell.plan_option_lines(action, before, after, passed, array(select jsonb_object_keys(
+                         coalesce(options -> 'references', '{}') || coalesce(managed.sources, '{}')))),
+         'effects', rowbell.plan_wider_access(before, after)
+                    || case action when 'change' then rowbell.plan_change_effects(stored, after, passed)
+                                   else rowbell.plan_add_effects(stored, was.kind, passed) end);
+end $$;
+
+-- Returns the step for one entry of a document's subscriptions, or NULL if there is nothing to do. Raises an error if
+-- the entry cannot be applied.
+--   file   the name of the document, which will manage the subscription
+--   given  the entry, or {"remove": true} for a subscription that the document no longer has
+--   prune  allows a change that removes the subscription and adds it again
+--   adopt  allows taking it from another file, or from the application
+create or replace function rowbell.plan_subscription(
+  caller name, file text, name text, given jsonb, prune boolean, adopt boolean)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored  constant rowbell.subscriptions := rowbell.plan_find_subscription(caller, name, given ->> 'renamed_from');
+  managed rowbell.managed;
+  options jsonb;
+  step    jsonb;
+begin
+  select * into managed from rowbell.managed m where m.subscription_id = stored.id;
+  perform rowbell.plan_check_manager(managed.file, file, adopt);
   if given = '{"remove": true}' then
-    return case when m.file is not null then jsonb_build_object('action', 'remove', 'effects', rowbell.plan_dropped_jobs(s)) end;
-  elsif not adopt and rowbell.subscription_is_customers(caller, s) then
-    perform rowbell.plan_refuse(format('role %I added it for the scope %L: choose another name, or apply with adopt', s.owner, s.scope));
+    return case when managed.file is not null
+                then jsonb_build_object('action', 'remove', 'effects', rowbell.plan_dropped_jobs(stored)) end;
+  elsif not adopt and rowbell.subscription_is_customers(caller, stored) then
+    perform rowbell.plan_refuse(format('role %I added it for the scope %L: choose another name, or apply with adopt',
+                                       stored.owner, stored.scope));
   end if;
 
   options := rowbell.plan_read_subscription(given);
-  before := case when s.id is not null then rowbell.subscription_declared(s) end;
-  after := rowbell.subscription_normal(options);
-  if after ? 'owner' then
-    before := before || jsonb_build_object('owner', s.owner);
-  end if;
-  if s.scope = rowbell.scope_of(after ->> 'scope') then   -- a long scope is stored as its digest
-    before := before || jsonb_build_object('scope', after -> 'scope');
-  end if;
-  if jsonb_typeof(after -> 'headers') = 'object' then
-    kept := array(select h.key from jsonb_each(after -> 'headers') h where h.value = 'null');
-    perform rowbell.plan_refuse(format('the header %s has no value, and none is stored: give one', h)) from unnest(kept) h
-      where before -> 'headers' -> h is null;
-    after := after || jsonb_build_object('headers', after -> 'headers'
-                                                    || (select coalesce(jsonb_object_agg(h, before -> 'headers' -> h), '{}') from unnest(kept) h));
-  end if;
-  secrets := rowbell.plan_new_secrets(s, m.fingerprints, options);
-  if before = after and secrets = '{}' and s.name = name then
-    return case when (m.file, m.sources, m.fingerprints) is distinct from
-                     (file, options -> 'references', rowbell.apply_fingerprints(m.fingerprints, options))
-                then jsonb_build_object('action', 'none', 'stored_name', name) end;
-  end if;
-
-  action := case when s.id is null then 'add'
-                 when s.kind <> after ->> 'kind' or before - 'owner' <> after - 'owner' and to_regproc('rowbell.set_' || s.kind) is null then 'replace'
-                 when s.kind = 'index' and exists (select from unnest(rowbell.index_fixed_options()) k
-                                                    where before -> k is distinct from after -> k) then 'replace'
-                 else 'change' end;
-  if action = 'change' then
-    passed := (select coalesce(jsonb_object_agg(k, options -> k), '{}') from jsonb_object_keys(before || after) k
-                where before -> k is distinct from after -> k
-                   or k in ('headers', 'client_certificate') and rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url'));
-    if passed ? 'headers' and kept <> '{}' then
-      passed := passed - 'headers' || jsonb_build_object('add_headers', jsonb_strip_nulls(options -> 'headers'), 'remove_headers',
-                  array(select h from jsonb_object_keys(before -> 'headers') h where not after -> 'headers' ? h));
-    end if;
-    passed := passed || case when passed -> 'scope' = 'null' then '{"all_scopes": true}' else '{}' end::jsonb
-                     || case when passed -> 'client_certificate' = 'null' then '{"client_key": null}' else '{}' end::jsonb;
-    if options ? 'client_key' and passed ? 'client_certificate' then
-      secrets := array(select distinct k from unnest(secrets || '{client_key}') k order by k);
-    end if;
-    if s.kind = 'broker' and options ? 'secret' and passed ? 'url' then
-      secrets := array(select distinct k from unnest(secrets || '{secret}') k order by k);
-    elsif s.kind = 'broker' and not options ? 'secret' then
-      passed := passed || case when passed -> 'user' = 'null' then '{"secret": null}' else '{}' end::jsonb;
-      perform rowbell.plan_refuse(rowbell.broker_redirect_problem(s, after, passed));
-    end if;
-    perform rowbell.plan_refuse(rowbell.redirect_problem(s.settings, after, passed || case when options ? 'client_key' then '{"client_key": ""}' else '{}' end::jsonb));
-    effects := array(select 'the old secret also signs for 24 hours' where 'secret' = any (secrets) and rowbell.kind_secret(s.kind) = 'signing');
-    if s.kind = 'index' then
-      effects := array_remove(array[
-        case when rowbell.index_change_rebuilds(before, after) then 'rebuilds the index online: reads all rows of its tables'
-             when passed ? 'types' then 'reads all rows of the tables that it gains' end,
-        case when exists (select from rowbell.index_tables(s.id) p where not exists (
-               select from jsonb_array_elements_text(after -> 'types') t cross join unnest('{.create,.update,.delete}'::text[]) op
-                where rowbell.type_matches(t, p.name || op)))
-             then case after ->> 'target' when 'postgres' then 'deletes the documents of the tables that it loses'
-                                          else 'the engine keeps the documents of the tables that it loses' end end], null);
-    end if;
-  else
-    perform rowbell.plan_refuse('a new subscription cannot keep the values of headers: give them') where kept <> '{}';
-    passed := (select jsonb_object_agg(k, options -> k) from jsonb_object_keys(after) k)
-              || case when rowbell.backfill_wanted(options) then '{"backfill": true}' else '{}' end::jsonb;
-    secrets := array(select k from unnest('{client_key,secret}'::text[]) k where options ? k);
-    effects := case when action = 'replace' then rowbell.plan_dropped_jobs(s) end || array_remove(array[
-      case when rowbell.kind_secret(after ->> 'kind') = 'signing' and not options ? 'secret'
-           then 'it signs with a secret that nobody knows: give one in the file, or run rowbell subscription rotate-secret' end,
-      case when rowbell.kind_secret(after ->> 'kind') = 'authorization' and cardinality(s.secrets) > 0 and not options ? 'secret'
-           then 'drops its authorization, which the file does not give' end,
-      case when rowbell.backfill_wanted(options) then 'backfill: it gets all existing rows of its tables' end,
-      case when after ->> 'kind' = 'index' then 'reads all rows of its tables' end], null);
-  end if;
-
-  perform rowbell.plan_check_subscription(caller, after || case
-    when options ? 'client_key' or action = 'change' and after ? 'client_certificate' and s.settings ? 'client_key'
-    then '{"client_key": "sealed:2:0000000000000000:AA"}' else '{}' end::jsonb || case
-    when after ->> 'kind' = 'broker' and (options ? 'secret' or action = 'change' and s.secrets <> '{}' and not passed ? 'secret')
-    then '{"secret": "sealed:"}' else '{}' end::jsonb);
-  if options ? 'secret' then
-    perform rowbell.plan_refuse(case
-      when rowbell.kind_secret(after ->> 'kind') is null or after ->> 'target' = 'postgres' then 'it takes no secret'
-      when options ->> 'secret' <> 'sealed:' then rowbell.secret_problem(options ->> 'secret',
-        case rowbell.kind_secret(after ->> 'kind') when 'signing' then coalesce(after ->> 'signature', 'standard') else 'authorization' end) end);
-  end if;
-  if action = 'replace' and not prune and given -> 'replace' is distinct from 'true' then
+  step := rowbell.plan_subscription_step(caller, name, stored, managed, options);
+  -- The CLI applies one entry at a time, without prune, and sets `replace` instead.
+  if step ->> 'action' = 'replace' and not prune and given -> 'replace' is distinct from 'true' then
     perform rowbell.plan_refuse('this change removes it with its jobs, and adds it again: allow that with prune');
   end if;
-
-  hidden := '{headers,ca,client_certificate}'::text[] || array(select jsonb_object_keys(coalesce(options -> 'references', '{}') || coalesce(m.sources, '{}')))
-            || array(select 'url' where concat(before ->> 'url', after ->> 'url') ~ '[?@]');
-  changes := array(select format('name: %s -> %s', s.name, name) where s.name <> name)
-             || rowbell.plan_changes(before, after, hidden)
-             || array(select format('%s: %s', k, case when action = 'change' then 'changed' else 'set' end) from unnest(secrets) k);
-  return jsonb_build_object('action', action, 'stored_name', s.name, 'changes', changes, 'kind', after -> 'kind', 'options', passed,
-                            'secrets', (select coalesce(jsonb_object_agg(k, options -> k), '{}') from unnest(secrets) k),
-                            'effects', rowbell.plan_subscription_effects(before, after) || effects);
+  -- The subscription is as it should be, but its row of rowbell.managed is missing or outdated.
+  if step is null and (managed.file, managed.sources, managed.fingerprints) is distinct from
+                      (file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options)) then
+    return jsonb_build_object('action', 'none', 'stored_name', name);
+  end if;
+  return step;
 end $$;

@@ -31,7 +31,7 @@ declare
   code  record;
 begin
   -- Operators see the keys of all events, and must not learn those of a table with another role's rights.
-  if fault is null and not pg_has_role(caller, s.owner, 'usage') and rowbell.index_denied(caller, p, '{}') is not null then
+  if fault is null and not rowbell.acts_as(caller, s.owner) and rowbell.index_denied(caller, p, '{}') is not null then
     fault := format('must be a member of role %I, or be allowed to read the keys of table %s', s.owner, p.relation);
   end if;
   if fault is not null then
@@ -86,16 +86,6 @@ begin
   return tables;
 end $$;
 
--- Reads the option `backfill` of a new subscription.
-create or replace function rowbell.backfill_wanted(options jsonb) returns boolean
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  if jsonb_typeof(options -> 'backfill') not in ('boolean', 'null') then
-    raise exception 'rowbell: backfill must be true or false' using errcode = 'invalid_parameter_value';
-  end if;
-  return options -> 'backfill' is not distinct from 'true';
-end $$;
-
 -- The caller's webhook or worker of this name.
 create or replace function rowbell.backfill_subscription(caller name, name text, change boolean) returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -114,49 +104,47 @@ end $$;
 -- the work after the commit. table_name: only this table. rate: at most this many rows per second. A table that is under way continues.
 create or replace function rowbell.backfill(subscription text, table_name text default null, rate float8 default null) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('backfill', jsonb_build_object('subscription', subscription, 'table', table_name, 'rate', rate)) returning result into answer;
-  return answer::int;
+  return rowbell.backfill_as(subscription, table_name, rate);
 end $$;
 
-create or replace function rowbell.backfill_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Does the work of rowbell.backfill.
+create or replace function rowbell.backfill_as(
+  subscription text, table_name text, rate float8, ticket text default rowbell.caller_ticket())
+returns int
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  s    constant rowbell.subscriptions := rowbell.backfill_subscription(caller, arguments ->> 'subscription', true);
-  rate constant float8 := (arguments ->> 'rate')::float8;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.backfill');
+  target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, true);
 begin
   if rate not between 0.0001 and 100000 then
     raise exception 'rowbell.backfill: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
   end if;
-  return to_jsonb(rowbell.backfill_start(caller, s.id, arguments ->> 'table', rate));
+  return rowbell.backfill_start(caller, target.id, table_name, rate);
 end $$;
 
 -- PUBLIC
 -- Sets a backfill to paused or active. Live events are not affected. Returns false if none is under way.
 create or replace function rowbell.set_backfill_state(subscription text, state text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('set_backfill_state', jsonb_build_object('subscription', subscription, 'state', state)) returning result into answer;
-  return answer::boolean;
+  return rowbell.set_backfill_state_as(subscription, state);
 end $$;
 
-create or replace function rowbell.set_backfill_state_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Does the work of rowbell.set_backfill_state.
+create or replace function rowbell.set_backfill_state_as(
+  subscription text, state text, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  s     constant rowbell.subscriptions := rowbell.backfill_subscription(caller, arguments ->> 'subscription', false);
-  state constant text := arguments ->> 'state';
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.set_backfill_state');
+  target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, false);
 begin
   if (state in ('active', 'paused')) is not true then
     raise exception 'rowbell.set_backfill_state: % is not active or paused', quote_nullable(left(state, 60)) using errcode = 'invalid_parameter_value';
   end if;
-  update rowbell.backfills b set paused = state = 'paused', due_at = greatest(b.due_at, now()) where b.subscription_id = s.id;
-  return to_jsonb(found);
+  update rowbell.backfills b set paused = state = 'paused', due_at = greatest(b.due_at, now()) where b.subscription_id = target.id;
+  return found;
 end $$;
 
 -- Ends a subscription's backfill if it has no walk left. Otherwise the next one begins.
@@ -173,31 +161,30 @@ end;
 -- Cancels a backfill, or one table of it, and returns the number of tables. Rows that are queued already are still delivered.
 create or replace function rowbell.cancel_backfill(subscription text, table_name text default null) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('cancel_backfill', jsonb_build_object('subscription', subscription, 'table', table_name)) returning result into answer;
-  return answer::int;
+  return rowbell.cancel_backfill_as(subscription, table_name);
 end $$;
 
-create or replace function rowbell.cancel_backfill_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
+-- Does the work of rowbell.cancel_backfill.
+create or replace function rowbell.cancel_backfill_as(
+  subscription text, table_name text, ticket text default rowbell.caller_ticket())
+returns int
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  s      constant rowbell.subscriptions := rowbell.backfill_subscription(caller, arguments ->> 'subscription', true);
-  wanted constant text := arguments ->> 'table';
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.cancel_backfill');
+  target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, true);
   tables int;
 begin
-  perform from rowbell.backfills b where b.subscription_id = s.id for update;
+  perform from rowbell.backfills b where b.subscription_id = target.id for update;
   update rowbell.index_walks w set phase = 'done', updated_at = now()
-   where w.subscription_id = s.id and w.phase <> 'done'
-     and (wanted is null or w.name = wanted
-          or exists (select from rowbell.published_tables() p where p.id = w.published_id and rowbell.backfill_is_named(p, wanted)));
+   where w.subscription_id = target.id and w.phase <> 'done'
+     and (table_name is null or w.name = table_name
+          or exists (select from rowbell.published_tables() p where p.id = w.published_id and rowbell.backfill_is_named(p, table_name)));
   get diagnostics tables = row_count;
   if tables > 0 then
-    perform rowbell.backfill_go_on(s.id);
+    perform rowbell.backfill_go_on(target.id);
   end if;
-  return to_jsonb(tables);
+  return tables;
 end $$;
 
 -- The walk whose turn it is. Tables are sent one after the other, so that a subscription has one pace.
@@ -216,31 +203,36 @@ create or replace function rowbell.backfill_status(subscription text)
 returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint, detail text,
                started_at timestamptz, updated_at timestamptz)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments) values ('backfill_status', jsonb_build_object('subscription', subscription)) returning result into answer;
-  return query select * from jsonb_to_recordset(answer) as r (
-    table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint, detail text,
-    started_at timestamptz, updated_at timestamptz);
+  return query select * from rowbell.backfill_status_as(subscription);
 end $$;
 
-create or replace function rowbell.backfill_status_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Does the work of rowbell.backfill_status.
+create or replace function rowbell.backfill_status_as(
+  subscription text, ticket text default rowbell.caller_ticket())
+returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint,
+               detail text, started_at timestamptz, updated_at timestamptz)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  s     constant rowbell.subscriptions := rowbell.backfill_subscription(caller, arguments ->> 'subscription', false);
-  first constant text := (rowbell.backfill_walk(s.id)).name;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.backfill_status');
+  target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, false);
+  first  constant text := (rowbell.backfill_walk(target.id)).name;
 begin
-  return (
-    select coalesce(jsonb_agg(jsonb_build_object(
-             'table_name', w.name, 'sent', w.rows_sent, 'skipped', w.refused, 'rows_read', w.rows_done, 'rows_expected', w.rows_expected,
-             'state', case when w.phase = 'done' then case when w.covered_to > 0 then 'done' else 'cancelled' end
-                           when b.paused then 'paused'
-                           when w.name = first and b.error is not null then 'failing'
-                           when w.version_mark is null then 'queued' else 'running' end,
-             'detail', case when w.phase = 'done' then w.refused_rows[1]
-                            when w.name = first and not b.paused
-                            then coalesce(b.error, 'it waits for ' || case when b.due_at < now() - interval '5 s' then 'a dispatcher' else b.waits_for end) end,
-             'started_at', w.started_at, 'updated_at', w.updated_at) order by w.name collate "C"), '[]')
-      from rowbell.index_walks w left join rowbell.backfills b on b.subscription_id = w.subscription_id where w.subscription_id = s.id);
+  return query
+    select w.name,
+           case when w.phase = 'done' then case when w.covered_to > 0 then 'done' else 'cancelled' end
+                when b.paused then 'paused'
+                when w.name = first and b.error is not null then 'failing'
+                when w.version_mark is null then 'queued'
+                else 'running' end,
+           w.rows_sent, w.refused, w.rows_done, w.rows_expected,
+           case when w.phase = 'done' then w.refused_rows[1]
+                when w.name <> first or b.paused then null
+                when b.error is not null then b.error
+                when b.due_at < now() - interval '5 s' then 'it waits for a dispatcher'
+                else 'it waits for ' || b.waits_for end,
+           w.started_at, w.updated_at
+      from rowbell.index_walks w left join rowbell.backfills b on b.subscription_id = w.subscription_id
+     where w.subscription_id = target.id
+     order by w.name collate "C";
 end $$;

@@ -1,7 +1,6 @@
 -- lastval() returns the sequence value that the session took last, and drivers rely on it (PDO's lastInsertId). Each event takes a
 -- value from our sequence, so the writer's value is saved before and restored afterwards. lastval() needs a privilege on the sequence,
--- so it is read with the writer's rights: by a trigger before the capturing one (capture_body), by an argument's default (record), or
--- by the trigger that records the caller (calls).
+-- so it is read with the writer's rights: by a trigger before the capturing one (capture_body), or by the default of the argument `kept`.
 
 -- The caller's lastval(), or NULL if it is undefined or not readable. Runs as the caller, so every name is qualified.
 create or replace function rowbell.lastval_kept() returns bigint

@@ -13,3 +13,11 @@ end $$;
 create or replace function rowbell.url_shown(url text) returns text
 language sql immutable parallel safe set search_path = pg_catalog, pg_temp
 return quote_nullable(left(regexp_replace(regexp_replace(url, '^([A-Za-z]+://)?.*@', E'\\1***@'), '([?#]).+', E'\\1***'), 200));
+
+-- Raises a problem of the caller's input, in the name of the function `called`. Does nothing if the problem is NULL.
+-- It is volatile, or the planner would call it early.
+create or replace function rowbell.refuse(called text, problem text) returns void
+language plpgsql strict set search_path = pg_catalog, pg_temp as $$
+begin
+  raise exception '%: %', called, problem using errcode = 'invalid_parameter_value';
+end $$;

@@ -2,20 +2,23 @@
 
 -- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped columns, and `gone`
 -- former partitions and children. Also records events for rewritten tables and for attached and detached partitions, of any owner.
-create or replace function rowbell.published_now_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
+create or replace function rowbell.published_now_as(
+  relations oid[], ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns setof jsonb
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan as $$
 declare
-  changed constant text[] := rowbell.call_texts(arguments, 'relations');
+  caller  constant name := rowbell.caller_of(ticket, 'rowbell.published_now');
+  changed constant text[] := relations::text[];
   above   constant oid[] := array(
     with recursive above as (
-      select r::oid as relation from unnest(changed) as r
+      select unnest(relations) as relation
       union select i.inhparent from pg_inherits i join above a on i.inhrelid = a.relation)
     select a.relation from above a);
   -- A part that has left has no parent any more. After a restore, the stored numbers of parts mean nothing.
   ids     constant int[] := rowbell.published_ids(above) || array(
     select o.id from rowbell.published o
      where o.parts <> '{}' and (o.parts ?| changed or (select true from pg_trigger g where g.tgrelid = o.relation_oid and g.tgfoid = o.function_oid limit 1) is null));
-  answer  jsonb := '[]'::jsonb;
   gone    text[];
   p       rowbell.published;
 begin
@@ -26,19 +29,19 @@ begin
     perform rowbell.published_parts_tell(p);
     perform rowbell.published_catch_up(p);
     continue when not rowbell.owns(caller, p.relation);
-    answer := answer || jsonb_build_array(rowbell.published_settings(p) || jsonb_build_object('relation', p.relation::oid::bigint::text, 'gone', gone));
+    return next rowbell.published_settings(p) || jsonb_build_object('relation', p.relation::oid::text, 'gone', gone);
   end loop;
-  return answer;
+  perform rowbell.lastval_put(kept);
 end $$;
 
+-- Returns the rows of published_now_as, or none while a restore has not loaded our data yet. A first ticket would make
+-- a key that collides with the one in the dump.
 create or replace function rowbell.published_now_json(relations oid[]) returns setof jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  found_now jsonb;
 begin
-  insert into rowbell.calls as c (name, arguments) values ('published_now', jsonb_build_object('relations', relations::bigint[]::text[]))
-    returning c.result into found_now;
-  return query select * from jsonb_array_elements(found_now);
+  if exists (select from rowbell.caller) then
+    return query select * from rowbell.published_now_as(relations);
+  end if;
 end $$;
 
 -- The same as columns.

@@ -1,6 +1,5 @@
 -- rowbell.publish. It runs as the caller, who owns the table and can lock it and create its triggers. Steps that
--- need the schema's owner are calls (calls.sql), handled by the *_as workers. A worker checks its arguments against the catalog, and
--- the functions that it creates stay safe however the table changes later.
+-- need the schema's owner are in publish_steps.sql.
 
 -- True if the capture functions equal those that would be generated now. Detects a renamed column, a changed type or a changed mode.
 create or replace function rowbell.capture_is_current(p rowbell.published) returns boolean
@@ -47,101 +46,6 @@ begin
   return p.id;
 end $$;
 
--- The steps of publish that need the schema's owner (arguments.step). `look` checks privileges and options. `make` applies them. Both
--- return {id, changed}; changed is true if the functions or options differ from the stored ones. `lend` and `return`: see publish_lend.
-create or replace function rowbell.publish_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
-declare
-  class pg_class;
-  was   rowbell.published;
-  p     rowbell.published;
-  earlier     rowbell.published;
-  subscribers int[];
-  missed      boolean;
-  heir        regclass;
-  types_owner name;
-begin
-  if arguments ->> 'step' in ('lend', 'return') then
-    perform rowbell.publish_lend(caller, (arguments ->> 'id')::int, arguments ->> 'step' = 'lend');
-    return null;
-  end if;
-  select c.* into class from pg_class c where c.oid = (arguments ->> 'relation')::oid;
-  if class.oid is null or not rowbell.owns(caller, class.oid) then
-    raise exception 'rowbell.publish: must be owner of table %', coalesce(class.oid::regclass::text, arguments ->> 'relation')
-      using errcode = 'insufficient_privilege';
-  end if;
-  if not exists (select from rowbell.installation) then   -- a new id could be that of a table whose triggers were loaded
-    raise exception 'rowbell.publish: the schema rowbell was loaded without its data' using errcode = 'object_not_in_prerequisite_state',
-      hint = 'Run rowbell migrate first.';
-  end if;
-  perform rowbell.publish_check_table(class);
-  was := rowbell.published_of(class.oid);
-  earlier := case when was.id is null then rowbell.published_abandoned(coalesce(arguments ->> 'name', class.relname), class.oid) else was end;
-  p := rowbell.publish_wanted(class, rowbell.publish_keep_access(earlier, arguments));
-  if p.tenant <> was.tenant and rowbell.is_following() then
-    raise warning 'rowbell: table % keeps the scope %, until it is published again', p.relation, quote_literal(was.tenant);
-    p.tenant := was.tenant;
-  end if;
-  if p.tenant is not null and arguments ->> 'webhook' is null and earlier.webhook is not false then
-    p.webhook := coalesce((select o.webhook from rowbell.published o where o.name = p.name and o.tenant is not null limit 1), p.webhook);
-  end if;
-  perform rowbell.publish_check_options(p);
-  perform rowbell.publish_check_columns(p);
-  perform rowbell.publish_check_key(p);
-  -- follow_ddl must let writes go on without a dropped scope column, and must not widen access.
-  if p.scope is null and p.tenant is null and was.scope is not null and arguments ->> 'scope' is null then
-    p.scope := was.scope;
-    p.scope_lost := true;
-  end if;
-
-  p.shape := was.shape;
-  p.former_names := case when rowbell.is_following() then was.former_names else '{}' end;
-  p.id := was.id;
-  p.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', p.id));
-  missed := rowbell.publish_missed(was, p);
-  if was = p and not missed and rowbell.capture_is_current(p) then
-    perform rowbell.published_catch_up(p);
-    return jsonb_build_object('id', p.id, 'changed', false);
-  elsif arguments ->> 'step' = 'look' then
-    return jsonb_build_object('id', p.id, 'changed', true);
-  end if;
-
-  perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
-  types_owner := rowbell.publish_check_name(caller, was, p);
-  perform rowbell.publish_tell_indexes(p);
-  perform rowbell.publish_share_webhook(p);
-  if p.key = '{}' and arguments ->> 'key' is null and p.capture = 'rows' and was.key is distinct from '{}' then
-    raise warning 'rowbell.publish: table % has no primary key, so its events name no row, and it cannot be indexed', p.relation
-      using hint = 'Add one, or give unique columns as its key.';
-  end if;
-  subscribers := rowbell.published_subscribers(earlier);
-  perform rowbell.publish_keep_values(caller, was);
-  p.id := rowbell.publish_store(p, types_owner);
-  perform rowbell.capture_create(p);
-  perform rowbell.publish_walk(was, p);
-  if earlier.id is not null then
-    perform rowbell.publish_tell_losses(caller, earlier, p, arguments, subscribers);
-  end if;
-  if was.tenant <> p.tenant then   -- its rows have left that scope
-    perform rowbell.published_tell(was, 'delete');
-  end if;
-  if was.id is not null then
-    was.name := p.name;
-    was.scope := p.scope;
-    was.tenant := p.tenant;
-    perform rowbell.published_parts_tell(was);
-  end if;
-  perform rowbell.published_catch_up(p, missed);
-  perform rowbell.published_note(p);
-  if not rowbell.is_following() then   -- the owner has said which table is meant
-    for heir in select h from rowbell.published_heirs(was) h loop
-      raise warning 'rowbell.publish: table % has a former name of table %, and stays unpublished', heir, p.relation;
-    end loop;
-    update rowbell.published o set former_names = '{}' where o.id = p.id and o.former_names <> '{}';
-  end if;
-  return jsonb_build_object('id', p.id, 'changed', true);
-end $$;
-
 -- PUBLIC
 -- publish, with the options as one JSON object (common/rules/publish_options.def). Returns false if nothing had to change.
 -- A session that publishes many tables makes its plans while Rowbell's tables are small, so they must use indexes at any size.
@@ -149,11 +53,10 @@ create or replace function rowbell.publish_table(relation regclass, options json
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
 declare
-  arguments jsonb;
   lastval   boolean;
   capture   text;
   lock_timeout constant text := current_setting('lock_timeout');
-  published jsonb;
+  published record;
   missing   text[];
   ddl       text;
 begin
@@ -161,26 +64,26 @@ begin
     raise exception 'rowbell.publish: relation is NULL' using errcode = 'null_value_not_allowed';
   end if;
   perform rowbell.publish_check_json('rowbell.publish_table', options);
-  arguments := options || jsonb_build_object('relation', relation::oid::bigint::text, 'capture', coalesce(options ->> 'capture', 'rows'));
+  options := options || jsonb_build_object('capture', coalesce(options ->> 'capture', 'rows'));
   lastval := (options ->> 'lastval')::boolean;
-  capture := rowbell.capture_mode(arguments ->> 'capture', rowbell.call_texts(options, 'include')::name[]);
-  insert into rowbell.calls (name, arguments) values ('publish', arguments || '{"step": "look"}') returning result into published;
-  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t where not t.is_there);
-  if not (published ->> 'changed')::boolean and missing = '{}' then
+  capture := rowbell.capture_mode(options ->> 'capture', rowbell.call_texts(options, 'include')::name[]);
+  published := rowbell.publish_as(relation, options, dry_run => true);
+  missing := array(select t.ddl from rowbell.publish_triggers(published.id, relation, capture, lastval) as t where not t.is_there);
+  if not published.changed and missing = '{}' then
     return false;
   end if;
   -- Lock all tables that need new triggers first, in the weakest sufficient mode, so that later steps rarely wait.
-  perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t
+  perform rowbell.lock_gently(array(select distinct t.target::oid from rowbell.publish_triggers(published.id, relation, capture, lastval) as t
                                      where not t.is_there), 'share row exclusive');
   perform set_config('lock_timeout', '1s', true);
-  insert into rowbell.calls (name, arguments) values ('publish', arguments || '{"step": "make"}') returning result into published;
-  missing := array(select t.ddl from rowbell.publish_triggers((published ->> 'id')::int, relation, capture, lastval) as t where not t.is_there);
+  published := rowbell.publish_as(relation, options, dry_run => false);
+  missing := array(select t.ddl from rowbell.publish_triggers(published.id, relation, capture, lastval) as t where not t.is_there);
   if missing <> '{}' then
-    insert into rowbell.calls (name, arguments) values ('publish', published || '{"step": "lend"}');
+    perform rowbell.publish_lend_as(published.id, true);
     foreach ddl in array missing loop
       execute ddl;
     end loop;
-    insert into rowbell.calls (name, arguments) values ('publish', published || '{"step": "return"}');
+    perform rowbell.publish_lend_as(published.id, false);
     select string_agg(t.name, ', ') into ddl from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name)
      where (select c.relkind = 'f' from pg_class c where c.oid = t.oid::oid);
     if ddl is not null then

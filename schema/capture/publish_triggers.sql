@@ -105,10 +105,14 @@ end $$;
 
 -- Creating a trigger needs EXECUTE on its function; firing it does not. So the caller has it while publish makes the triggers.
 -- The owner of the functions always has it.
-create or replace function rowbell.publish_lend(caller name, published_id int, lend boolean) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.publish_lend_as(
+  published_id int, lend boolean, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.publish');
 begin
-  if not pg_has_role(caller, current_user, 'usage')
+  if not rowbell.acts_as(caller, current_user)
      and exists (select from rowbell.published p cross join rowbell.published_candidates(p) c
                   where p.id = published_id and rowbell.owns(caller, c.relation)) then
     execute format(case when lend then 'grant execute on function %s to %I' else 'revoke execute on function %s from %I' end,

@@ -4,13 +4,8 @@
 -- Declares a type, owned by the caller. Its owner and operators may change it. Any role may repeat an identical declaration.
 create or replace function rowbell.declare_type(type text, description text default '', webhook boolean default false)
 returns int language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('declare_type', jsonb_build_object('type', type, 'description', coalesce(description, ''), 'webhook', coalesce(webhook, false)))
-    returning result into answer;
-  return answer::int;
+  return rowbell.declare_type_as(type, coalesce(description, ''), coalesce(webhook, false));
 end $$;
 
 create or replace function rowbell.declare_type_check(new_type text, new_description text) returns void
@@ -30,14 +25,16 @@ begin
   end if;
 end $$;
 
-create or replace function rowbell.declare_type_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+-- Does the work of rowbell.declare_type.
+create or replace function rowbell.declare_type_as(
+  new_type text, new_description text, new_webhook boolean,
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns int
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  new_type    constant text := arguments ->> 'type';
-  new_description constant text := coalesce(arguments ->> 'description', '');
-  new_webhook constant boolean := coalesce((arguments ->> 'webhook')::boolean, false);
-  declared    rowbell.event_types;
-  most        int;
+  caller   constant name := rowbell.caller_of(ticket, 'rowbell.declare_type');
+  declared rowbell.event_types;
+  most     int;
 begin
   perform rowbell.declare_type_check(new_type, new_description);
   select * into declared from rowbell.event_types t where t.type = new_type;
@@ -50,6 +47,7 @@ begin
     end if;
     insert into rowbell.event_types (type, description, webhook, owner) values (new_type, new_description, new_webhook, caller)
       on conflict (type) do nothing;
+    perform rowbell.lastval_put(kept);
     select * into declared from rowbell.event_types t where t.type = new_type;
   end if;
   if declared.published_id is not null then
@@ -63,7 +61,7 @@ begin
     end if;
     update rowbell.event_types t set description = new_description, webhook = new_webhook where t.id = declared.id;
   end if;
-  return to_jsonb(declared.id);
+  return declared.id;
 end $$;
 
 -- Raises an error unless this event may be recorded. Returns the id of its type. called: the function that messages name.

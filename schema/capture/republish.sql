@@ -50,7 +50,7 @@ end $$;
 
 -- The arguments of publish, with the limits on access that they leave out: scope, subscope, schema_scope and a ban on webhooks. The
 -- scope * asks for none.
-create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb) returns jsonb
+create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb, warns boolean) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   by_column constant boolean := arguments -> 'schema_scope' is distinct from 'true';
@@ -76,7 +76,7 @@ begin
   if arguments ->> 'webhook' is null and not was.webhook and rowbell.webhook_default() then
     kept := kept || jsonb_build_object('webhook', false);
   end if;
-  if kept <> '{}' and arguments ->> 'step' = 'look' then
+  if kept <> '{}' and warns then
     raise warning 'rowbell.publish: table % keeps %, because access widens only on request: see rowbell published set, or rowbell.set_published',
       was.relation, kept;
   end if;
@@ -135,8 +135,8 @@ create or replace function rowbell.publish_keep_values(caller name, was rowbell.
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if was.id is not null and rowbell.values_relation(was.id) is null
-     and not exists (select from rowbell.event_types t join pg_roles r on r.rolname = t.owner
-                      where t.type = was.name || '.update' and pg_has_role(caller, r.oid, 'usage')) then
+     and not exists (select from rowbell.event_types t
+                      where t.type = was.name || '.update' and rowbell.acts_as(caller, t.owner)) then
     update rowbell.event_values v set published_id = null where v.published_id = was.id;
   end if;
 end $$;

@@ -1,21 +1,31 @@
--- rowbell.unpublish. Like publish, it runs as the table's owner and makes calls for the rest (publish.sql).
+-- rowbell.unpublish. Like publish, it runs as the table's owner, who alone may drop the triggers.
 
--- The steps of unpublish that need the schema's owner (arguments.step). `look` finds the publication. `remove` deletes it, and fails if
--- its triggers still exist. Both return its id, or NULL if the table is not published.
-create or replace function rowbell.unpublish_as(caller name, arguments jsonb) returns jsonb
+-- Returns the id of the publication of one of the caller's tables, or NULL if the table is not published.
+create or replace function rowbell.unpublish_find_as(
+  relation regclass, ticket text default rowbell.caller_ticket())
+returns int
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  p rowbell.published;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.unpublish');
 begin
-  if not rowbell.owns(caller, (arguments ->> 'relation')::oid) then
-    raise exception 'rowbell.unpublish: must be owner of table %', (arguments ->> 'relation')::oid::regclass using errcode = 'insufficient_privilege';
+  if not rowbell.owns(caller, relation) then
+    raise exception 'rowbell.unpublish: must be owner of table %', relation using errcode = 'insufficient_privilege';
   end if;
-  p := rowbell.published_of((arguments ->> 'relation')::oid);
-  if p.id is not null and arguments ->> 'step' = 'remove' then
-    delete from rowbell.published o where o.id = p.id;
-    execute format('drop function if exists %s', rowbell.capture_functions(p.id));
+  return (rowbell.published_of(relation)).id;
+end $$;
+
+-- Deletes the publication of one of the caller's tables, with its functions. It fails if a trigger still uses them.
+create or replace function rowbell.unpublish_as(
+  relation regclass, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  published_id constant int := rowbell.unpublish_find_as(relation, ticket);
+begin
+  if published_id is not null then
+    delete from rowbell.published p where p.id = published_id;
+    execute format('drop function if exists %s', rowbell.capture_functions(published_id));
   end if;
-  return to_jsonb(p.id);
 end $$;
 
 -- PUBLIC
@@ -25,8 +35,7 @@ create or replace function rowbell.unpublish(relation regclass) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   lock_timeout constant text := current_setting('lock_timeout');
-  call     jsonb := jsonb_build_object('relation', relation::oid::bigint::text, 'step', 'look');
-  found_id jsonb;
+  found_id int;
   targets  oid[];
   drops    text[];
   ddl      text;
@@ -34,7 +43,7 @@ begin
   if relation is null then
     raise exception 'rowbell.unpublish: relation is NULL' using errcode = 'null_value_not_allowed';
   end if;
-  insert into rowbell.calls (name, arguments) values ('unpublish', call) returning result into found_id;
+  found_id := rowbell.unpublish_find_as(relation);
   -- All triggers of this publication, also on former partitions and children, and all capture triggers on this table, also those from a
   -- restored dump of another installation.
   select coalesce(array_agg(distinct g.tgrelid), '{}'),
@@ -50,9 +59,7 @@ begin
   foreach ddl in array drops loop
     execute ddl;
   end loop;
-  if found_id is not null then
-    insert into rowbell.calls (name, arguments) values ('unpublish', call || '{"step": "remove"}');
-  end if;
+  perform rowbell.unpublish_as(relation) where found_id is not null;
   perform set_config('lock_timeout', lock_timeout, true);
   return found_id is not null;
 end $$;

@@ -18,31 +18,34 @@ begin
   perform rowbell.jobs_announce(s, lowest);
 end $$;
 
--- The worker of repair_index.
-create or replace function rowbell.repair_index_as(caller name, arguments jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Does the work of rowbell.repair_index.
+create or replace function rowbell.repair_index_as(
+  subscription text, table_name text, keys text[],
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  s          constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
-  table_name constant text := arguments ->> 'table';
-  keys       constant text[] := rowbell.call_texts(arguments, 'keys');
-  p          rowbell.published;
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.repair_index');
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
+  source rowbell.published;
 begin
-  select * into p from rowbell.index_tables(s.id) o where o.name = table_name;
-  if s.kind <> 'index' or not found then
-    raise exception 'rowbell.repair_index: % is not an index of table %', quote_literal(s.name), quote_nullable(table_name) using errcode = 'undefined_object';
+  select * into source from rowbell.index_tables(target.id) p where p.name = table_name;
+  if target.kind <> 'index' or not found then
+    raise exception 'rowbell.repair_index: % is not an index of table %', quote_literal(subscription),
+      quote_nullable(table_name) using errcode = 'undefined_object';
   end if;
-  perform rowbell.raise_versions(s);
+  perform rowbell.raise_versions(target);
   if keys is null then
-    perform rowbell.queue_walk(s, table_name);
-    return null;
+    perform rowbell.queue_walk(target, table_name);
+  else
+    perform rowbell.queue_repairs(target, source, keys, '{}');
   end if;
-  perform rowbell.queue_repairs(s, p, keys, '{}');
-  return null;
+  perform rowbell.lastval_put(kept);
 end $$;
 
 -- Queues a job for each of these keys of one table of an index. keys NULL: one walk of the table.
 create or replace function rowbell.repair_index(subscription text, table_name text, keys text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  insert into rowbell.calls (name, arguments) values ('repair_index', jsonb_build_object('subscription', subscription, 'table', table_name, 'keys', keys));
+  perform rowbell.repair_index_as(subscription, table_name, keys);
 end $$;

@@ -18,7 +18,7 @@ end $$;
 
 -- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
 -- Indexes of other owners are left out without a word.
-create or replace function rowbell.search_for(called text, caller name, ticket text, query text, scope text, "limit" int)
+create or replace function rowbell.search_for(called text, caller name, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 #variable_conflict use_column
@@ -28,9 +28,7 @@ declare
   denied text;
   hides  boolean;   -- documents exist that may not be read
 begin
-  if not rowbell.caller_is(caller, ticket) then
-    raise exception 'permission denied for function rowbell.%', called using errcode = 'insufficient_privilege';
-  elsif length(query) > 1000 then
+  if length(query) > 1000 then
     raise exception 'rowbell.%: the query has % characters, more than 1000', called, length(query) using errcode = 'invalid_parameter_value';
   elsif scope in ('', '*') then
     raise exception 'rowbell.%: % is not the name of a scope', called, quote_literal(scope)
@@ -88,14 +86,14 @@ create or replace function rowbell.search_documents_of(caller name, ticket text,
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.search_for('search_documents', caller, ticket, query, scope, "limit") as f;
+  select f.* from rowbell.search_for('search_documents', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
 end;
 
 create or replace function rowbell.search_prefix_of(caller name, ticket text, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.search_for('search_prefix', caller, ticket, query, scope, "limit") as f;
+  select f.* from rowbell.search_for('search_prefix', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
 end;
 
 -- PUBLIC

@@ -5,20 +5,19 @@
 -- continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
 create or replace function rowbell.cancel_job(subscription text, seq bigint) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('cancel_job', jsonb_build_object('subscription', subscription, 'seq', seq)) returning result into answer;
-  return answer::boolean;
+  return rowbell.cancel_job_as(subscription, seq);
 end $$;
 
-create or replace function rowbell.cancel_job_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.cancel_job.
+create or replace function rowbell.cancel_job_as(
+  subscription text, seq bigint, ticket text default rowbell.caller_ticket())
+returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  seq    constant bigint := (arguments ->> 'seq')::bigint;
-  target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.cancel_job');
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
 begin
   -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
   perform from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
@@ -27,26 +26,26 @@ begin
   if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
     raise exception 'rowbell.cancel_job: it is being sent at this moment' using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
   end if;
-  return to_jsonb(rowbell.cancel_seqs(target, array[seq]) > 0);
+  return rowbell.cancel_seqs(target, array[seq]) > 0;
 end $$;
 
 -- PUBLIC
 -- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the number cancelled.
 create or replace function rowbell.cancel_jobs(subscription text, ids bigint[]) returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('cancel_jobs', jsonb_build_object('subscription', subscription, 'ids', ids)) returning result into answer;
-  return answer::bigint;
+  return rowbell.cancel_jobs_as(subscription, ids);
 end $$;
 
-create or replace function rowbell.cancel_jobs_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.cancel_jobs.
+create or replace function rowbell.cancel_jobs_as(
+  subscription text, ids bigint[], ticket text default rowbell.caller_ticket())
+returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.cancel_jobs');
 begin
-  return to_jsonb(rowbell.cancel_seqs(rowbell.subscription_require(caller, arguments ->> 'subscription'),
-                                      rowbell.call_texts(arguments, 'ids')::bigint[]));
+  return rowbell.cancel_seqs(rowbell.subscription_require(caller, subscription), ids);
 end $$;
 
 create or replace function rowbell.cancel_seqs(target rowbell.subscriptions, seqs bigint[]) returns bigint

@@ -12,17 +12,9 @@ create or replace function rowbell.replay(subscription text, since timestamptz, 
                                          types text[] default null, rate float8 default null, start_at timestamptz default null)
 returns table (queued bigint, last_seq bigint, looked_at bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('replay', jsonb_build_object('subscription', subscription, 'since', since, 'until', until, 'after_seq', after_seq, 'most', most,
-                                         'dry_run', dry_run, 'again', again, 'types', types, 'rate', rate, 'start_at', start_at))
-    returning result into answer;
-  queued := (answer ->> 'queued')::bigint;
-  last_seq := (answer ->> 'last_seq')::bigint;
-  looked_at := (answer ->> 'looked_at')::bigint;
-  return next;
+  return query select * from rowbell.replay_as(
+    subscription, since, until, after_seq, most, dry_run, again, types, rate, start_at);
 end $$;
 
 -- True if the subscription has a job of this event, in any state.
@@ -31,27 +23,22 @@ language sql stable
 return exists (select from rowbell.jobs j where j.subscription_id = subscription and j.event_seq = seq)
     or exists (select from rowbell.jobs_waiting w where w.subscription_id = subscription and w.event_seq = seq);
 
-create or replace function rowbell.replay_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+-- Does the work of rowbell.replay.
+create or replace function rowbell.replay_as(
+  subscription text, since timestamptz, until timestamptz, after_seq bigint, most int, dry_run boolean, again boolean,
+  types text[], rate float8, start_at timestamptz, ticket text default rowbell.caller_ticket())
+returns table (queued bigint, last_seq bigint, looked_at bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
-  since     constant timestamptz := (arguments ->> 'since')::timestamptz;
-  until     constant timestamptz := (arguments ->> 'until')::timestamptz;
-  after_seq constant bigint      := (arguments ->> 'after_seq')::bigint;
-  most      constant int         := case when arguments ->> 'most' is not null then least((arguments ->> 'most')::bigint, 10000) end;
-  target    constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
-  again     constant boolean     := (arguments ->> 'again')::boolean is true;
-  types     constant text[]      := rowbell.call_texts(arguments, 'types');
-  rate      constant float8      := (arguments ->> 'rate')::float8;
-  start_at  constant timestamptz := greatest((arguments ->> 'start_at')::timestamptz, now());
+  caller    constant name := rowbell.caller_of(ticket, 'rowbell.replay');
+  target    constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
   -- Times rise with seq only roughly, so the end has a margin.
-  end_seq   constant bigint      := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
-  on_values constant boolean     := rowbell.condition_may_read_values(target.condition);
+  end_seq   constant bigint := rowbell.seq_before(coalesce(until + interval '1 minute', 'infinity')) + 200;
+  on_values constant boolean := rowbell.condition_may_read_values(target.condition);
   first_seq bigint;
   wanted    bigint[];
-  queued    bigint;
-  last_seq  bigint;
-  looked_at bigint;
 begin
   if target.kind = 'sse' then
     raise exception 'rowbell.replay: the stream has its own replay' using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
@@ -77,7 +64,7 @@ begin
 
   with looked as materialized (
     select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout
-      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit most)
+      from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000))
   select max(l.seq), count(*),
          array_agg(l.seq order by l.seq) filter (
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
@@ -96,10 +83,10 @@ begin
                              'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);
-  if queued > 0 and (arguments ->> 'dry_run')::boolean is not true then
-    queued := rowbell.replay_seqs(target, wanted, again, rate, start_at);
+  if queued > 0 and dry_run is not true then
+    queued := rowbell.replay_seqs(target, wanted, again, rate, greatest(start_at, now()));
   end if;
-  return jsonb_build_object('queued', queued, 'last_seq', last_seq, 'looked_at', looked_at);
+  return next;
 end $$;
 
 -- Creates the jobs of a replay, for seqs in ascending order. Returns their number. As with retry_job, a repeated delivery counts as manual,

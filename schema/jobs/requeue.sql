@@ -46,79 +46,66 @@ create or replace function rowbell.requeue_jobs(subscription text default null, 
                                                dry_run boolean default false,
                                                states text[] default '{poisoned}', most int default null)
 returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('requeue_jobs', jsonb_build_object('subscription', subscription, 'ids', ids, 'since', since, 'until', until, 'dry_run', dry_run,
-                                               'states', states, 'most', most)) returning result into answer;
-  return answer ->> 'count';
+  return rowbell.requeue_jobs_as(subscription, ids, since, until, dry_run, states, most);
 end $$;
 
--- Walks the waiting jobs in key order and returns {count}. With the argument `after` ([subscription id, seq]) it takes one step of about
--- 1,000 rows, and also returns the next `after` if rows may be left. `rowbell requeue jobs` commits after each step.
-create or replace function rowbell.requeue_jobs_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+-- Does the work of rowbell.requeue_jobs. It walks the waiting jobs in key order.
+create or replace function rowbell.requeue_jobs_as(
+  subscription text, ids bigint[], since timestamptz, until timestamptz, dry_run boolean, states text[], most int,
+  ticket text default rowbell.caller_ticket())
+returns bigint
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
-  step      constant int      := 1000;
-  ids       constant bigint[] := rowbell.call_texts(arguments, 'ids')::bigint[];
-  most      constant int      := arguments ->> 'most';
-  after_id  constant int      := arguments #>> '{after,0}';
+  caller    constant name := rowbell.caller_of(ticket, 'rowbell.requeue_jobs');
+  step      constant int := 1000;
   only_id   int;
   target    rowbell.subscriptions;
   seqs      bigint[] := array(select distinct u from unnest(ids) u order by u);
   after_seq bigint;
-  examined  bigint := 0;
   requeued  bigint := 0;
-  stopped   jsonb;
 begin
-  if not coalesce(rowbell.call_texts(arguments, 'states') <@ '{poisoned,cancelled,waiting,held}', false) then
+  if not coalesce(states <@ '{poisoned,cancelled,waiting,held}', false) then
     raise exception 'rowbell.requeue_jobs: states are poisoned, cancelled, waiting and held'
       using errcode = 'invalid_parameter_value';
   end if;
-  if arguments ->> 'subscription' is not null then
-    only_id := (rowbell.subscription_require(caller, arguments ->> 'subscription')).id;
+  if subscription is not null then
+    only_id := (rowbell.subscription_require(caller, subscription)).id;
   end if;
   <<walk>>
   for target in
       select * from rowbell.subscriptions s
-       where s.id between greatest(only_id, after_id, 0) and coalesce(only_id, 2147483647) and rowbell.may_manage(caller, s.owner)
+       where s.id between coalesce(only_id, 0) and coalesce(only_id, 2147483647) and rowbell.may_manage(caller, s.owner)
          and (ids is null or only_id is not null
               or s.id = any (array(select distinct w.subscription_id from rowbell.jobs_waiting w where w.event_seq = any (ids))))
        order by s.id loop
-    after_seq := case when target.id = after_id then (arguments #>> '{after,1}')::bigint else 0 end;
+    after_seq := 0;
     loop
-      if after_id is not null and examined >= step then
-        stopped := jsonb_build_array(target.id, after_seq);
-        exit walk;
-      end if;
       if ids is null then
         seqs := array(select w.event_seq from rowbell.jobs_waiting w
                        where (w.subscription_id, w.event_seq) > (target.id, after_seq) and w.subscription_id <= target.id
                        order by w.subscription_id, w.event_seq limit step);
       end if;
       exit when seqs = '{}';
-      requeued := requeued + rowbell.requeue_seqs(target, seqs, arguments, most - requeued);
-      examined := examined + cardinality(seqs);
+      requeued := requeued + rowbell.requeue_seqs(target, seqs, since, until, dry_run is true, states, most - requeued);
       after_seq := seqs[cardinality(seqs)];
       exit walk when requeued >= most;
       exit when ids is not null;
     end loop;
   end loop;
-  if requeued > 0 and (arguments ->> 'dry_run')::boolean is not true then
+  if requeued > 0 and dry_run is not true then
     perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   end if;
-  return jsonb_build_object('count', requeued, 'after', stopped);
+  return requeued;
 end $$;
 
 -- Requeues those of one subscription's jobs with these seqs that the arguments of requeue_jobs select. Returns their number.
-create or replace function rowbell.requeue_seqs(target rowbell.subscriptions, seqs bigint[], arguments jsonb, most bigint) returns bigint
+create or replace function rowbell.requeue_seqs(
+  target rowbell.subscriptions, seqs bigint[], since timestamptz, until timestamptz, dry_run boolean, states text[], most bigint)
+returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  since   constant timestamptz := arguments ->> 'since';
-  until   constant timestamptz := arguments ->> 'until';
-  states  constant text[]      := rowbell.call_texts(arguments, 'states');
-  dry_run constant boolean     := (arguments ->> 'dry_run')::boolean is true;
   found_count bigint;
   lowest      bigint;
 begin

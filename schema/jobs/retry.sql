@@ -6,20 +6,19 @@
 -- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.
 create or replace function rowbell.retry_job(subscription text, seq bigint) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('retry_job', jsonb_build_object('subscription', subscription, 'seq', seq)) returning result into answer;
-  return answer #>> '{}';
+  return rowbell.retry_job_as(subscription, seq);
 end $$;
 
-create or replace function rowbell.retry_job_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.retry_job.
+create or replace function rowbell.retry_job_as(
+  subscription text, seq bigint, ticket text default rowbell.caller_ticket())
+returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  seq    constant bigint := (arguments ->> 'seq')::bigint;
-  target constant rowbell.subscriptions := rowbell.subscription_require(caller, arguments ->> 'subscription');
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.retry_job');
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
   was    rowbell.jobs_waiting;
   made   int := 0;
 begin
@@ -34,10 +33,10 @@ begin
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where w.subscription_id = target.id and w.event_seq = seq;
     perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
-    return to_jsonb(was.state);
+    return was.state;
   end if;
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
-    return to_jsonb('open'::text);
+    return 'open';
   end if;
   perform rowbell.lower_order_mark(target, seq);
   -- Writing the event's row makes concurrent retries create one job, as in replay_seqs.
@@ -52,5 +51,5 @@ begin
     on conflict do nothing;
   get diagnostics made = row_count;
   perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
-  return to_jsonb(case when made > 0 then 'delivered' else 'open' end);
+  return case when made > 0 then 'delivered' else 'open' end;
 end $$;

@@ -63,8 +63,7 @@ end $$;
 -- owner chose the worker's types and scope.
 create or replace function rowbell.worker_may_get(chosen_by name, t rowbell.event_types) returns boolean
 language sql stable
-return t.webhook or chosen_by is null
-       or pg_has_role(to_regrole(quote_ident(chosen_by))::oid, to_regrole(quote_ident(t.owner))::oid, 'usage') is true;
+return t.webhook or chosen_by is null or rowbell.acts_as(chosen_by, t.owner);
 
 -- Whether a subscription may get a type that it asks for.
 create or replace function rowbell.route_allowed(s rowbell.subscriptions, t rowbell.event_types) returns boolean

@@ -89,22 +89,11 @@ begin
   return array(select unnest(rowbell.values_columns(s)) except select unnest(p.include::text[]) from rowbell.values_tables(s) p order by 1);
 end $$;
 
--- Raises an error unless the caller has the rights of a subscription's owner. Operators may manage every subscription, but must not send
--- the values that it reads to themselves.
-create or replace function rowbell.values_require_member(caller name, s rowbell.subscriptions) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  if not exists (select from pg_roles r where r.rolname = s.owner and pg_has_role(caller, r.oid, 'usage')) then
-    raise exception 'rowbell: must be a member of role %, with whose rights subscription % reads row values', quote_ident(s.owner), s.name
-      using errcode = 'insufficient_privilege';
-  end if;
-end $$;
-
 -- Checks a subscription that was just stored. `was` is its row before that, or NULL.
 create or replace function rowbell.values_check(caller name, was rowbell.subscriptions, subscription_id int) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  pace    constant text[] := '{retry,deadline_ms,connect_timeout_ms,max_in_flight,rate,resume_rate,statuses}'::text[];
+  tuning  constant text[] := rowbell.option_keys('tuning');
   s       rowbell.subscriptions;
   problem text;
   unknown text[];
@@ -116,11 +105,11 @@ begin
     raise warning 'rowbell: the condition of % sees only the columns that it names as in $.new.COLUMN, or that the subscription includes', s.name;
   end if;
   if rowbell.values_columns(s) = '{}' or not s.settings ? 'include' and not exists (select from rowbell.values_tables(s))
-     or (s.owner, s.types, s.scope, s.condition::text, s.settings - pace)
-        is not distinct from (was.owner, was.types, was.scope, was.condition::text, was.settings - pace) then
+     or (s.owner, s.types, s.scope, s.condition::text, s.settings - tuning)
+        is not distinct from (was.owner, was.types, was.scope, was.condition::text, was.settings - tuning) then
     return;
   end if;
-  perform rowbell.values_require_member(caller, s);
+  perform rowbell.acts_as_check('rowbell', caller, s.owner, format('subscription %s reads row values', s.name));
   problem := rowbell.values_problem(s);
   if problem is not null then
     raise exception 'rowbell: %', problem using errcode = 'insufficient_privilege';

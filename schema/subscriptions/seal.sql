@@ -5,23 +5,20 @@
 -- The id and kind that a subscription's secrets are sealed for. Returns no row for an unknown name.
 create or replace function rowbell.seal_place(subscription text) returns table (seal_id uuid, kind text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments) values ('seal_place', jsonb_build_object('name', subscription)) returning result into answer;
-  if answer <> 'null' then
-    seal_id := answer ->> 'seal_id';
-    kind := answer ->> 'kind';
-    return next;
-  end if;
+  return query select * from rowbell.seal_place_as(subscription);
 end $$;
 
-create or replace function rowbell.seal_place_as(caller name, arguments jsonb) returns jsonb
-language sql stable security definer set search_path = pg_catalog, pg_temp
-begin atomic
-  select coalesce((select jsonb_build_object('seal_id', s.seal_id, 'kind', s.kind)
-                     from rowbell.subscription_find(caller, arguments ->> 'name') as s where s.id is not null), 'null');
-end;
+-- Does the work of rowbell.seal_place.
+create or replace function rowbell.seal_place_as(
+  subscription text, ticket text default rowbell.caller_ticket())
+returns table (seal_id uuid, kind text)
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.seal_place');
+begin
+  return query select s.seal_id, s.kind from rowbell.subscription_find(caller, subscription) as s where s.id is not null;
+end $$;
 
 -- Returns what is wrong with a secret from a caller, or NULL. Never quotes the secret.
 create or replace function rowbell.given_form_problem(form text) returns text

@@ -11,17 +11,6 @@ begin
               else form end;
 end $$;
 
--- The options of a subscription, with their URL and secrets as they are stored, and our own words in lower case.
-create or replace function rowbell.options_read(given jsonb) returns jsonb
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
-begin
-  return coalesce(given || (
-    select jsonb_object_agg(n, case when n = 'secret' then rowbell.secret_read(given ->> n)
-                                    when n in ('signature', 'target', 'language', 'format', 'mechanism') then lower(rowbell.trimmed(given ->> n) collate "C")
-                                    else rowbell.trimmed(given ->> n) end collate "C")
-      from unnest('{url,secret,authorization,signature,target,language,format,mechanism,topic,user}'::text[]) as n where jsonb_typeof(given -> n) = 'string'), given);
-end $$;
-
 -- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
@@ -38,6 +27,16 @@ return case
     'a secret of the standard signature is whsec_ and the base64 of 24 to 64 bytes, or whsk_ and that of an Ed25519 key'
 end;
 
+-- Checks a secret that a caller gives for this subscription. Returns NULL if it is valid, or if there is none.
+create or replace function rowbell.given_secret_problem(subscription rowbell.subscriptions, secret text) returns text
+language sql immutable
+return case when secret is not null then coalesce(
+  rowbell.given_form_problem(secret),
+  rowbell.secret_problem(secret, case rowbell.kind_secret((subscription).kind)
+                                   when 'signing' then coalesce((subscription).settings ->> 'signature', 'standard')
+                                   else 'authorization' end)) end;
+
+-- Returns a new signing secret.
 create or replace function rowbell.new_secret() returns text
 language sql volatile set search_path = pg_catalog, pg_temp
 return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())
@@ -49,26 +48,24 @@ return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_r
 -- the caller supplies the authorization or password, which replaces the old one at once.
 create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('rotate_secret', jsonb_build_object('name', name, 'grace_s', extract(epoch from grace), 'secret', secret)) returning result into answer;
-  return answer #>> '{}';
+  return rowbell.rotate_secret_as(name, grace, secret);
 end $$;
 
-create or replace function rowbell.rotate_secret_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.rotate_secret.
+create or replace function rowbell.rotate_secret_as(
+  name text, grace interval, secret text, ticket text default rowbell.caller_ticket())
+returns text
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  name       constant text := arguments ->> 'name';
-  grace_s    numeric := (arguments ->> 'grace_s')::numeric;
-  secret     constant text := rowbell.secret_read(arguments ->> 'secret');
+  caller     constant name := rowbell.caller_of(ticket, 'rowbell.rotate_secret');
+  grace_s    numeric := extract(epoch from grace);
   found_row  rowbell.subscriptions;
   new_secret text;
   new_end_s  bigint;
   kept       text[];
-  problem    text;
 begin
+  secret := rowbell.secret_read(secret);
   if grace_s is null or grace_s not between 0 and 604800 then
     raise exception 'rowbell.rotate_secret: the grace must be 0 to 7 days' using errcode = 'invalid_parameter_value';
   end if;
@@ -87,14 +84,8 @@ begin
   end if;
   if secret is null then
     new_secret := rowbell.new_secret();
-  else
-    problem := coalesce(rowbell.given_form_problem(secret), rowbell.secret_problem(secret,
-                 case rowbell.kind_secret(found_row.kind) when 'authorization' then 'authorization'
-                      else coalesce(found_row.settings ->> 'signature', 'standard') end));
-    if problem is not null then
-      raise exception 'rowbell.rotate_secret: %', problem using errcode = 'invalid_parameter_value';
-    end if;
   end if;
+  perform rowbell.refuse('rowbell.rotate_secret', rowbell.given_secret_problem(found_row, secret));
   -- A second rotation never extends a secret's expiry.
   select array_agg(format('until=%s;%s', least(new_end_s, o.end_s), o.form) order by o.place) into kept
     from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form, (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
@@ -106,7 +97,7 @@ begin
   end if;
   update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || coalesce(kept, '{}')
    where s.id = found_row.id;
-  return to_jsonb(new_secret);
+  return new_secret;
 end $$;
 
 -- One stored secret, taken apart.

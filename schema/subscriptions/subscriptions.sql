@@ -4,21 +4,22 @@
 -- Removes one of the caller's subscriptions and its jobs. Returns false if there is no such subscription.
 create or replace function rowbell.remove_subscription(name text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('remove_subscription', jsonb_build_object('name', name)) returning result into answer;
-  return answer::boolean;
+  return rowbell.remove_subscription_as(name);
 end $$;
 
-create or replace function rowbell.remove_subscription_as(caller name, arguments jsonb) returns jsonb
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+-- Does the work of rowbell.remove_subscription.
+create or replace function rowbell.remove_subscription_as(
+  name text, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
-  found_row constant rowbell.subscriptions := rowbell.subscription_find(caller, arguments ->> 'name', true);
+  caller    constant name := rowbell.caller_of(ticket, 'rowbell.remove_subscription');
+  found_row constant rowbell.subscriptions := rowbell.subscription_find(caller, name, true);
 begin
   if found_row.id is null then
-    return to_jsonb(false);
+    return false;
   end if;
   if exists (select from rowbell.streams st where st.subscription_id = found_row.id) then
     raise exception 'rowbell.remove_subscription: % feeds the stream', quote_literal(found_row.name)
@@ -41,7 +42,7 @@ begin
   delete from rowbell.jobs_waiting w
    where w.ctid = any (array(select k.ctid from rowbell.jobs_waiting k where k.subscription_id = found_row.id
                               limit 1000 for update skip locked));
-  return to_jsonb(true);
+  return true;
 end $$;
 
 -- PUBLIC
@@ -50,27 +51,26 @@ end $$;
 -- Returns false if there is no such subscription.
 create or replace function rowbell.set_subscription_state(name text, state text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  answer jsonb;
 begin
-  insert into rowbell.calls (name, arguments)
-    values ('set_subscription_state', jsonb_build_object('name', name, 'state', state)) returning result into answer;
-  return answer::boolean;
+  return rowbell.set_subscription_state_as(name, state);
 end $$;
 
-create or replace function rowbell.set_subscription_state_as(caller name, arguments jsonb) returns jsonb
+-- Does the work of rowbell.set_subscription_state.
+create or replace function rowbell.set_subscription_state_as(
+  name text, new_state text, ticket text default rowbell.caller_ticket())
+returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  new_state constant text := arguments ->> 'state';
-  changed   rowbell.subscriptions;
+  caller  constant name := rowbell.caller_of(ticket, 'rowbell.set_subscription_state');
+  changed rowbell.subscriptions;
 begin
   if new_state is null or new_state not in ('active', 'paused') then
     raise exception 'rowbell.set_subscription_state: % is not active or paused', coalesce(quote_literal(new_state), 'NULL')
       using errcode = 'invalid_parameter_value';
   end if;
-  changed := rowbell.subscription_find(caller, arguments ->> 'name', true);
+  changed := rowbell.subscription_find(caller, name, true);
   if changed.id is null then
-    return to_jsonb(false);
+    return false;
   end if;
   update rowbell.subscriptions s set state = new_state where s.id = changed.id;
   if new_state = 'active' then
@@ -87,5 +87,5 @@ begin
   else
     perform rowbell.hold_jobs(changed.id);
   end if;
-  return to_jsonb(true);
+  return true;
 end $$;

@@ -37,16 +37,6 @@ begin
   return s;
 end $$;
 
--- A schedule records events in the name of its owner, so this applies to operators too.
-create or replace function rowbell.schedule_check_owner(caller name, owner name) returns void
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  if not exists (select from pg_roles r where r.rolname = owner and pg_has_role(caller, r.oid, 'usage')) then
-    raise exception 'rowbell.add_schedule: must be a member of role %, with whose rights the schedule will fire', quote_ident(owner)
-      using errcode = 'insufficient_privilege';
-  end if;
-end $$;
-
 -- PUBLIC
 -- Records an event at each time of a cron expression (docs/timers.md), and returns the next three times. It replaces the owner's schedule
 -- of this name and scope. If cron and zone stay the same, so does its next run, even one that is overdue.
@@ -66,7 +56,7 @@ declare
 begin
   s.id := gen_random_uuid();
   s.owner := coalesce(owner, caller);
-  perform rowbell.schedule_check_owner(caller, s.owner);
+  perform rowbell.acts_as_check('rowbell.add_schedule', caller, s.owner, 'the schedule will fire');
   perform rowbell.timer_check('rowbell.add_schedule', s.owner, s.type, s.subject, rowbell.schedule_data(s.data, now(), now()));
   insert into rowbell.timers as t (id, planned_at, due_at, owner, scope, key, type, subject, data, cron, zone, catch_up)
     values (s.id, s.planned_at, s.planned_at, s.owner, s.scope, s.key, s.type, s.subject, s.data, s.cron, s.zone, s.catch_up)

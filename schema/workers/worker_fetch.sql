@@ -144,7 +144,7 @@ begin
   elsif worker.takes_values then
     select * into reader from rowbell.subscriptions s where s.id = worker.id;
     if reader.settings ? 'include' and reader.owner <> caller then
-      perform rowbell.values_require_member(caller, reader);
+      perform rowbell.acts_as_check('rowbell', caller, reader.owner, format('subscription %s reads row values', reader.name));
     end if;
   end if;
 

@@ -194,8 +194,8 @@ test('apply: a role sees and changes only its own', HANG, async t => {
     [{ subscriptions: { mine: { kind: 'worker', types: ['*'] } } }, /may not subscribe to all scopes/],
     [{ subscriptions: { mine: { kind: 'worker', types: ['*'], scope: null } } }, /scope must be a JSON string/],
   ]) assert.throws(() => as(`select rowbell.apply('${JSON.stringify(document)}', adopt => true)`), message);
-  for (const call of ['{"step": "rename", "stored_name": "hook", "name": "mine"}', '{"step": "note", "name": "hook", "file": "x"}']) {
-    assert.throws(() => as(`insert into rowbell.calls (name, arguments) values ('apply', '${call}')`), /no subscription named/);
+  for (const call of [`apply_rename_as('hook', 'mine')`, `apply_subscription_as('x', 'hook', '{}')`]) {
+    assert.throws(() => as(`select rowbell.${call}`), /no subscription named/);
   }
   assert.equal(as('select action from rowbell.apply(\'{"subscriptions": {"mine": {"kind": "worker", "types": ["*"], "scope": "t"}}}\')'), 'add');
 });
@@ -319,13 +319,14 @@ tables:
 subscriptions:
   a: {kind: webhook, url: 'http://a.example', types: '*'}
   b: {kind: worker, types: '*', condition: '$.a =='}
-  c: {kind: index, types: '*', target: solr}
+  c: {kind: index, types: '*', target: opensearch, url: solr}
   d: {kind: worker}`);
   const { error } = await p.exits(2, 'apply');
   for (const expected of [/:3: table post: there is no such table: did you mean public.posts/, /:4: table public.users: column nme/,
-    /:6: subscription a: .* is not https/, /:7: subscription b: the condition/, /:8: subscription c: 'solr' is not a target/,
+    /:6: subscription a: .* is not https/, /:7: subscription b: the condition/, /:8: subscription c: 'solr' is not the URL/,
     /:9: subscription d: a subscription needs at least one type/]) assert.match(error, expected);
   assert.equal(p.sql('select count(*) from rowbell.event_types where type = \'fine.one\''), '0');
+  await p.refuses(`subscriptions:\n  c: {kind: index, types: '*', target: solr}`, /:2: c: target: solr: expected one of postgres, /);
   await p.refuses('tables:', /--no-roles is an option of --migrate/, '--no-roles');
   await p.refuses('tables: {users: , a.users: }', /another table would also have the name 'users'/);
   await p.refuses('tables: {p*: {scope: tenant}, public.po*: }', /p\* and public.po\* give it different options/);

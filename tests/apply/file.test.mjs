@@ -114,7 +114,7 @@ test('file: the JSON Schema has every flag, accepts the guide and refuses a typo
     const flags = out.split('Flags of every')[0].match(/^ {2}--[\w-]+/gm).map(flag => flag.slice(4).replace(/^no-/, '').replaceAll('-', '_'));
     const spellings = flag => [flag, `${flag}s`, `${flag}es`, flag.replace(/y$/, 'ies')];
     // These two flags are actions, which a file cannot declare.
-    const actions = kind.properties.secret ? ['ed25519'] : kind.properties.password ? ['credentials_file'] : [];
+    const actions = kind.properties.secret ? ['ed25519'] : kind.properties.kind.const === 'nats' ? ['credentials_file'] : [];
     assert.deepEqual(flags.filter(flag => !spellings(flag).some(key => kind.properties[key])), actions);
   }
 });

@@ -173,6 +173,10 @@ START_TEST(calls_leave_lastval_as_it_would_be) {
         "select rowbell.add_webhook('w', 'https://example.com/w', '{shop.opened}', all_scopes => true)",
         "select rowbell.set_webhook('w', '{\"rate\": 1}')",
         "select rowbell.remove_subscription('w')",
+        "select rowbell.add_index('i', '{other.*}', null, '{\"target\": \"postgres\"}')",
+        "select rowbell.set_index('i', '{\"language\": \"english\"}')",
+        "select rowbell.rebuild_index('i')",
+        "select rowbell.repair_index('i', 'other', '{1}')",
         "select rowbell.unpublish('plain.orders')",
     };
     sql_run(conn, "insert into told.orders (n) values (1)");

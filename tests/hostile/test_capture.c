@@ -166,7 +166,7 @@ START_TEST(a_capture_function_captures_its_own_table_alone) {
     sql_run(owner, "create table own.t (id int primary key); select rowbell.publish('own.t');"
                    "create table own.other (id int); create temp table mine (id int)");
     // The owner may have EXECUTE on it, as publish has while it makes the triggers, and keep it.
-    sql_run(owner, "insert into rowbell.calls (name, arguments) values ('publish', '{\"step\": \"lend\", \"id\": 1}');"
+    sql_run(owner, "select rowbell.publish_lend_as(1, true);"
                    "create trigger t after insert on own.other referencing new table as \"rowbell$new\" for each "
                    "statement execute function rowbell.capture_1_insert();"
                    "create trigger t after insert on mine referencing new table as \"rowbell$new\" for each "
@@ -181,7 +181,7 @@ START_TEST(a_capture_function_captures_its_own_table_alone) {
         3);
     // Somebody else's are not lent.
     sql_run(admin, "create table posts (id int primary key); select rowbell.publish('posts')");
-    sql_run(owner, "insert into rowbell.calls (name, arguments) values ('publish', '{\"step\": \"lend\", \"id\": 2}')");
+    sql_run(owner, "select rowbell.publish_lend_as(2, true)");
     ck_assert_str_eq(sql_error(owner,
                                "create trigger u after insert on own.other referencing new table as \"rowbell$new\" "
                                "for each statement execute function rowbell.capture_2_insert()"),
@@ -199,10 +199,9 @@ START_TEST(a_former_owner_changes_nothing) {
     sql_run(owner, "begin isolation level repeatable read; select 1");
     sql_run(fixture_admin(), "alter table own.t owner to current_user");
     static const char *const calls[] = {
-        ("insert into rowbell.calls (name, arguments) select 'publish', jsonb_build_object('step', 'make', 'relation', "
-         "p.oid::bigint::text, 'scope', 'other') from pg_class p where p.oid = 'own.t'::regclass"),
-        ("insert into rowbell.calls (name, arguments) select 'unpublish', jsonb_build_object('relation', "
-         "p.oid::bigint::text) from pg_class p where p.oid = 'own.t'::regclass"),
+        "select rowbell.publish_as('own.t', '{\"scope\": \"other\"}', false)",
+        "select rowbell.unpublish_find_as('own.t')",
+        "select rowbell.unpublish_as('own.t')",
         "select rowbell.publish('own.t', scope => 'other')",
     };
     for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
@@ -210,7 +209,7 @@ START_TEST(a_former_owner_changes_nothing) {
         ck_assert_str_eq(sql_error(owner, calls[i]), "42501");
         sql_run(owner, "rollback to s");
     }
-    sql_run(owner, "insert into rowbell.calls (name, arguments) values ('publish', '{\"step\": \"lend\", \"id\": 1}');"
+    sql_run(owner, "select rowbell.publish_lend_as(1, true);"
                    "commit");
     ck_assert_int_eq(sql_int(admin, "select count(*) from pg_proc where proname like 'capture\\_1\\_%' and "
                                     "array_length(proacl, 1) > 1"),
@@ -228,10 +227,7 @@ START_TEST(publishing_is_a_grant_of_its_own) {
     sql_run(fixture_admin(), sql);
     sql_run(stranger, "create table own.t (id int primary key)");
     ck_assert_str_eq(sql_error(stranger, "select rowbell.publish('own.t')"), "42501");
-    ck_assert_str_eq(sql_error(stranger,
-                               "insert into rowbell.calls (name, arguments) select 'publish', jsonb_build_object("
-                               "'step', 'make', 'relation', 'own.t'::regclass::oid::bigint::text)"),
-                     "42501");
+    ck_assert_str_eq(sql_error(stranger, "select rowbell.publish_as('own.t', '{}', false)"), "42501");
     ck_assert_int_eq(sql_int(admin, "select count(*) from rowbell.published"), 0);
     PQfinish(stranger);
 }
@@ -242,10 +238,7 @@ START_TEST(temporary_tables_are_not_published) {
     PGconn *admin = fixture_connect(), *owner = publisher_connect();
     sql_run(owner, "create temp table t (id int primary key)");
     ck_assert_str_eq(sql_error(owner, "select rowbell.publish('t')"), "42809");
-    ck_assert_str_eq(sql_error(owner,
-                               "insert into rowbell.calls (name, arguments) select 'publish', jsonb_build_object("
-                               "'step', 'make', 'relation', 't'::regclass::oid::bigint::text)"),
-                     "42809");
+    ck_assert_str_eq(sql_error(owner, "select rowbell.publish_as('t', '{}', false)"), "42809");
     // A temporary child of a table is somebody's own; it has no triggers of ours.
     sql_run(owner, "create table own.p (id int primary key); create temp table c () inherits (own.p);"
                    "select rowbell.publish('own.p'); insert into c values (1); insert into own.p values (2)");
@@ -421,7 +414,7 @@ START_TEST(follow_ddl_fails_nobody_s_command) {
     sql_run(admin, "revoke usage on schema rowbell from public");
     sql_run(fixture_admin(), "select rowbell.follow_ddl()");
     sql_run(stranger, "create temp table t (id int); alter table t add n int");
-    sql_run(admin, "grant usage on schema rowbell to public; revoke all on rowbell.calls from public");
+    sql_run(admin, "grant usage on schema rowbell to public; revoke all on rowbell.caller from public");
     sql_run(stranger, "create temp table u (id int); alter table u add n int");
     PQfinish(stranger);
 }

@@ -50,9 +50,7 @@ START_TEST(an_index_that_a_superuser_analyzes_cannot_publish_a_table_of_somebody
              "create function own.once(i int) returns int language plpgsql immutable as $$ begin return i; end $$;"
              "create index on own.t (own.once(i));"
              "create or replace function own.once(i int) returns int language plpgsql immutable as $$ begin"
-             "  insert into rowbell.calls (name, arguments) values ('publish', jsonb_build_object('step', 'make', "
-             "'relation',"
-             "    'public.posts'::regclass::oid::bigint::text, 'scope', 'secret'));"
+             "  perform rowbell.publish_as('public.posts', '{\"scope\": \"secret\", \"capture\": \"rows\"}', false);"
              "  return i; exception when others then return i; end $$");
     sql_run(hostile, sql);
     sql_run(admin, "analyze own.t; insert into posts values (1, 'mine', 'theirs')");
@@ -71,17 +69,16 @@ START_TEST(nobody_publishes_a_table_that_is_not_theirs_or_not_there) {
     static const char *const refused[] = {
         "select rowbell.publish('posts')",
         "select rowbell.unpublish('posts')",
-        ("insert into rowbell.calls (name, arguments) values ('publish', jsonb_build_object('step', 'make', 'relation',"
-         " 'posts'::regclass::oid::bigint::text))"),
-        ("insert into rowbell.calls (name, arguments) values ('publish', jsonb_build_object('step', 'make', 'relation',"
-         " '4242424'))"),
-        ("insert into rowbell.calls (name, arguments) values ('unpublish', jsonb_build_object('relation',"
-         " 'posts'::regclass::oid::bigint::text))"),
+        "select rowbell.publish_as('posts', '{}', false)",
+        "select rowbell.publish_as(4242424, '{}', false)",
+        "select rowbell.publish_as(null, null, null)",
+        "select rowbell.unpublish_find_as('posts')",
+        "select rowbell.unpublish_as('posts')",
+        "select rowbell.publish_as('posts', '{}', false, left(rowbell.caller_ticket(), 64) || 'postgres')",
+        "select rowbell.unpublish_as('posts', left(rowbell.caller_ticket(), 64) || 'postgres')",
+        "select rowbell.publish_make('postgres', '{}', null, null, null, false)",
         "insert into rowbell.calls (name, arguments, caller) values ('publish', '{}', 'postgres')",
         "insert into rowbell.calls (name, arguments) values ('capture_create', '{}')",
-        "insert into rowbell.calls (name, arguments) values (null, null)",
-        "select rowbell.publish_as('postgres', '{}')",
-        "select rowbell.unpublish_as('postgres', '{}')",
         ("create trigger t after insert on posts referencing new table as \"rowbell$new\""
          " for each statement execute function rowbell.capture_1_insert()"),
         "select rowbell.record('anything', 's')",

@@ -69,10 +69,9 @@ START_TEST(a_table_that_its_owner_may_not_read_becomes_no_document) {
         "select rowbell.add_index('i', '{salaries.*}', null, '{\"target\": \"postgres\"}')",
         "select rowbell.add_index('i', '{*}', null, '{\"target\": \"postgres\"}')",
         "select rowbell.add_index('i', '{*.create}', 't1', '{\"target\": \"postgres\", \"columns\": [\"pay\"]}')",
-        "insert into rowbell.calls (name, arguments) values ('add_index', '{\"name\": \"i\", \"types\": [\"*\"], "
-        "\"options\": {\"target\": \"postgres\"}}')",
-        "select rowbell.add_index_as('postgres', '{\"name\": \"i\", \"types\": [\"*\"], \"options\": {\"target\": "
-        "\"postgres\"}}')",
+        "select rowbell.subscription_add_as('index', 'i', '{\"types\": [\"*\"], \"target\": \"postgres\"}')",
+        ("select rowbell.subscription_add_as('index', 'i', '{\"types\": [\"*\"], \"target\": \"postgres\"}', "
+         "left(rowbell.caller_ticket(), 64) || 'postgres')"),
     };
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         const char *state = sql_error(mallory, refused[i]);

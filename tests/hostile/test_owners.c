@@ -66,7 +66,11 @@ static const struct {
     {"select rowbell.subscription_settings('anns')", NULL, "42501"},
     {"select count(*) from rowbell.seal_place('anns')", "0", NULL},
     {"select count(*) from rowbell.subscriptions", NULL, "42501"},
-    {"select rowbell.set_webhook_as('postgres', '{\"name\": \"anns\", \"changes\": {}}')", NULL, "42501"},
+    {"select rowbell.subscription_set_as('webhook', 'anns', '{}', left(rowbell.caller_ticket(), 64) || 'postgres')",
+     NULL, "42501"},
+    {"select rowbell.subscription_set_as(null, 'anns', '{}')", "f", NULL},
+    {"select rowbell.apply_rename_as('anns', 'bens')", NULL, "42704"},
+    {"select rowbell.apply_grace_as('anns')", NULL, "42704"},
     {"select rowbell.subscription_find('postgres', 'anns')", NULL, "42501"},
 };
 
@@ -172,16 +176,26 @@ START_TEST(calls_are_not_forged) {
                  "42501");
     expect(ben, remove, "false");
     expect_error(nobody, remove, "42501");
+    expect(ben, "select rowbell.remove_subscription_as('anns')", "f");
+    expect_error(nobody, "select rowbell.remove_subscription_as('anns')", "42501");
+    expect_error(ben, "select rowbell.remove_subscription_as('anns', left(rowbell.caller_ticket(), 64) || 'postgres')",
+                 "42501");
+    expect_error(ben, "select rowbell.remove_subscription_as('anns', null)", "42501");
+    // The kind decides which grant is needed, and a missing scope is not every scope.
+    expect_error(ben, "select rowbell.subscription_add_as('broker', 'b', '{}')", "42501");
+    expect_error(ben, "select rowbell.subscription_add_as('schedule', 'b', '{}')", "42501");
+    expect_error(ben, "select rowbell.subscription_add_as('sse', 'b', '{}')", "42501");
+    expect_error(ben, "select rowbell.subscription_add_as('worker', 'b', '{\"types\": [\"*\"]}')", "22023");
     expect_error(ben, "insert into rowbell.calls (name, arguments) values ('subscription_find', '{}')", "42501");
     expect_error(ben, "insert into rowbell.calls (name, arguments) values ('remove_subscription_as', '{}')", "42501");
     expect_error(
-        ben, "create trigger t instead of insert on rowbell.calls for each row execute function rowbell.calls_run()",
+        ben,
+        "create trigger t instead of insert on rowbell.calls for each row execute function rowbell.calls_forward()",
         "42501");
     // What is missing or of another kind is an error or nothing.
     expect(ben, "insert into rowbell.calls (name, arguments) values ('remove_subscription', null) returning result",
            "false");
-    expect_error(ben, "insert into rowbell.calls (name, arguments) values ('requeue_jobs', '{\"states\": {}}')",
-                 "22023");
+    expect_error(ben, "select rowbell.requeue_jobs_as(null, null, null, null, null, null, null)", "22023");
     // Who may fill every column is told by PostgreSQL all the same.
     run(admin, "grant insert on rowbell.calls to %s", PQuser(ben));
     expect(ben,
@@ -455,7 +469,7 @@ START_TEST(without_roles_everything_is_closed_too) {
                                           "select rowbell.subscription_secrets('w')",
                                           "select rowbell.hold_jobs(1)",
                                           "select rowbell.alert('rowbell.backlog', '', '{}')",
-                                          "insert into rowbell.calls (name, arguments) values ('add_webhook', '{}')",
+                                          "select rowbell.subscription_add_as('webhook', 'w', '{}')",
                                           "select 1 from rowbell.events",
                                           "select nextval('rowbell.events_seq_seq')",
                                           "create table rowbell.mine ()"};

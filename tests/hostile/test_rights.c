@@ -76,11 +76,17 @@ static const char attempts_sql[] =
     "union all select 'EXECUTE ' || name, format('select rowbell.%I(%s)', proname, arguments), 'permission denied for "
     "function "
     "' || proname from function "
-    "union all select distinct 'CALL rowbell.' || f.proname, format('insert into rowbell.calls (name, arguments) "
-    "values "
-    "  (%L, %L)', f.proname, '{}'), 'permission denied for function rowbell.' || f.proname from function f where "
-    "exists "
-    "  (select from function w where w.proname = f.proname || '_as')";
+    // Every role may execute a function NAME_as, which checks the grant of its public function.
+    "union all select 'CALL rowbell.' || g.name, format('select rowbell.%I(%s)', f.proname, "
+    "    (select string_agg(case when f.proargnames[i] = 'kind' then quote_literal(g.kind) else 'null' end, ', ') "
+    "       from generate_series(1, f.pronargs - f.pronargdefaults) i)), "
+    "    'permission denied for function rowbell.' || g.name "
+    "  from pg_proc f cross join lateral ("
+    "    select split_part(f.proname, '_', 2) || '_' || kind, kind "
+    "      from unnest('{webhook,broker,worker,index}'::text[]) kind where f.proname ~ '^subscription_' "
+    "    union all select coalesce(substring(f.proname, '^(apply|publish|unpublish)_'), left(f.proname, -3)), null "
+    "      where f.proname !~ '^subscription_') as g (name, kind) "
+    " where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '_as$' and f.prosecdef";
 
 static PGconn *login(const char *role) {
     PGconn *conn = PQconnectdb(fixture_login(role));

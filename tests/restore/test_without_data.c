@@ -26,6 +26,7 @@ START_TEST(a_dump_without_data) {
     SHELL("psql -X -q -v ON_ERROR_STOP=1 -f %s '%s'", dump, owner);
     PGconn *conn = connect_url(owner);
     // The application works at once; nothing is captured.
+    sql_run(conn, "select rowbell.declare_type('declared.early')");
     sql_run(conn, "insert into app.posts values (1, 't1', null, 'one', 'x'); update app.posts set body = 'x'; delete "
                   "from app.posts; truncate app.posts");
     ck_assert_int_eq(

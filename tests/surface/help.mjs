@@ -44,6 +44,12 @@ export async function helpLines() {
     const [own] = captures(await output(['rowbell', ...path.split(' '), '--help']), /^(.*)^Flags of every command:/gms);
     lines.push(...commandLines(`rowbell ${path}`, own), ...flagLines(`rowbell ${path}`, own));
   }
+  // Each broker also takes the flags of the others, which its help hides. An unknown flag would fail here.
+  const ofBrokers = new Set(lines.flatMap(line => line.match(/^flag rowbell subscription add (?:kafka|nats|redis) (.*)/)?.[1] ?? []));
+  for (const broker of ['kafka', 'nats', 'redis']) {
+    await output(['rowbell', 'subscription', 'add', broker, ...[...ofBrokers].flatMap(flag => flag.split(' ')), '--help']);
+    lines.push(...[...ofBrokers].map(flag => `flag rowbell subscription add ${broker} ${flag}`));
+  }
   for (const daemon of daemons) lines.push(...flagLines(daemon, await output([daemon, '--help'])));
   return lines;
 }

@@ -1,4 +1,6 @@
 // The migrated schema agrees with the tables in common/rules.
+#include "cli/apply/file_keys.h"
+#include "cli/line/option_flags.h"
 #include "cli/sql.h"
 #include "common/base/buffer.h"
 #include "common/db/db_array.h"
@@ -6,6 +8,7 @@
 #include "common/rules/states.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
+#include <string.h>
 
 // The first group of `pattern` matches exactly these names in the text that `source` selects.
 static void expect_names(PGconn *conn, const char *source, const char *pattern, const char *const *names) {
@@ -61,33 +64,121 @@ START_TEST(migrations_declare_our_event_types) {
 }
 END_TEST
 
-static void expect_number(PGconn *conn, const struct setting *setting, double number, bool valid) {
-    char json[200], sql[300];
+// Makes pg_temp.answers(kind, options). It gives the options to add, to set, and to the plan of each. It returns the
+// distinct answers: "ok" or an SQLSTATE.
+static PGconn *connect_with_answers(void) {
+    PGconn *conn = fixture_connect();
+    sql_run(conn,
+            "create function pg_temp.answers(kind text, options jsonb) returns text language plpgsql as $$ declare"
+            "  stored text := case when kind in ('webhook', 'index', 'worker') then kind else 'broker' end;"
+            "  base jsonb := jsonb_strip_nulls(jsonb_build_object('types', array['*'],"
+            "    'target', case kind when 'index' then 'postgres' end,"
+            "    'url', case stored when 'webhook' then 'https' when 'broker' then kind end || '://127.0.0.1:1'));"
+            "  entry jsonb := base || options || jsonb_build_object('kind', kind);"
+            "  seen text[];"
+            "begin"
+            "  for way in 1 .. 4 by case when options ? 'resume_rate' then 2 else 1 end loop begin" // a plan ignores it
+            "    perform rowbell.subscription_add_as(stored, 's', base) where way > 2;"
+            "    case way when 1 then perform rowbell.subscription_add_as(stored, 's', base || options);"
+            "    when 3 then perform rowbell.subscription_set_as(stored, 's', options);"
+            "    else perform rowbell.plan(jsonb_build_object('subscriptions', jsonb_build_object('s', entry)));"
+            "    end case;"
+            "    raise 'undo';"
+            "  exception when others then seen := seen || replace(sqlstate, 'P0001', 'ok'); end; end loop;"
+            "  return (select string_agg(distinct answer, ' ') from unnest(seen) answer);"
+            "end $$");
+    return conn;
+}
+
+static void expect_option(PGconn *conn, const char *kind, const char *key, const char *value, bool valid) {
+    char sql[300];
+    snprintf(sql, sizeof sql, "select pg_temp.answers('%s', '{\"%s\": %s}')", kind, key, value);
+    const char *answers = sql_text(conn, sql);
+    ck_assert_msg(strcmp(answers, valid ? "ok" : "22023") == 0, "%s: %s", sql, answers);
+}
+
+static void expect_number(PGconn *conn, const char *kind, const struct option_rule *rule, double number, bool valid) {
+    char value[100], json[200];
     // With decimal places: 500.000000 is a whole number.
-    snprintf(json, sizeof json,
-             setting->type == SETTING_DELAYS ? "{\"url\": \"https://a.example/\", \"%s\": [%f]}"
-                                             : "{\"url\": \"https://a.example/\", \"%s\": %f}",
-             setting->key, number);
-    snprintf(sql, sizeof sql, "select (rowbell.webhook_settings_problem('%s') is null)::int", json);
-    ck_assert_msg(sql_int(conn, sql) == valid, "SQL: %s", json);
-    bool only_stored = number > setting->most && number <= setting->stored_most;
+    snprintf(value, sizeof value, rule->type == VALUE_DELAYS ? "[%f]" : "%f", number);
+    expect_option(conn, kind, rule->key, value, valid);
+    bool of_another_kind = number > rule->most && number <= option_rule_find(rule->key)->most;
     struct settings settings;
     struct error error = {0};
-    ck_assert_msg(settings_init(&settings, json, &error) == (valid || only_stored), "C: %s", json);
+    snprintf(json, sizeof json, "{\"%s\": %s}", rule->key, value);
+    ck_assert_msg(settings_init(&settings, json, &error) == (valid || of_another_kind), "C: %s", json);
     settings_close(&settings);
 }
 
-START_TEST(sql_and_c_accept_the_same_numbers) {
-    PGconn *conn = fixture_connect();
-    for (const struct setting *setting = setting_table; setting->key; setting++) {
-        if (setting->most > 0 && !setting->no_webhook) {
-            expect_number(conn, setting, setting->least, true);
-            expect_number(conn, setting, setting->most, true);
-            expect_number(conn, setting, setting->least - 1, false);
-            expect_number(conn, setting, setting->most + 1, false);
-            expect_number(conn, setting, setting->least + 0.5, setting->type == SETTING_RATE);
+START_TEST(add_set_plan_and_c_accept_the_same_options) {
+    PGconn *conn = connect_with_answers();
+    for (const char *const *kind = option_kinds; *kind; kind++) {
+        expect_option(conn, *kind, "misspelt", "1", false);
+        for (const struct option_rule *row = option_rules; row->key; row++) {
+            struct option_rule rule = option_rule_for(row, option_kind_find(*kind));
+            if (rule.traits & TRAIT_DERIVED) { // a plan ignores it
+                continue;
+            }
+            expect_option(conn, *kind, rule.key, rule.kinds ? "{\"a\": [1]}" : "1", false);
+            if (rule.kinds && rule.most > 0) {
+                expect_option(conn, *kind, rule.key, "null", true);
+                expect_number(conn, *kind, &rule, rule.least, true);
+                expect_number(conn, *kind, &rule, rule.most, true);
+                expect_number(conn, *kind, &rule, rule.least - 1, false);
+                expect_number(conn, *kind, &rule, rule.most + 1, false);
+                expect_number(conn, *kind, &rule, rule.least + 0.5, rule.type == VALUE_RATE);
+            }
         }
     }
+}
+END_TEST
+
+START_TEST(every_kind_refuses_a_missing_name) {
+    static const char *const calls[] = {"select rowbell.add_webhook(null, 'https://127.0.0.1/', '{*}')",
+                                        "select rowbell.add_broker(null, 'nats://127.0.0.1', '{*}')",
+                                        "select rowbell.add_worker(null, '{*}')",
+                                        "select rowbell.add_index(null, '{*}', null, '{\"target\": \"postgres\"}')"};
+    PGconn *conn = fixture_connect();
+    for (size_t i = 0; i < sizeof calls / sizeof *calls; i++) {
+        ck_assert_str_eq(sql_error(conn, calls[i]), "22023");
+    }
+}
+END_TEST
+
+START_TEST(help_and_files_offer_a_kind_only_what_sql_takes) {
+    PGconn *conn = fixture_connect();
+    for (const char *const *kind = option_kinds; *kind; kind++) {
+        struct file_keys keys;
+        file_keys_init(&keys, *kind);
+        for (const struct command_option *flag = option_flags_to_add(option_kind_find(*kind)); flag->flag; flag++) {
+            if (flag->rule) {
+                char sql[200];
+                snprintf(sql, sizeof sql, "select (rowbell.option_rules() -> '%s' ? '%s')::int", *kind,
+                         flag->rule->key);
+                bool taken = sql_int(conn, sql) == 1, negated;
+                ck_assert_msg(taken == (flag->help != NULL), "%s --%s", *kind, flag->flag);
+                ck_assert_msg(taken != file_keys_find(&keys, flag->flag, &negated)->is_hidden, "%s: %s", *kind,
+                              flag->flag);
+            }
+        }
+    }
+}
+END_TEST
+
+START_TEST(a_login_changes_its_index_with_the_range_of_an_index) {
+    PGconn *conn = fixture_connect();
+    const char *url = fixture_login("rowbell_index");
+    const char *const *const lines[] = {
+        (const char *const[]){"subscription", "add", "index", "i", "--target", "postgres", "--type", "*", "--scope",
+                              "t", "--database-url", url, NULL},
+        (const char *const[]){"subscription", "set", "i", "--max-in-flight", "500", "--database-url", url, NULL}};
+    for (size_t i = 0; i < 2; i++) {
+        const char *out, *err;
+        int status = program_run("rowbell", lines[i], &out, &err);
+        ck_assert_msg(status == 0, "%s", err);
+    }
+    ck_assert_int_eq(sql_int(conn, "select settings -> 'max_in_flight' from rowbell.subscriptions where name = 'i'"),
+                     500);
 }
 END_TEST
 
@@ -101,11 +192,14 @@ START_TEST(an_index_needs_a_boolean_for_allow_http) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    TCase *tcase = suite_case(suite, "rules", 30);
+    TCase *tcase = suite_case(suite, "rules", 120);
     tcase_add_test(tcase, sql_has_the_same_states);
     tcase_add_test(tcase, sql_has_the_same_kinds);
     tcase_add_test(tcase, migrations_declare_our_event_types);
-    tcase_add_test(tcase, sql_and_c_accept_the_same_numbers);
+    tcase_add_test(tcase, add_set_plan_and_c_accept_the_same_options);
+    tcase_add_test(tcase, every_kind_refuses_a_missing_name);
+    tcase_add_test(tcase, help_and_files_offer_a_kind_only_what_sql_takes);
+    tcase_add_test(tcase, a_login_changes_its_index_with_the_range_of_an_index);
     tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
 }
 

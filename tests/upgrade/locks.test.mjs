@@ -51,6 +51,46 @@ test('an upgrade takes every lock that stops a reader or writer before it change
   }
 });
 
+test('a call that begins in a function of the last release, and waits for the upgrade, returns its result', async t => {
+  const shop = await openShop(t, LAST, MODES['with follow_ddl']);
+  await shop.sql('postgres', `
+    create table late (id int primary key); create table gone (id int primary key); create table altered (id int primary key);
+    select rowbell.publish('gone'), rowbell.publish('altered'), rowbell.add_index('i', '{altered.*}', null, '{"target": "postgres"}');
+    select rowbell.add_webhook('w' || n, 'https://127.0.0.1/', '{altered.*}') from generate_series(1, 4) n`);
+  const calls = [
+    `select secret like 'whsec_%' from rowbell.add_webhook('late', 'https://127.0.0.1/', '{*}')`,
+    `select rowbell.add_worker('late_work', '{*}', 'a', '{"ordered": true}') > 0`,
+    `select rowbell.declare_type('late.type') > 0`,
+    `select rowbell.set_webhook('w1', '{"rate": 5}')`,
+    `select rowbell.rotate_secret('w2', '1 hour') like 'whsec_%'`,
+    `select rowbell.remove_subscription('w3')`,
+    `select rowbell.backfill('w4', 'altered') = 1`,
+    `select count(*) = 0 from rowbell.backfill_status('w1')`,
+    `select count(*) = 2 from rowbell.attempt_log('everything', most => 2)`,
+    `select rowbell.requeue_jobs('w1', dry_run => true) = 0`,
+    `select rowbell.retry_job('w1', 1) is null`,
+    `select queued = 0 from rowbell.replay('w1', now())`,
+    `select kind = 'webhook' from rowbell.seal_place('w1')`,
+    `select name = 'altered' from rowbell.rebuild_index('i')`,
+    `select name = 'altered' from rowbell.published_now(array['altered'::regclass])`,
+    `select rowbell.publish_table('late')`,
+    `select rowbell.unpublish('gone')`,
+    `select count(*) >= 0 from rowbell.search_documents('word')`,
+    `select action = 'add' from rowbell.apply('{"name": "late", "subscriptions": {"filed": {"kind": "worker", "types": ["*"]}}}')`,
+  ];
+  const upgrade = await connect(t, shop, 'admin');
+  await upgrade.query('begin');
+  await upgrade.query(await shop.rowbell('admin', 'migrate --sql'));
+  const answers = calls.map(async text => {
+    const client = await connect(t, shop, 'postgres');
+    return [text, await client.query({ text, rowMode: 'array' }).then(({ rows }) => rows.join(), error => error.message)];
+  });
+  await eventually(async () => assert.deepEqual(
+    await shop.values('postgres', 'select count(*)::int from pg_locks where not granted'), [calls.length]));
+  await upgrade.query('commit');
+  assert.deepEqual((await Promise.all(answers)).filter(([, answer]) => answer !== 'true'), []);
+});
+
 test('no function of ours stops a new column, in our tables or in those of the application', async t => {
   const shop = await openShop(t, LAST, MODES['with roles']);
   await shop.rowbell('admin', migrateLine(shop));

@@ -141,10 +141,8 @@ START_TEST(a_step_through_a_backlog_reads_only_its_own_rows) {
     assert_reads(conn, "select rowbell.set_subscription_state('w2', 'paused')", "t", 3000);
     assert_reads(conn, "select rowbell.unblock_subjects('4 s 7000', 100)", "(0,\"4 s 7100\")", 500);
     assert_reads(conn, "select rowbell.unblock_subjects('4 s 9950', 100)", "(1,)", 500);
-    assert_reads(conn,
-                 "insert into rowbell.calls (name, arguments) values ('requeue_jobs', "
-                 "'{\"states\": [\"poisoned\"], \"after\": [3, 8000]}') returning result",
-                 "{\"after\": [3, 9000], \"count\": 1000}", 3000);
+    assert_reads(conn, "select rowbell.requeue_jobs('w3', array(select generate_series(8001, 9000)::bigint))", "1000",
+                 3000);
     assert_reads(conn, "select rowbell.requeue_jobs(ids => '{9000, 9000}')", "1", 50);
     assert_reads(conn, "select rowbell.requeue_jobs('w3', most => 1500)", "1500", 5000);
     ck_assert_int_eq(sql_int(conn, "select rowbell.requeue_jobs(dry_run => true)"), 14999);

@@ -1,46 +1,54 @@
-#include "cli/subscription/setting_flags.h"
+#include "cli/subscription/option_values.h"
 #include "cli/line/arguments.h"
-#include "cli/secrets.h"
+#include "cli/line/option_flags.h"
 #include "common/base/config.h"
 #include "common/base/text_file.h"
 #include "common/base/typed.h"
 #include "common/webhook/pem.h"
-#include "common/webhook/seal.h"
 #include "common/webhook/status_policy.h"
 #include "common/webhook/webhook_header.h"
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 struct reading {
-    const char *flag;
-    const struct setting *setting;
+    const char *name; // for errors
+    const struct option_rule *rule;
     json_object *value; // owned
     struct error *error;
 };
 
 static bool expected(const struct reading *reading, const char *text, const char *what) {
     struct buffer range = {0};
-    setting_write_range(reading->setting, " from ", &range);
-    error_set(reading->error, ERROR_USAGE, "--%s %.60s: expected %s%s", reading->flag,
+    option_rule_write_range(reading->rule, " from ", &range);
+    error_set(reading->error, ERROR_USAGE, "%s%s%.60s: expected %s%s", reading->name, *reading->name ? " " : "",
               typed_is_harmless(text) ? text : "...", what, buffer_cstr(&range));
     buffer_free(&range);
     return false;
 }
 
 static bool is_in_range(const struct reading *reading, double number) {
-    return number >= reading->setting->least && number <= reading->setting->most;
+    return reading->rule->most == 0 || (number >= reading->rule->least && number <= reading->rule->most);
 }
 
 static bool read_boolean(void *arg, const char *text) {
     struct reading *reading = arg;
-    reading->value = json_object_new_boolean(true);
+    reading->value = json_object_new_boolean(!option_rule_is_negated(reading->rule));
     return true;
 }
 
 static bool read_text(void *arg, const char *text) {
     struct reading *reading = arg;
     reading->value = json_object_new_string(text);
-    return true;
+    struct buffer list = {0};
+    bool ok = !reading->rule->choices;
+    for (const char *const *choice = reading->rule->choices; !ok && *choice; choice++) {
+        ok = strcmp(*choice, text) == 0;
+        buffer_format(&list, "%s%s", list.length > 0 ? ", " : "one of ", *choice);
+    }
+    ok = ok || expected(reading, text, buffer_cstr(&list));
+    buffer_free(&list);
+    return ok;
 }
 
 static bool read_name(void *arg, const char *text) {
@@ -92,12 +100,11 @@ static bool read_header(void *arg, const char *text) {
     }
     snprintf(name, sizeof name, "%.*s", (int)(colon - text), text);
     const char *value = colon + 1 + strspn(colon + 1, " \t");
-    if (!webhook_header_check(name, value, strlen(value), reading->error)) {
-        return error_wrap(reading->error, "--%s", reading->flag);
-    }
     json_object_object_add(reading->value, name, json_object_new_string(value));
-    return json_object_object_length(reading->value) <= WEBHOOK_HEADERS_MAX ||
-           error_set(reading->error, ERROR_USAGE, "--%s: at most %d", reading->flag, WEBHOOK_HEADERS_MAX);
+    bool ok = webhook_header_check(name, value, strlen(value), reading->error) &&
+              (json_object_object_length(reading->value) <= WEBHOOK_HEADERS_MAX ||
+               error_set(reading->error, ERROR_USAGE, "at most %d", WEBHOOK_HEADERS_MAX));
+    return ok || (*reading->name != '\0' && error_wrap(reading->error, "%s", reading->name));
 }
 
 static bool read_status(void *arg, const char *text) {
@@ -129,79 +136,76 @@ static bool read_property(void *arg, const char *text) {
     return true;
 }
 
-static bool read_file(const char *flag, const char *path, size_t most, struct buffer *ret_text,
-                      struct error *ret_error) {
-    return text_file_read(path, most, ret_text, ret_error) ||
-           error_set(ret_error, ret_error->code, "--%s %s", flag, ret_error->text);
-}
-
 static bool read_certificates(void *arg, const char *path) {
     struct reading *reading = arg;
     struct buffer text = {0};
-    char name[48];
-    snprintf(name, sizeof name, "--%s", reading->flag);
-    bool ok = read_file(reading->flag, path, PEM_MAX_BYTES, &text, reading->error) &&
-              pem_certificates_check(buffer_cstr(&text), name, reading->error) && read_text(reading, text.bytes);
+    bool ok = (text_file_read(path, PEM_MAX_BYTES, &text, reading->error) ||
+               error_set(reading->error, reading->error->code, "%s %s", reading->name, reading->error->text)) &&
+              pem_certificates_check(buffer_cstr(&text), reading->name, reading->error) &&
+              read_text(reading, text.bytes);
     buffer_free(&text);
     return ok;
 }
 
 static const struct reader {
     bool (*read)(void *reading, const char *text);
-    json_object *(*new_collection)(void); // NULL: only the last value of the flag counts
+    json_object *(*new_collection)(void); // NULL for a single value
     char separator;
-} readers[] = {
-    [SETTING_BOOLEAN] = {.read = read_boolean},
-    [SETTING_INTEGER] = {.read = read_integer},
-    [SETTING_DURATION] = {.read = read_duration},
-    [SETTING_RATE] = {.read = read_rate},
-    [SETTING_TEXT] = {.read = read_text},
-    [SETTING_CERTIFICATES] = {.read = read_certificates},
-    [SETTING_DELAYS] = {read_delay, json_object_new_array, ','},
-    [SETTING_NAMES] = {read_name, json_object_new_array, ','},
-    [SETTING_HEADERS] = {read_header, json_object_new_object, 0},
-    [SETTING_STATUSES] = {read_status, json_object_new_object, ','},
-    [SETTING_PROPERTIES] = {read_property, json_object_new_object, ','},
+} readers[VALUE_JSON + 1] = {
+    [VALUE_BOOLEAN] = {.read = read_boolean},
+    [VALUE_INTEGER] = {.read = read_integer},
+    [VALUE_DURATION] = {.read = read_duration},
+    [VALUE_RATE] = {.read = read_rate},
+    [VALUE_TEXT] = {.read = read_text},
+    [VALUE_CERTIFICATES] = {.read = read_certificates},
+    [VALUE_DELAYS] = {read_delay, json_object_new_array, ','},
+    [VALUE_NAMES] = {read_name, json_object_new_array, ','},
+    [VALUE_LIST] = {read_name, json_object_new_array, ','},
+    [VALUE_HEADERS] = {read_header, json_object_new_object, 0},
+    [VALUE_STATUSES] = {read_status, json_object_new_object, ','},
+    [VALUE_PROPERTIES] = {read_property, json_object_new_object, ','},
 };
 
-bool setting_flag_read(const struct cli *cli, const char *flag, const struct setting *setting, json_object *json,
+bool option_values_add(const struct option_rule *rule, const char *name, const char *text, json_object *json,
                        struct error *ret_error) {
-    if (!option_given(cli, flag)) {
-        return true;
+    const struct reader *reader = &readers[rule->type];
+    assert(reader->read);
+    struct reading reading = {name, rule, NULL, ret_error};
+    if (reader->new_collection) {
+        json_object *earlier = json_object_object_get(json, rule->key);
+        reading.value = earlier ? json_object_get(earlier) : reader->new_collection();
     }
-    const struct reader *reader = &readers[setting->type];
-    struct reading reading = {flag, setting, reader->new_collection ? reader->new_collection() : NULL, ret_error};
-    bool ok = reading.value ? option_each(cli, flag, reader->separator, reader->read, &reading)
-                            : reader->read(&reading, option_value(cli, flag));
-    json_object_object_add(json, setting->key, reading.value);
-    return ok && (!setting->choices || option_choice(cli, flag, setting->choices, ret_error));
+    bool ok = option_each_part(text, reader->separator, reader->read, &reading);
+    json_object_object_add(json, rule->key, reading.value);
+    return ok;
 }
 
-bool setting_flags_read(const struct cli *cli, bool can_seal, json_object *json, struct buffer *ret_client_key,
-                        struct error *ret_error) {
-    const char *key_path = option_value(cli, "client-key");
-    if (option_given(cli, "client-certificate") != (key_path != NULL)) {
-        return error_set(ret_error, ERROR_USAGE, "--client-certificate and --client-key need each other");
+bool option_values_of_flag(const struct cli *cli, const char *flag, const struct option_rule *rule, json_object *json,
+                           struct error *ret_error) {
+    char name[48];
+    snprintf(name, sizeof name, "--%s", flag);
+    if (!readers[rule->type].new_collection) { // only the last value counts
+        return !option_given(cli, flag) || option_values_add(rule, name, option_value(cli, flag), json, ret_error);
     }
-    if (key_path && !can_seal) {
-        return error_set(
-            ret_error, ERROR_USAGE,
-            "--client-key: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers");
+    bool ok = true;
+    for (const struct given_option *given = cli->given; ok && given < cli->given + cli->given_count; given++) {
+        ok = strcmp(given->option->flag, flag) != 0 || option_values_add(rule, name, given->value, json, ret_error);
     }
-    for (const struct setting *setting = setting_table; setting->key; setting++) {
-        if (setting->flag && setting->type != SETTING_SEALED && option_find(cli, setting->flag) &&
-            !setting_flag_read(cli, setting->flag, setting, json, ret_error)) {
+    return ok;
+}
+
+bool option_values_of_command(const struct cli *cli, json_object *json, struct error *ret_error) {
+    for (const struct command_option *option = option_flags_of(cli->command); option->flag; option++) {
+        const struct option_rule *rule = option->rule;
+        if (!rule || !readers[rule->type].read || !option_given(cli, option->flag)) {
+            continue;
+        }
+        if (option_rule_is_negated(rule) && json_object_object_get(json, rule->key)) {
+            return error_set(ret_error, ERROR_USAGE, "give --%s or --%s, not both", rule->key, rule->flag);
+        }
+        if (!option_values_of_flag(cli, option->flag, rule, json, ret_error)) {
             return false;
         }
     }
-    if (!key_path) {
-        return true;
-    }
-    const char *certificate = json_object_get_string(json_object_object_get(json, "client_certificate"));
-    bool ok = read_file("client-key", key_path, SEAL_TEXT_MAX_BYTES, ret_client_key, ret_error) &&
-              pem_pair_check(certificate, buffer_cstr(ret_client_key), ret_error);
-    if (!ok) {
-        secret_wipe(ret_client_key);
-    }
-    return ok;
+    return true;
 }

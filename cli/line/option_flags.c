@@ -1,0 +1,108 @@
+#include "cli/line/option_flags.h"
+#include "common/rules/options.h"
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+#include <strings.h>
+
+enum { FLAGS_MOST = 64, KINDS_MOST = 16, HELP_BYTES = 200 };
+
+struct table {
+    struct command_option flags[FLAGS_MOST + 1];
+    struct option_rule rules[FLAGS_MOST];
+    int count;
+};
+
+static const struct command_option credentials_flag =
+    FLAG("credentials-file", "FILE", "for nats: a .creds file, instead of --user, --mechanism and --password-file");
+
+static struct command_option *add_flag(struct table *table, struct command_option flag) {
+    assert(table->count < FLAGS_MOST);
+    table->flags[table->count] = flag;
+    return &table->flags[table->count++];
+}
+
+static void add_rule(struct table *table, const struct option_rule *rule, const char *help) {
+    struct option_rule *copy = &table->rules[table->count];
+    add_flag(table, (struct command_option)FLAG(rule->flag, rule->argument, help, .rule = copy));
+    *copy = *rule;
+}
+
+const struct command_option *option_flags_to_add(unsigned kind) {
+    static struct table tables[KINDS_MOST];
+    struct table *table = &tables[ffs((int)kind)];
+    if (table->count > 0) {
+        return table->flags;
+    }
+    // A broker takes the other brokers' flags, which --help hides, so that the database explains the mistake.
+    unsigned taken = (kind & FOR_BROKERS) ? FOR_BROKERS : kind;
+    for (const struct option_rule *row = option_rules; row->key; row++) {
+        struct option_rule rule = option_rule_for(row, kind);
+        if ((row->kinds & taken) && rule.flag && !(rule.traits & (TRAIT_DERIVED | TRAIT_SET_ONLY | TRAIT_POSITIONAL))) {
+            add_rule(table, &rule, rule.kinds ? rule.help : NULL);
+        }
+    }
+    if (kind == FOR_WEBHOOK) {
+        add_flag(table, (struct command_option)ED25519_FLAG);
+    } else if (kind & FOR_BROKERS) {
+        add_flag(table, credentials_flag)->help = kind == FOR_NATS ? credentials_flag.help : NULL;
+    }
+    return table->flags;
+}
+
+// Adds a flag of `subscription set`. Its help says which kinds take it.
+static void add_change(struct table *table, const struct option_rule *rule, unsigned kinds) {
+    static char helps[FLAGS_MOST][HELP_BYTES];
+    struct buffer prefix = {0};
+    if (kinds != FOR_ALL) {
+        buffer_text(&prefix, "for ");
+        option_kinds_write(kinds, &prefix);
+        buffer_text(&prefix, ": ");
+    }
+    char *help = helps[table->count];
+    add_rule(table, rule, help);
+    snprintf(help, HELP_BYTES, "%s%s%s", buffer_cstr(&prefix), rule->help,
+             (rule->traits & TRAIT_REBUILDS) ? "; it is rebuilt online" : "");
+    buffer_free(&prefix);
+}
+
+// The kind is not known before the database is asked, so these flags read what any kind allows.
+static const struct command_option *flags_to_set(void) {
+    static struct table table;
+    if (table.count > 0) {
+        return table.flags;
+    }
+    for (const struct option_rule *row = option_rules; row->key; row++) {
+        struct option_rule negated = {0};
+        unsigned kinds = 0;
+        for (unsigned kind = 1; kind < FOR_ALL; kind <<= 1) {
+            struct option_rule rule = option_rule_for(row, kind);
+            kinds |= (rule.traits & (TRAIT_DERIVED | TRAIT_ADD_ONLY | TRAIT_FIXED)) ? 0 : rule.kinds;
+            negated = option_rule_is_negated(&rule) ? rule : negated;
+        }
+        if (kinds && row->flag) {
+            add_change(&table, row, kinds);
+        }
+        if (kinds && negated.flag) {
+            add_change(&table, &negated, kinds);
+        }
+    }
+    add_flag(&table, credentials_flag);
+    add_flag(&table, (struct command_option)FLAG("unset", "FLAG,FLAG",
+                                                 "restore the default of a flag: scope, rate, header, ordered, ..."));
+    return table.flags;
+}
+
+unsigned option_flags_kind(const struct command *command) {
+    static const char prefix[] = "subscription add ";
+    bool adds = strncmp(command->path, prefix, sizeof prefix - 1) == 0;
+    return adds ? option_kind_find(command->path + sizeof prefix - 1) : 0;
+}
+
+const struct command_option *option_flags_of(const struct command *command) {
+    if (command->options) {
+        return command->options;
+    }
+    unsigned kind = option_flags_kind(command);
+    return kind ? option_flags_to_add(kind) : strcmp(command->path, "subscription set") == 0 ? flags_to_set() : NULL;
+}

@@ -1,0 +1,12 @@
+// option_flags: the flags of `subscription add KIND` and `subscription set`, made from common/rules/options.def.
+#pragma once
+#include "cli/line/command.h"
+
+#define ED25519_FLAG FLAG("ed25519", NULL, "sign with a new Ed25519 key (v1a) and print its public key")
+
+// Returns the flags of any command, or NULL if it has none. They last as long as the program.
+const struct command_option *option_flags_of(const struct command *command);
+// Returns the flags of `subscription add` for one of the bits FOR_*.
+const struct command_option *option_flags_to_add(unsigned kind);
+// Returns the kind that a command adds, or 0.
+unsigned option_flags_kind(const struct command *command);

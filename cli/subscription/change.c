@@ -1,0 +1,269 @@
+// change: the commands `subscription add`, `set` and `rotate-secret`.
+#include "cli/line/arguments.h"
+#include "cli/line/connect.h"
+#include "cli/line/option_flags.h"
+#include "cli/line/output.h"
+#include "cli/line/patterns.h"
+#include "cli/sql.h"
+#include "cli/subscription/credentials.h"
+#include "cli/subscription/option_values.h"
+#include "common/base/config.h"
+#include "common/broker/broker.h"
+#include "common/db/db_row.h"
+#include "common/http/http_client.h"
+#include <stdio.h>
+#include <string.h>
+
+static const char *text_of(json_object *json) {
+    return json_object_to_json_string_ext(json, JSON_C_TO_STRING_PLAIN | JSON_C_TO_STRING_NOSLASHESCAPE);
+}
+
+// invalid_parameter_value means that the user's input is wrong.
+static bool as_usage(struct error *error) {
+    if (strcmp(error->sqlstate, "22023") == 0) {
+        error->code = ERROR_USAGE;
+    }
+    return false;
+}
+
+static bool add_pattern(void *patterns, const char *pattern) {
+    json_object_array_add(patterns, json_object_new_string(pattern));
+    return true;
+}
+
+// Connects, and then adds --type to the options, because only the database knows which commas belong to a name.
+static bool connect_with_types(struct cli *cli, json_object *options, struct error *ret_error) {
+    if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error)) {
+        return false;
+    }
+    if (option_given(cli, "type")) {
+        json_object *patterns = json_object_new_array();
+        json_object_object_add(options, "types", patterns);
+        patterns_each(cli, "type", add_pattern, patterns);
+    }
+    return true;
+}
+
+static bool store_changes(struct cli *cli, const struct credentials *credentials, json_object *changes,
+                          struct error *ret_error) {
+    const char *name = cli->arguments[0];
+    PGresult *found = NULL;
+    bool ok = credentials_seal(credentials, cli, changes, ret_error) &&
+              cli_query(cli, &sql_subscription_set, DB_VALUES(name, text_of(changes)), &found, ret_error) &&
+              (db_bool(found, 0, 0) ||
+               error_set(ret_error, ERROR_SQL,
+                         "there is no webhook, broker, worker or index %s: see rowbell subscription list", name));
+    PQclear(found);
+    return ok;
+}
+
+// ---- subscription add
+
+static bool check_url(struct cli *cli, const char *url, struct error *ret_error) {
+    struct error refused = {0};
+    return http_url_check(url, option_given(cli, "allow-http"), &refused) ||
+           error_set(ret_error, refused.code, "%s: expected https://host/path, or http://host/path with --allow-http",
+                     refused.text);
+}
+
+// The command names the broker, so the scheme may be left out. rowbell.add_broker explains a malformed URL.
+static bool read_broker_url(const struct cli *cli, struct buffer *ret_url, struct error *ret_error) {
+    const char *name = strrchr(cli->command->path, ' ') + 1, *typed = cli->arguments[1];
+    buffer_format(ret_url, "%s%s%s", strstr(typed, "://") ? "" : name, strstr(typed, "://") ? "" : "://", typed);
+    struct broker_url url;
+    if (!broker_url_parse(ret_url->bytes, &url, NULL)) {
+        return true;
+    }
+    const char *meant = broker_kind_name(url.kind);
+    return strcmp(meant, name) == 0 ||
+           error_set(ret_error, ERROR_USAGE, "this URL is for %s: see rowbell subscription add %s --help", meant, name);
+}
+
+// Reads the URL argument, and checks that the flags without a default are given.
+static bool read_arguments(struct cli *cli, unsigned kind, json_object *options, struct error *ret_error) {
+    if (kind == FOR_INDEX && !option_given(cli, "target")) {
+        return error_set(ret_error, ERROR_USAGE, "--target is missing: %s", option_rule_find("target")->help);
+    }
+    if (!option_given(cli, "type")) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "--type is missing: give at least one pattern such as posts.update, 'posts.*' or '*'");
+    }
+    json_object_object_add(options, "all_scopes", json_object_new_boolean(!option_given(cli, "scope")));
+    const char *typed = cli->arguments[1];
+    if (!typed) {
+        return true;
+    }
+    struct buffer url = {0};
+    bool ok = kind == FOR_WEBHOOK ? check_url(cli, typed, ret_error) : read_broker_url(cli, &url, ret_error);
+    json_object_object_add(options, "url", json_object_new_string(url.length > 0 ? url.bytes : typed));
+    buffer_free(&url);
+    return ok;
+}
+
+// A secret can be sealed only for a subscription that exists. So this follows the insert, in the same transaction.
+static bool store_sealed(struct cli *cli, const struct credentials *credentials, json_object *options,
+                         struct error *ret_error) {
+    if (credentials->keys.count > 0 && credentials->secret.text.length > 0 &&
+        !secret_store_sealed(cli, &credentials->keys, cli->arguments[0], credentials->secret.text.bytes, ret_error)) {
+        return false;
+    }
+    if (credentials->client_key.length == 0) {
+        return true;
+    }
+    static const char *const keys[] = {"client_certificate", "client_key"};
+    json_object *pair = json_object_new_object();
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        json_object_object_add(pair, keys[i], json_object_get(json_object_object_get(options, keys[i])));
+    }
+    bool ok = store_changes(cli, credentials, pair, ret_error);
+    json_object_put(pair);
+    return ok;
+}
+
+static void print_added(const struct cli *cli, unsigned kind, const PGresult *added, const struct new_secret *secret) {
+    const char *name = cli->arguments[0];
+    json_object *json = cli->json ? output_json_row(added, 0) : NULL;
+    if (json) {
+        json_object_object_del(json, "secret");
+    } else if (kind == FOR_WEBHOOK) {
+        printf("subscription %s was added\n", name);
+    } else if (kind == FOR_WORKER) {
+        printf("subscription %s was added; run its jobs with: rowbell worker %s -- COMMAND\n", name, name);
+    } else if (kind == FOR_INDEX) {
+        printf("subscription %s was added; its tables are indexed now: rowbell index status %s\n", name, name);
+    } else {
+        printf("subscription %s was added; try it with: rowbell subscription test %s\n", name, name);
+    }
+    if (kind == FOR_WEBHOOK) { // a secret of our own has replaced the one that the database made
+        new_secret_print(secret, secret->text.length > 0 ? "" : PQgetvalue(added, 0, 2), json);
+    }
+    if (json) {
+        output_json(json);
+    }
+}
+
+bool run_subscription_add(struct cli *cli, struct error *ret_error) {
+    unsigned kind = option_flags_kind(cli->command);
+    const char *stored_kind = (kind & FOR_BROKERS) ? "broker" : strrchr(cli->command->path, ' ') + 1;
+    json_object *options = json_object_new_object();
+    struct credentials credentials = {0};
+    PGresult *added = NULL;
+    bool ok = read_arguments(cli, kind, options, ret_error) && option_values_of_command(cli, options, ret_error) &&
+              credentials_read(&credentials, cli, options, ret_error) && connect_with_types(cli, options, ret_error) &&
+              cli_script(cli, "begin", ret_error) &&
+              cli_query(cli, &sql_subscription_add, DB_VALUES(stored_kind, cli->arguments[0], text_of(options)), &added,
+                        ret_error) &&
+              store_sealed(cli, &credentials, options, ret_error) && cli_script(cli, "commit", ret_error);
+    if (ok) {
+        print_added(cli, kind, added, &credentials.secret);
+    }
+    PQclear(added);
+    credentials_close(&credentials);
+    json_object_put(options);
+    return ok || as_usage(ret_error);
+}
+
+// ---- subscription set
+
+struct unsetting {
+    const struct cli *cli;
+    json_object *changes;
+    struct error *error;
+};
+
+// Returns the key that `--unset NAME` removes, or NULL. A client key goes only with its certificate.
+static const char *key_to_unset(const struct cli *cli, const char *name) {
+    for (const struct command_option *option = option_flags_of(cli->command); option->flag; option++) {
+        const struct option_rule *rule = option->rule;
+        if (rule && strcmp(rule->type == VALUE_SECRET ? rule->key : rule->flag, name) == 0) {
+            bool stays = (rule->traits & (TRAIT_REQUIRED | TRAIT_SET_ONLY)) || rule->type == VALUE_SEALED;
+            return stays ? NULL : rule->key;
+        }
+    }
+    return NULL;
+}
+
+static bool read_unset(void *arg, const char *flag) {
+    struct unsetting *unsetting = arg;
+    const char *key = key_to_unset(unsetting->cli, flag);
+    if (!key) {
+        return error_set(unsetting->error, ERROR_USAGE,
+                         "--unset %s: give the name of a flag that can be left out, such as rate", flag);
+    }
+    if (json_object_object_get_ex(unsetting->changes, key, NULL)) {
+        return error_set(unsetting->error, ERROR_USAGE, "--unset %s: it is set by the same command", flag);
+    }
+    json_object_object_add(unsetting->changes, key, NULL);
+    if (strcmp(key, "scope") == 0) {
+        json_object_object_add(unsetting->changes, "all_scopes", json_object_new_boolean(true));
+    } else if (strcmp(key, "client_certificate") == 0) {
+        json_object_object_add(unsetting->changes, "client_key", NULL);
+    }
+    return true;
+}
+
+bool run_subscription_set(struct cli *cli, struct error *ret_error) {
+    json_object *changes = json_object_new_object();
+    struct credentials credentials = {0};
+    bool ok = option_values_of_command(cli, changes, ret_error) &&
+              credentials_read(&credentials, cli, changes, ret_error) &&
+              option_each(cli, "unset", ',', read_unset, &(struct unsetting){cli, changes, ret_error});
+    if (ok && json_object_object_length(changes) == 0 && !option_given(cli, "type")) {
+        ok = error_set(ret_error, ERROR_USAGE, "nothing to set: see rowbell subscription set --help");
+    }
+    ok = ok && connect_with_types(cli, changes, ret_error) && store_changes(cli, &credentials, changes, ret_error);
+    if (ok) {
+        output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
+    }
+    credentials_close(&credentials);
+    json_object_put(changes);
+    return ok || as_usage(ret_error);
+}
+
+// ---- subscription rotate-secret
+
+bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
+    long grace_ms = 24L * 60 * 60 * 1000;
+    const char *grace = option_value(cli, "grace");
+    if (grace && (!config_parse_duration_ms(grace, &grace_ms, NULL) || grace_ms > 7L * 24 * 60 * 60 * 1000)) {
+        return error_set(ret_error, ERROR_USAGE, "--grace %s: expected a duration from 0s to 7d", grace);
+    }
+    struct seal_keys keys;
+    struct new_secret secret = {0};
+    if (!secrets_keys(&keys, ret_error)) {
+        return false;
+    }
+    struct secret_place place;
+    struct buffer form = {0};
+    bool ok = new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              secret_place_read(cli, cli->arguments[0], &place, ret_error);
+    if (ok && place.secret == KIND_SECRET_AUTHORIZATION && !option_value(cli, "secret-file")) {
+        ok = error_set(ret_error, ERROR_USAGE,
+                       "%s is an index or a broker: give its new authorization or password with --secret-file",
+                       cli->arguments[0]);
+    }
+    if (ok && keys.count > 0) {
+        seal_text(&keys, secret_place_main(&place), secret.text.bytes, &form);
+    } else {
+        new_secret_plain(&secret, &form);
+    }
+    seal_keys_close(&keys);
+    PGresult *result = NULL;
+    const char *values[] = {cli->arguments[0], DB_INT(grace_ms), form.length > 0 ? form.bytes : NULL};
+    ok = ok && (cli_query(cli, &sql_subscription_rotate_secret, 3, values, &result, ret_error) || as_usage(ret_error));
+    if (ok && cli->json) {
+        json_object *json = output_json_row(result, 0);
+        json_object_object_add(json, "name", json_object_new_string(cli->arguments[0]));
+        new_secret_print(&secret, PQgetvalue(result, 0, 0), json);
+        output_json(json);
+    } else if (ok) {
+        printf("subscription %s signs with a new secret%s%s\n", cli->arguments[0],
+               grace_ms > 0 ? "; the old one also signs until " : "; the old one no longer signs",
+               grace_ms > 0 ? PQgetvalue(result, 0, 1) : "");
+        new_secret_print(&secret, PQgetvalue(result, 0, 0), NULL);
+    }
+    PQclear(result);
+    secret_wipe(&form);
+    new_secret_wipe(&secret);
+    return ok;
+}

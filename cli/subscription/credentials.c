@@ -1,0 +1,145 @@
+#include "cli/subscription/credentials.h"
+#include "cli/line/arguments.h"
+#include "common/base/text_file.h"
+#include "common/webhook/pem.h"
+#include <string.h>
+
+enum { PASSWORD_MOST_BYTES = 512, AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
+
+static const char stand_in[] = "sealed:";
+
+// NULL if the command has no such flag, or if it was not given.
+static const char *path_of(const struct cli *cli, const char *flag) {
+    return option_find(cli, flag) ? option_value(cli, flag) : NULL;
+}
+
+// Appends the line after the first one that contains `title`.
+static bool block_read(const char *text, const char *title, struct buffer *ret_line) {
+    const char *begin = strstr(text, title), *line = begin ? strchr(begin, '\n') : NULL;
+    if (line) {
+        line += strspn(line, "\n");
+        buffer_append(ret_line, line, strcspn(line, "\n"));
+    }
+    return ret_line->length > 0;
+}
+
+// The user's JWT is public, and its seed is the password.
+static bool read_nats_file(const char *path, json_object *options, struct buffer *ret_password,
+                           struct error *ret_error) {
+    struct buffer text = {0}, jwt = {0};
+    bool ok = text_file_read(path, CREDENTIALS_MOST_BYTES, &text, ret_error) &&
+              ((block_read(buffer_cstr(&text), "BEGIN NATS USER JWT", &jwt) &&
+                block_read(text.bytes, "BEGIN USER NKEY SEED", ret_password)) ||
+               error_set(ret_error, ERROR_USAGE,
+                         "%s: expected a user's JWT and seed, as `nsc generate creds` writes them", path));
+    json_object_object_add(options, "user", json_object_new_string(buffer_cstr(&jwt)));
+    json_object_object_add(options, "mechanism", json_object_new_string("jwt"));
+    secret_wipe(&text);
+    buffer_free(&jwt);
+    return ok || error_set(ret_error, ret_error->code, "--credentials-file %s", ret_error->text);
+}
+
+// Reads the first line of a file, or of standard input for "-". An argument would be visible to other users.
+static bool read_line(const struct cli *cli, const char *flag, const char *what, size_t most, struct buffer *ret_text,
+                      struct error *ret_error) {
+    const char *path = path_of(cli, flag);
+    if (path && !text_file_read_line(path, most, ret_text, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--%s %s", flag, ret_error->text);
+    }
+    return !path || ret_text->length > 0 ||
+           error_set(ret_error, ERROR_USAGE, "--%s %s: its first line must be %s, at most %zu bytes", flag, path, what,
+                     most);
+}
+
+static bool read_secret(struct credentials *credentials, struct cli *cli, json_object *options,
+                        struct error *ret_error) {
+    struct buffer *text = &credentials->secret.text;
+    const char *nats_path = path_of(cli, "credentials-file");
+    if (option_find(cli, "secret-file")) {
+        return new_secret_make(cli, &credentials->keys, &credentials->secret, ret_error);
+    }
+    if (!nats_path) {
+        return read_line(cli, "password-file", "the password", PASSWORD_MOST_BYTES, text, ret_error) &&
+               read_line(cli, "authorization-file", "the header's value, such as 'ApiKey ...' or 'Bearer ...'",
+                         AUTHORIZATION_MOST_BYTES, text, ret_error);
+    }
+    if (option_given(cli, "password-file") || option_given(cli, "user") || option_given(cli, "mechanism")) {
+        return error_set(ret_error, ERROR_USAGE, "--credentials-file replaces --user, --mechanism and --password-file");
+    }
+    return read_nats_file(nats_path, options, text, ret_error);
+}
+
+static bool read_client_key(struct credentials *credentials, const struct cli *cli, json_object *options,
+                            struct error *ret_error) {
+    const char *path = path_of(cli, "client-key");
+    const char *certificate = json_object_get_string(json_object_object_get(options, "client_certificate"));
+    if (!path || !certificate) {
+        return (!path && !certificate) ||
+               error_set(ret_error, ERROR_USAGE, "--client-certificate and --client-key need each other");
+    }
+    if (credentials->keys.count == 0) {
+        return error_set(
+            ret_error, ERROR_USAGE,
+            "--client-key: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers");
+    }
+    if (!text_file_read(path, SEAL_TEXT_MAX_BYTES, &credentials->client_key, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--client-key %s", ret_error->text);
+    }
+    json_object_object_add(options, "client_key", json_object_new_string(stand_in));
+    return pem_pair_check(certificate, buffer_cstr(&credentials->client_key), ret_error);
+}
+
+bool credentials_read(struct credentials *credentials, struct cli *cli, json_object *options, struct error *ret_error) {
+    *credentials = (struct credentials){0};
+    if (!option_find(cli, "client-key") && !option_find(cli, "authorization-file")) {
+        return true; // a worker has none, so it needs no valid key
+    }
+    bool ok = secrets_keys(&credentials->keys, ret_error) && read_client_key(credentials, cli, options, ret_error) &&
+              read_secret(credentials, cli, options, ret_error);
+    if (!ok || credentials->secret.text.length == 0) {
+        return ok;
+    }
+    if (credentials->keys.count > 0) {
+        json_object_object_add(options, "secret", json_object_new_string(stand_in));
+    } else if (path_of(cli, "authorization-file")) { // it may be longer than a secret
+        json_object_object_add(options, "authorization", json_object_new_string(credentials->secret.text.bytes));
+    } else {
+        struct buffer form = {0};
+        new_secret_plain(&credentials->secret, &form);
+        json_object_object_add(options, "secret", json_object_new_string(form.bytes));
+        secret_wipe(&form);
+    }
+    return true;
+}
+
+static void seal_into(json_object *value, const struct seal_keys *keys, struct seal_place place, const char *text) {
+    struct buffer form = {0};
+    if (value) {
+        seal_text(keys, place, text, &form);
+        json_object_set_string(value, form.bytes);
+    }
+    buffer_free(&form);
+}
+
+bool credentials_seal(const struct credentials *credentials, struct cli *cli, json_object *options,
+                      struct error *ret_error) {
+    json_object *secret = json_object_object_get(options, "secret");
+    json_object *client_key = json_object_object_get(options, "client_key");
+    struct secret_place place;
+    if (credentials->keys.count == 0 || (!secret && !client_key)) {
+        return true;
+    }
+    if (!secret_place_read(cli, cli->arguments[0], &place, ret_error)) {
+        return false;
+    }
+    seal_into(secret, &credentials->keys, secret_place_main(&place), credentials->secret.text.bytes);
+    seal_into(client_key, &credentials->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY},
+              credentials->client_key.bytes);
+    return true;
+}
+
+void credentials_close(struct credentials *credentials) {
+    seal_keys_close(&credentials->keys);
+    new_secret_wipe(&credentials->secret);
+    secret_wipe(&credentials->client_key);
+}

@@ -1,0 +1,87 @@
+// options: the rule of each option of a subscription, from options.def. Pure.
+#pragma once
+#include "common/base/buffer.h"
+#include <stdbool.h>
+
+// The most items of a value of the types DELAYS, NAMES and LIST.
+enum { OPTION_DELAYS_MOST = 50, OPTION_NAMES_MOST = 100, OPTION_LIST_MOST = 200 };
+enum { SETTINGS_DEADLINE_MS = 20000, SETTINGS_BATCH_MOST = 1000 };
+
+// The kinds as users name them. The three brokers share one row of kinds.def.
+enum {
+    FOR_WEBHOOK = 1 << 0,
+    FOR_INDEX = 1 << 1,
+    FOR_WORKER = 1 << 2,
+    FOR_KAFKA = 1 << 3,
+    FOR_NATS = 1 << 4,
+    FOR_REDIS = 1 << 5,
+    FOR_BROKERS = FOR_KAFKA | FOR_NATS | FOR_REDIS,
+    FOR_SENDERS = FOR_WEBHOOK | FOR_BROKERS,
+    FOR_CONSUMERS = FOR_SENDERS | FOR_WORKER, // they get events, where an index reads rows
+    FOR_ALL = FOR_CONSUMERS | FOR_INDEX,
+};
+extern const char *const option_kinds[];     // the name of each bit; ends with NULL
+unsigned option_kind_find(const char *name); // 0 if there is none
+// Appends the names of these kinds, with commas.
+void option_kinds_write(unsigned kinds, struct buffer *out);
+
+enum option_type {
+    VALUE_BOOLEAN, // a flag that begins with no- makes it false
+    VALUE_INTEGER,
+    VALUE_DURATION, // whole milliseconds
+    VALUE_RATE,     // per second
+    VALUE_TEXT,
+    VALUE_SECRET,       // a text; its flag names a file
+    VALUE_CERTIFICATES, // common/webhook/pem.h
+    VALUE_SEALED,       // common/webhook/seal.h
+    VALUE_DELAYS,       // an array of durations
+    VALUE_NAMES,        // an array of distinct column names
+    VALUE_LIST,         // an array of texts
+    VALUE_PATTERNS,     // an array of type patterns
+    VALUE_HEADERS,      // common/webhook/webhook_header.h
+    VALUE_STATUSES,     // common/webhook/status_policy.h
+    VALUE_PROPERTIES,   // an object of texts, whose keys are among SETTINGS_PROPERTIES
+    VALUE_JSON,
+};
+
+enum {
+    TRAIT_NO_SETTING = 1 << 0,     // it is not stored in rowbell.subscriptions.settings
+    TRAIT_SECRET = 1 << 1,         // it is never exported or shown
+    TRAIT_HIDDEN = 1 << 2,         // a plan does not show its value
+    TRAIT_TRANSIENT = 1 << 3,      // a plan does not compare it, and an export leaves it out
+    TRAIT_DERIVED = 1 << 4,        // Rowbell sets it, and users cannot
+    TRAIT_DEFAULT_STORED = 1 << 5, // dispatchers expect its default in the settings
+    TRAIT_ADD_ONLY = 1 << 6,
+    TRAIT_SET_ONLY = 1 << 7,
+    TRAIT_FIXED = 1 << 8,       // it cannot change, so a plan replaces the subscription
+    TRAIT_REBUILDS = 1 << 9,    // a change rebuilds the index
+    TRAIT_TUNING = 1 << 10,     // it changes neither what is read nor where that goes, so any manager may set it
+    TRAIT_WORD = 1 << 11,       // its case is ignored, as that of choices is
+    TRAIT_VERBATIM = 1 << 12,   // blanks around it are kept
+    TRAIT_POSITIONAL = 1 << 13, // `subscription add` takes it as an argument instead of a flag
+    TRAIT_REQUIRED = 1 << 14,   // it has no default, so it cannot be unset
+};
+
+struct option_rule {
+    const char *key; // in JSON
+    enum option_type type;
+    unsigned kinds, traits;
+    const char *flag;     // without dashes; NULL: only SQL has the option
+    const char *argument; // for --help; NULL: the flag takes no value
+    const char *help;
+    double least, most;         // of a number, or of each delay; most 0: there is no range
+    const char *const *choices; // of a text; ends with NULL
+    const char *fallback;       // the default, as JSON
+    // Its field in the console's forms. A file or a credential gets no label, because the console runs command lines.
+    const char *label, *example, *hint;
+};
+#define OPTION_FLAG(name, value, text) .flag = (name), .argument = (value), .help = (text)
+#define OPTION_CHOICES(...) .choices = ((const char *const[]){__VA_ARGS__, NULL})
+
+extern const struct option_rule option_rules[];              // the main rows; ends with key NULL
+const struct option_rule *option_rule_find(const char *key); // the key must exist
+// Returns a main row with the variants for one kind. Its `kinds` is 0 unless that kind has the option.
+struct option_rule option_rule_for(const struct option_rule *row, unsigned kind);
+// Appends the prefix and the range as a user types it, such as "100ms to 20s". Appends nothing if there is no range.
+void option_rule_write_range(const struct option_rule *rule, const char *prefix, struct buffer *out);
+bool option_rule_is_negated(const struct option_rule *rule); // its flag begins with no-

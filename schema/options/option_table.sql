@@ -1,0 +1,164 @@
+-- The options of subscriptions. common/rules/options.def is their home, and options.h explains types and traits.
+-- Here a kind is what users call one: webhook, index, worker, kafka, nats or redis.
+
+-- Returns each option with its rule. An option has several rows if its rule differs between kinds.
+create or replace function rowbell.option_table() returns table (key text, kinds text[], rule jsonb)
+language sql immutable
+begin atomic
+  select o.key, o.kinds::text[], o.rule::jsonb from (values
+    -- generated from common/rules/options.def
+    ('target', '{index}',
+     '{"type": "text", "traits": ["fixed", "word", "trimmed"],
+       "choices": ["postgres", "opensearch", "elasticsearch", "meilisearch"]}'),
+    ('url', '{webhook, kafka, nats, redis}',
+     '{"type": "text", "traits": ["trimmed"]}'),
+    ('url', '{index}',
+     '{"type": "text", "traits": ["fixed", "trimmed"]}'),
+    ('types', '{webhook, index, worker, kafka, nats, redis}',
+     '{"type": "patterns", "traits": ["no_setting"]}'),
+    ('scope', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "text", "traits": ["no_setting"]}'),
+    ('scope', '{index}',
+     '{"type": "text", "traits": ["no_setting", "rebuilds"]}'),
+    ('all_scopes', '{webhook, index, worker, kafka, nats, redis}',
+     '{"type": "boolean", "traits": ["no_setting"]}'),
+    ('condition', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "text", "traits": ["no_setting"]}'),
+    ('ordered', '{webhook, worker}',
+     '{"type": "boolean", "traits": ["no_setting"]}'),
+    ('ordered', '{kafka, nats, redis}',
+     '{"type": "boolean", "traits": ["no_setting"],
+       "default": true}'),
+    ('coalesce', '{index}',
+     '{"type": "boolean", "traits": ["no_setting", "tuning"],
+       "default": true}'),
+    ('coalesce', '{worker}',
+     '{"type": "boolean", "traits": ["no_setting", "tuning"]}'),
+    ('retry', '{webhook, worker}',
+     '{"type": "delays", "traits": ["tuning"], "min": 0, "max": 604800000}'),
+    ('retry', '{index}',
+     '{"type": "delays", "traits": ["derived", "default_stored", "tuning"], "min": 0, "max": 604800000,
+       "default": [1000, 1000, 2000, 2000, 5000, 5000, 10000, 10000, 30000]}'),
+    ('retry_forever', '{index}',
+     '{"type": "boolean", "traits": ["derived", "default_stored"],
+       "default": true}'),
+    ('deadline_ms', '{webhook}',
+     '{"type": "duration", "traits": ["tuning"], "min": 100, "max": 20000}'),
+    ('connect_timeout_ms', '{webhook}',
+     '{"type": "duration", "traits": ["tuning"], "min": 100, "max": 20000,
+       "default": 5000}'),
+    ('max_in_flight', '{webhook, worker}',
+     '{"type": "integer", "traits": ["tuning"], "min": 1, "max": 64}'),
+    ('max_in_flight', '{index}',
+     '{"type": "integer", "traits": ["default_stored", "tuning"], "min": 1, "max": 1000,
+       "default": 200}'),
+    ('rate', '{webhook, kafka, nats, redis}',
+     '{"type": "rate", "traits": ["tuning"], "min": 0.0001, "max": 100000}'),
+    ('resume_rate', '{webhook, kafka, nats, redis}',
+     '{"type": "rate", "traits": ["transient", "tuning"], "min": 0.0001, "max": 100000}'),
+    ('headers', '{webhook}',
+     '{"type": "headers", "traits": ["hidden"]}'),
+    ('add_headers', '{webhook}',
+     '{"type": "headers", "traits": ["set_only"]}'),
+    ('remove_headers', '{webhook}',
+     '{"type": "list", "traits": ["set_only"]}'),
+    ('statuses', '{webhook}',
+     '{"type": "statuses", "traits": ["tuning"]}'),
+    ('signature', '{webhook}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["standard", "timestamp", "body"],
+       "default": "standard"}'),
+    ('ca', '{webhook, kafka, nats, redis}',
+     '{"type": "certificates", "traits": ["hidden"]}'),
+    ('client_certificate', '{webhook, kafka, nats, redis}',
+     '{"type": "certificates", "traits": ["hidden"]}'),
+    ('client_key', '{webhook, kafka, nats, redis}',
+     '{"type": "sealed", "traits": ["secret"]}'),
+    ('allow_http', '{webhook, index}',
+     '{"type": "boolean", "traits": []}'),
+    ('topic', '{kafka, nats, redis}',
+     '{"type": "text", "traits": ["trimmed"]}'),
+    ('user', '{kafka, nats, redis}',
+     '{"type": "text", "traits": ["trimmed"]}'),
+    ('mechanism', '{kafka}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["plain", "scram-sha-256", "scram-sha-512"]}'),
+    ('mechanism', '{nats}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["plain", "jwt", "nkey"]}'),
+    ('mechanism', '{redis}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["plain"]}'),
+    ('fence', '{kafka, redis}',
+     '{"type": "boolean", "traits": []}'),
+    ('tombstones', '{kafka}',
+     '{"type": "boolean", "traits": []}'),
+    ('properties', '{kafka}',
+     '{"type": "properties", "traits": []}'),
+    ('max_length', '{redis}',
+     '{"type": "integer", "traits": [], "min": 1, "max": 2000000000}'),
+    ('include', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "names", "traits": []}'),
+    ('numbers', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["json", "strings"]}'),
+    ('context', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "boolean", "traits": []}'),
+    ('format', '{webhook}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["rowbell", "cloudevents", "supabase", "hasura"]}'),
+    ('format', '{kafka, nats, redis}',
+     '{"type": "text", "traits": ["word", "trimmed"],
+       "choices": ["rowbell", "cloudevents", "supabase", "hasura", "debezium"]}'),
+    ('columns', '{index}',
+     '{"type": "list", "traits": ["rebuilds"]}'),
+    ('join', '{index}',
+     '{"type": "list", "traits": ["rebuilds"]}'),
+    ('joined', '{index}',
+     '{"type": "json", "traits": ["derived"]}'),
+    ('unindexed', '{index}',
+     '{"type": "json", "traits": ["derived"]}'),
+    ('language', '{index}',
+     '{"type": "text", "traits": ["rebuilds", "word", "trimmed"],
+       "default": "simple"}'),
+    ('index', '{index}',
+     '{"type": "text", "traits": ["default_stored", "fixed", "trimmed"],
+       "default": "{table}"}'),
+    ('secret', '{webhook, index}',
+     '{"type": "secret", "traits": ["no_setting", "secret", "add_only", "trimmed"]}'),
+    ('secret', '{kafka, nats, redis}',
+     '{"type": "secret", "traits": ["no_setting", "secret", "trimmed"]}'),
+    ('password', '{kafka, nats, redis}',
+     '{"type": "secret", "traits": ["no_setting", "secret", "trimmed"]}'),
+    ('authorization', '{index}',
+     '{"type": "secret", "traits": ["no_setting", "secret", "add_only", "trimmed"]}'),
+    ('backfill', '{webhook, worker, kafka, nats, redis}',
+     '{"type": "boolean", "traits": ["no_setting", "transient", "add_only"]}')
+    -- end
+  ) as o (key, kinds, rule);
+end;
+
+-- Returns the table as {KIND: {KEY: RULE}}. The planner computes it once for each statement that uses it.
+create or replace function rowbell.option_rules() returns jsonb
+language sql immutable
+return (select jsonb_object_agg(k.kind, k.rules)
+          from (select kind, jsonb_object_agg(o.key, o.rule) as rules
+                  from rowbell.option_table() o cross join unnest(o.kinds) as kind group by kind) k);
+
+-- Returns the options that have a trait for this kind, or else for any kind.
+create or replace function rowbell.option_keys(trait text, kind text default null) returns text[]
+language sql immutable
+return array(select distinct o.key from rowbell.option_table() o
+              where o.rule -> 'traits' ? trait and (kind is null or kind = any (o.kinds)) order by 1);
+
+-- Returns kafka, nats or redis, or NULL if the URL is not that of a broker.
+create or replace function rowbell.broker_of(url text) returns text
+language sql immutable parallel safe set search_path = pg_catalog, pg_temp
+return case when url ~* '^kafkas?://' then 'kafka'
+            when url ~* '^(nats|tls)://' then 'nats'
+            when url ~* '^rediss?://' then 'redis' end;
+
+-- Returns the kind as users name it. All brokers are stored as the kind broker, and the URL says which one it is.
+create or replace function rowbell.option_kind(stored_kind text, url text) returns text
+language sql immutable
+return case stored_kind when 'broker' then coalesce(rowbell.broker_of(url), 'kafka') else stored_kind end;

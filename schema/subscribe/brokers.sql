@@ -1,0 +1,101 @@
+-- Adds and changes subscriptions that send events to Kafka, NATS or Redis. subscription_check.sql explains `was`,
+-- `changes` and `wanted`.
+
+-- Checks the URL of a broker. common/broker/broker_target.c has the same rules.
+create or replace function rowbell.broker_url_problem(url text) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  broker constant text := rowbell.broker_of(url);
+  hosts  constant text[] := string_to_array(substring(url from '://([^/]*)'), ',');
+  path   constant text := substring(url from '://[^/]*/?(.*)');
+begin
+  return case
+    when broker is null then
+      'it must begin with kafka://, nats:// or redis://, or for TLS with kafkas://, tls:// or rediss://'
+    when url ~ '@' then
+      'it has a user or a password; give them as --user and --password-file, or as the options user and password'
+    when url ~ '[?#]' or path !~ case broker when 'redis' then '^[0-9]{0,4}$' else '^$' end then
+      'nothing may follow its hosts, except a Redis database''s number; the topic is an option'
+    when cardinality(hosts) not between 1 and case broker when 'redis' then 1 else 16 end then
+      'it needs one host, or for Kafka and NATS up to 16'
+    else (select case when host collate "C" !~ '^[!-~]+$' or strpos(host, chr(92)) > 0
+                      then 'list its hosts as host:port,host:port, without spaces' else problem end
+            from unnest(hosts) host cross join rowbell.url_problem('https://' || host) problem
+           where problem is not null limit 1) end;
+end $$;
+
+-- Checks the template of a topic, subject or stream.
+create or replace function rowbell.broker_topic_problem(broker text, topic text) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  sample constant text := regexp_replace(topic, '[{](table|type|aggregate|key)[}]', 'x', 'g');
+begin
+  return case
+    when sample ~ '[{}]' then 'the placeholders of a topic are {table}, {type}, {aggregate} and {key}'
+    when length(topic) not between 1 and 200 then 'a topic has 1 to 200 characters'
+    when broker = 'kafka' and strpos(topic, '{key}') > 0 then
+      '{key} would make a Kafka topic for each row; each message has its key already'
+    when broker = 'kafka' and (sample collate "C" !~ '^[A-Za-z0-9._-]+$' or sample in ('.', '..')) then
+      'a Kafka topic has letters, digits, . _ and -'
+    when broker = 'nats' and sample collate "C" !~ '^[A-Za-z0-9_/=-]+([.][A-Za-z0-9_/=-]+)*$' then
+      'a NATS subject has letters, digits, _ - / and = between single dots, and no wildcard'
+    when sample collate "C" !~ '^[!-~]+$' then 'a topic has printable ASCII without spaces' end;
+end $$;
+
+-- Makes the checks that only a broker has.
+create or replace function rowbell.broker_check(
+  called text, caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  settings     constant jsonb := wanted.settings;
+  url          constant text := settings ->> 'url';
+  broker       constant text := rowbell.broker_of(url);
+  has_password constant boolean := wanted.secrets <> '{}';
+begin
+  if was.id is not null and changes - rowbell.option_keys('tuning') <> '{}'
+     and not has_function_privilege(caller, 'rowbell.add_broker'::regproc::oid, 'execute') then
+    raise exception '%: changing a broker needs the right to add one', called using errcode = 'insufficient_privilege',
+      hint = format('The schema''s owner gives it: grant execute on function rowbell.add_broker to %I', caller);
+  end if;
+  perform rowbell.refuse(called, coalesce(
+    rowbell.url_shown(url) || ' is not a URL for a broker: ' || rowbell.broker_url_problem(url),
+    case when settings ? 'mechanism' and not settings ? 'user' then 'a mechanism needs a user'
+         when settings ->> 'user' !~ '^[^[:cntrl:]]+$' or length(settings ->> 'user') > 16384 then
+           'user must be one line of at most 16384 characters'
+         when settings ? 'user' and not has_password then
+           'a user needs a password: give it with --password-file, or as the option password'
+         when broker = 'kafka' and has_password and not settings ? 'user' then 'a password for Kafka needs a user'
+         when settings ?| '{ca,client_certificate}' and url !~* '^(kafkas|tls|rediss):' then
+           'ca and client_certificate need TLS: begin the URL with kafkas://, tls:// or rediss://'
+         when settings -> 'fence' = 'true' and settings -> 'properties' ->> 'enable.idempotence' = 'false' then
+           'fence needs enable.idempotence'
+         -- A role that may change the URL is not always allowed to know the password.
+         when was.secrets <> '{}' and not changes ?| '{secret,password}'
+              and rowbell.url_origin(was.settings ->> 'url') <> rowbell.url_origin(url) then
+           'the URL leads to another host, which would be sent the password: give the password again, or unset it' end,
+    rowbell.broker_topic_problem(broker, settings ->> 'topic'),
+    rowbell.redirect_problem(was.settings, settings, changes)));
+end $$;
+
+-- PUBLIC
+-- Adds a broker that the caller owns, and returns its id. The right to call it is separate from the right to add
+-- webhooks. The arguments are those of add_webhook.
+create or replace function rowbell.add_broker(
+  name text, url text, types text[], scope text default null, options jsonb default '{}',
+  all_scopes boolean default false)
+returns int
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  options := rowbell.subscription_arguments('broker', url, types, scope, options, all_scopes);
+  return (rowbell.subscription_add_as('broker', name, options)).id;
+end $$;
+
+-- PUBLIC
+-- Changes one of the caller's brokers. It needs the right to add_broker, except for the rates. A null value restores
+-- the default. Returns false if the caller has no such broker.
+create or replace function rowbell.set_broker(name text, changes jsonb) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.subscription_set_as('broker', name, changes);
+end $$;

@@ -1,0 +1,196 @@
+-- Checks a subscription of any kind. Adding one, changing one and planning either all go through subscription_checked.
+--
+--   was      the stored row. For a new subscription it has only a name, a kind and an owner
+--   changes  options to set, with types, scope and all_scopes. A JSON null restores the default
+--   wanted   the row that would be stored
+--   called   the public function that errors name
+
+-- Raises an error unless these are well-formed type patterns.
+create or replace function rowbell.subscription_patterns_check(types text[]) returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+declare
+  refused text;
+begin
+  if cardinality(types) is null or cardinality(types) = 0 then
+    raise exception 'rowbell: a subscription needs at least one type' using errcode = 'invalid_parameter_value',
+      hint = 'Types are patterns such as posts.update, posts.*, *.delete or *.';
+  end if;
+  -- Declaring or publishing a type checks every pattern, so their number is limited.
+  if cardinality(types) > 1000 then
+    raise exception 'rowbell: a subscription has at most 1000 types, not %', cardinality(types)
+      using errcode = 'program_limit_exceeded', hint = 'Patterns such as posts.* stand for many types.';
+  end if;
+  select p into refused from unnest(types) as p
+   where p is null or p !~ '^(\*|\*\.[^\s*]+|[^\s*]+\.\*|[^\s*]+)$' or length(p) > 200 limit 1;
+  if found then
+    raise exception 'rowbell: % is not a type pattern', quote_nullable(refused)
+      using errcode = 'invalid_parameter_value', hint = 'Patterns are posts.update, posts.*, *.delete or *.';
+  end if;
+end $$;
+
+-- Raises an error if a pattern names a type that this kind may not get, and warns of patterns that match no type.
+create or replace function rowbell.subscription_types_check(types text[], kind text) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  refused text;
+begin
+  if rowbell.kind_events(kind) = 'exported' then
+    select t.type into refused from rowbell.event_types t where t.type = any (types) and not t.webhook limit 1;
+    if found then
+      raise exception 'rowbell: events of type % may not leave by %', quote_literal(refused), kind
+        using errcode = 'insufficient_privilege',
+              hint = format('Allow it: rowbell.set_published(..., ''{"webhook": true}'') '
+                            'or select rowbell.declare_type(%L, webhook => true).', refused);
+    end if;
+  end if;
+  perform rowbell.warn_unknown_types(types, kind);
+end $$;
+
+-- Returns the problem of an option that a kind does not have.
+create or replace function rowbell.option_unknown_problem(kind text, key text) returns text
+language sql stable
+return format('there is no option %L for %s: options are %s', left(key, 60), kind,
+              (select string_agg(o.key, ', ' order by o.key) from rowbell.option_table() o
+                where kind = any (o.kinds) and not o.rule -> 'traits' ?| '{derived,set_only}'));
+
+-- Raises an error for the first change that this kind does not take, or not at this time.
+create or replace function rowbell.subscription_keys_check(
+  called text, kind text, was rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  change record;
+begin
+  for change in
+      select c.key, c.value, rowbell.option_rules() -> kind -> c.key -> 'traits' as traits
+        from jsonb_each(changes) c loop
+    if change.traits is null or change.traits ? 'derived' or change.traits ? 'set_only' and was.id is null then
+      -- Programs may rely on it that a new subscription, set_webhook and set_broker take a null for any key.
+      if change.value <> 'null' or was.id is not null and was.kind not in ('webhook', 'broker') then
+        perform rowbell.refuse(called, rowbell.option_unknown_problem(kind, change.key));
+      elsif (was.settings ? change.key) is not true then
+        raise warning '%: %', called, rowbell.option_unknown_problem(kind, change.key);
+      end if;
+    elsif change.traits ? 'add_only' and was.id is not null then
+      perform rowbell.refuse(called, case
+        when change.traits ? 'secret' then format('the %s is changed by rotate_secret', change.key)
+        when change.value <> 'null' then format('%s is only an option of a new subscription', change.key) end);
+    end if;
+  end loop;
+  if changes -> 'all_scopes' <> 'true' and changes ->> 'scope' is null and was.id is not null then
+    perform rowbell.refuse(called, 'all_scopes must be true: name the scope instead');
+  end if;
+end $$;
+
+-- Returns the subscription with the changes applied. Raises an error unless the table of options allows each value.
+create or replace function rowbell.subscription_changed(called text, was rowbell.subscriptions, changes jsonb)
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  options jsonb := coalesce(was.settings, '{}') || changes;
+  kind    constant text := rowbell.option_kind(was.kind, options ->> 'url');
+  rules   constant jsonb := rowbell.option_rules() -> kind;
+  wanted  rowbell.subscriptions := was;
+begin
+  perform rowbell.subscription_keys_check(called, kind, was, changes);
+  if rules ? 'headers' and was.id is not null then
+    options := options || jsonb_build_object('headers', rowbell.headers_changed(was.settings -> 'headers', changes));
+  end if;
+  options := jsonb_strip_nulls(options - rowbell.option_keys('set_only') - rowbell.option_keys('derived', kind));
+  -- The stored options are checked too, because a new URL can name another broker.
+  perform rowbell.refuse(called, case when rules ? o.key then rowbell.option_problem(o.key, rules -> o.key, o.value)
+                                      else rowbell.option_unknown_problem(kind, o.key) end)
+     from jsonb_each(options) o;
+
+  wanted.settings := options - rowbell.option_keys('no_setting');
+  if changes ? 'types' then
+    wanted.types := rowbell.call_texts(changes, 'types');
+  end if;
+  if changes ?| '{scope,all_scopes}' then
+    wanted.scope := rowbell.scope_named(changes ->> 'scope');
+  end if;
+  if changes ? 'condition' then
+    wanted.condition := rowbell.condition_check(changes ->> 'condition');
+  end if;
+  if changes ? 'ordered' or was.id is null then
+    wanted.ordered := coalesce(options -> 'ordered', rules #> '{ordered,default}', 'false')::boolean;
+  end if;
+  if changes ? 'coalesce' or was.id is null or was.settings ? 'join' then   -- a join has switched it off
+    wanted."coalesce" := coalesce(options -> 'coalesce', rules #> '{coalesce,default}', 'false')::boolean;
+  end if;
+  if changes ?| '{secret,password}' and rules ? 'password' or was.id is null then
+    wanted.secrets := array_remove(array[coalesce('plain:' || (options ->> 'password'), options ->> 'secret',
+                                                  'plain:' || (options ->> 'authorization'))], null);
+  end if;
+  return wanted;
+end $$;
+
+-- Checks what ties the options of several kinds to each other.
+create or replace function rowbell.subscription_settings_problem(settings jsonb) returns text
+language sql stable
+return case
+  when settings ->> 'url' ~* '^http:' and settings -> 'allow_http' is distinct from 'true'
+    then format('%s is not https: allow it with the option allow_http', rowbell.url_shown(settings ->> 'url'))
+  when (settings ? 'client_certificate') <> (settings ? 'client_key')
+    then 'client_certificate and client_key need each other'
+  when settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include'
+    then format('the format %s carries row values: name their columns with include', settings ->> 'format') end;
+
+-- Checks the secrets among the changes. A secret can be sealed only for a subscription that exists (seal.sql). So for a
+-- new one, and in a plan, `sealed:` alone stands for a secret that the caller passes later.
+create or replace function rowbell.subscription_secrets_problem(
+  wanted rowbell.subscriptions, changes jsonb, planning boolean)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stand_in   constant text := case when wanted.id is null or planning then 'sealed:' end;
+  secret     constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret'), stand_in);
+  client_key constant text := nullif(changes ->> 'client_key', stand_in);
+begin
+  if wanted.id is null and secret like 'sealed:%' then
+    return 'a sealed secret is given to rotate_secret, sealed for the subscription (rowbell.seal_place)';
+  elsif wanted.id is null and client_key is not null then
+    return format('client_key is given to set_%s, sealed for the subscription (rowbell.seal_place)', wanted.kind);
+  end if;
+  return coalesce(rowbell.given_secret_problem(wanted, secret), rowbell.given_form_problem(client_key));
+end $$;
+
+-- Returns the subscription with the changes applied, without storing it. Raises an error if they are invalid, or if the
+-- caller may not make them. planning: leaves out the checks against tables and types, which earlier steps of a plan may
+-- change.
+create or replace function rowbell.subscription_checked(
+  caller name, was rowbell.subscriptions, changes jsonb, planning boolean default false)
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  called constant text := format('rowbell.%s_%s', case when was.id is null then 'add' else 'set' end, was.kind);
+  wanted rowbell.subscriptions;
+begin
+  if (was.name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$') is not true then
+    perform rowbell.refuse(called, format('%L cannot be a name: letters, digits, . _ -, at most 100',
+                                          left(was.name, 200)));
+  end if;
+  changes := rowbell.options_read(changes);
+  if was.id is null then   -- a missing scope must not mean all scopes
+    changes := '{"types": null, "scope": null}' || coalesce(changes, '{}');
+  end if;
+  wanted := rowbell.subscription_changed(called, was, changes);
+  perform rowbell.refuse(called, coalesce(rowbell.subscription_secrets_problem(wanted, changes, planning),
+                                          rowbell.subscription_settings_problem(wanted.settings)));
+  if changes ? 'types' then
+    perform rowbell.subscription_patterns_check(wanted.types);
+    perform rowbell.subscription_types_check(wanted.types, wanted.kind) where not planning;
+  end if;
+
+  case was.kind
+  when 'webhook' then perform rowbell.webhook_check(called, was, wanted, changes);
+  when 'broker' then perform rowbell.broker_check(called, caller, was, wanted, changes);
+  when 'worker' then wanted := rowbell.worker_checked(caller, wanted, changes, planning);
+  when 'index' then wanted := rowbell.index_checked(called, caller, was, wanted, changes, planning);
+  end case;
+
+  if changes ?| '{scope,all_scopes}' then
+    perform rowbell.subscription_scope(caller, changes ->> 'scope', (changes ->> 'all_scopes')::boolean);
+  end if;
+  return wanted;
+end $$;

@@ -1,0 +1,123 @@
+-- Adds and changes a subscription of any kind. subscription_check.sql explains `was`, `changes` and `wanted`.
+
+-- Returns the row that a new subscription starts from.
+create or replace function rowbell.subscription_new(name text, kind text, owner name) returns rowbell.subscriptions
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  blank rowbell.subscriptions;
+begin
+  blank.name := name;
+  blank.kind := kind;
+  blank.owner := owner;
+  return blank;
+end $$;
+
+-- Stores a checked subscription, and queues the work that it needs. Returns its id.
+create or replace function rowbell.subscription_store(
+  caller name, was rowbell.subscriptions, wanted rowbell.subscriptions)
+returns int
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  indexed constant text[] := array(select p.name from rowbell.index_tables(was.id) p where was.kind = 'index');
+begin
+  if was.id is null then
+    perform rowbell.owner_limit_check(caller);
+    insert into rowbell.subscriptions
+        (name, kind, owner, types, scope, chosen_by, condition, ordered, "coalesce", settings, secrets)
+      values (wanted.name, wanted.kind, wanted.owner, wanted.types, wanted.scope, wanted.chosen_by, wanted.condition,
+              wanted.ordered, wanted."coalesce", wanted.settings, wanted.secrets)
+      on conflict (name) do nothing
+      returning * into wanted;
+    if not found then
+      raise exception 'rowbell.add_%: there is a subscription named % already', was.kind, quote_literal(was.name)
+        using errcode = 'duplicate_object';
+    end if;
+    insert into rowbell.subscription_state (subscription_id) values (wanted.id);
+  else
+    update rowbell.subscriptions s
+       set types = wanted.types, scope = wanted.scope, chosen_by = wanted.chosen_by, condition = wanted.condition,
+           ordered = wanted.ordered, "coalesce" = wanted."coalesce", settings = wanted.settings,
+           secrets = wanted.secrets
+     where s.id = was.id;
+  end if;
+  -- These need the routes, which a trigger has just made.
+  if wanted.kind = 'index' then
+    perform rowbell.index_follow_change(was, wanted, indexed);
+  else
+    perform rowbell.values_check(caller, was, wanted.id);
+    perform rowbell.worker_slots_add(wanted) where wanted.kind = 'worker';
+  end if;
+  return wanted.id;
+end $$;
+
+-- Returns the function add_KIND or set_KIND. A role needs the right to execute it, whichever way it calls.
+create or replace function rowbell.subscription_function(verb text, kind text) returns regproc
+language sql stable
+return case when kind <> 'sse' and rowbell.kind_events(kind) is not null
+            then to_regproc(format('rowbell.%s_%s', verb, kind)) end;
+
+-- Returns the options of add_KIND together with its other arguments. Only webhooks and brokers have `url`.
+create or replace function rowbell.subscription_arguments(
+  kind text, url text, types text[], scope text, options jsonb, all_scopes boolean)
+returns jsonb
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  arguments constant jsonb :=
+    jsonb_build_object('types', types, 'scope', scope, 'all_scopes', all_scopes)
+    || case when kind in ('webhook', 'broker') then jsonb_build_object('url', url) else '{}' end;
+  called    constant text := 'rowbell.add_' || kind;
+begin
+  options := coalesce(nullif(options, 'null'), '{}');
+  perform rowbell.refuse(called, 'options must be a JSON object') where jsonb_typeof(options) <> 'object';
+  perform rowbell.refuse(called, format('there is no option %L: it is an argument', key))
+     from jsonb_object_keys(arguments) key where options ->> key is not null;
+  return options || arguments;
+end $$;
+
+-- Does the work of add_KIND. `options` also has its other arguments. `secret` is a signing secret that was made here.
+create or replace function rowbell.subscription_add_as(
+  kind text, name text, options jsonb, out id int, out secret text,
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, rowbell.subscription_function('add', kind));
+  blank  constant rowbell.subscriptions := rowbell.subscription_new(name, kind, caller);
+  wanted rowbell.subscriptions := rowbell.subscription_checked(caller, blank, options);
+begin
+  -- The caller passes sealed secrets next. A certificate is stored only with its key.
+  wanted.secrets := array_remove(wanted.secrets, 'sealed:');
+  wanted.settings := wanted.settings - 'client_key' - 'client_certificate';
+  if rowbell.kind_secret(kind) = 'signing' and wanted.secrets = '{}' then
+    secret := rowbell.new_secret();
+    wanted.secrets := array['plain:' || secret];
+  end if;
+  id := rowbell.subscription_store(caller, blank, wanted);
+  perform rowbell.backfill_start(caller, id, null, null) where options -> 'backfill' = 'true';
+  perform rowbell.lastval_put(kept);
+end $$;
+
+-- Does the work of set_KIND. Returns false if the caller has no such subscription. kind NULL: whichever it has.
+create or replace function rowbell.subscription_set_as(
+  kind text, name text, changes jsonb,
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller name;
+  was    rowbell.subscriptions;
+begin
+  kind := coalesce(kind, nullif((rowbell.subscription_find(rowbell.caller_of(ticket), name)).kind, 'sse'));
+  if kind is null then
+    return false;
+  end if;
+  caller := rowbell.caller_of(ticket, rowbell.subscription_function('set', kind));
+  perform rowbell.refuse('rowbell.set_' || kind, 'changes must be a JSON object')
+    where jsonb_typeof(changes) is distinct from 'object';
+  was := rowbell.subscription_find(caller, name, change => true);
+  if was.kind is distinct from kind then
+    return false;
+  end if;
+  perform rowbell.subscription_store(caller, was, rowbell.subscription_checked(caller, was, changes));
+  perform rowbell.lastval_put(kept);
+  return true;
+end $$;

@@ -1,0 +1,86 @@
+-- Adds and changes webhooks. subscription_check.sql explains `was`, `changes` and `wanted`.
+
+-- Returns the headers after the changes `headers` (all of them), `remove_headers` (names) and `add_headers` (some of
+-- them), or NULL if there are none. Operators cannot read the values, so single headers are changed here. Names ignore
+-- case.
+create or replace function rowbell.headers_changed(headers jsonb, changes jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  called  constant text := 'rowbell.set_webhook';
+  removed constant text[] := rowbell.call_texts(changes, 'remove_headers');
+  added   constant jsonb := coalesce(changes -> 'add_headers', '{}');
+  result  jsonb := nullif(coalesce(changes -> 'headers', headers), 'null');
+  dropped text;
+begin
+  if jsonb_typeof(added) <> 'object' or jsonb_typeof(changes -> 'remove_headers') <> 'array' then
+    perform rowbell.refuse(called, 'add_headers is an object of texts, and remove_headers an array of names');
+  elsif jsonb_typeof(result) <> 'object' then
+    return result;   -- rowbell.option_problem says why
+  end if;
+  perform rowbell.refuse(called, format('there is no header %L to remove', left(name, 60)))
+     from unnest(removed) name
+    where not exists (select from jsonb_object_keys(result) stored where lower(stored) = lower(name));
+  if changes ?| '{add_headers,remove_headers}' then
+    select nullif(coalesce(jsonb_object_agg(h.key, h.value), '{}') || added, '{}') into result from jsonb_each(result) h
+     where lower(h.key) not in (select lower(name) from unnest(removed || array(select jsonb_object_keys(added))) name);
+  end if;
+
+  select string_agg(stored, ', ' order by stored) into dropped from jsonb_object_keys(headers) stored
+   where jsonb_typeof(changes -> 'headers') = 'object'
+     and lower(stored) not in (select lower(name) from jsonb_object_keys(result) name);
+  if dropped is not null then
+    raise warning '%: the new headers replace all others, so these are no longer sent: %. To change one, use '
+                  '--add-header and --remove-header, or add_headers and remove_headers', called, dropped;
+  end if;
+  return result;
+end $$;
+
+-- Makes the checks that only a webhook has.
+create or replace function rowbell.webhook_check(
+  called text, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  url     constant text := wanted.settings ->> 'url';
+  dropped text;
+begin
+  perform rowbell.refuse(called, coalesce(
+    rowbell.url_shown(url) || ' is not a URL for a webhook: ' || rowbell.url_problem(url),
+    case when url ~* '^http:' and wanted.settings ?| '{ca,client_certificate}'
+         then 'ca and client_certificate cannot be used without https' end,
+    rowbell.redirect_problem(was.settings, wanted.settings, changes)));
+  -- The stored secrets may have been made for another signature style.
+  perform rowbell.refuse(called, rowbell.secret_problem(p.form, 'standard'))
+     from unnest(was.secrets) stored cross join rowbell.secret_parts(stored) p
+    where coalesce(wanted.settings ->> 'signature', 'standard') = 'standard';
+
+  select string_agg(status, ', ' order by status) into dropped from jsonb_object_keys(was.settings -> 'statuses') status
+   where not wanted.settings -> 'statuses' ? status;
+  if dropped is not null then
+    raise warning '%: the new statuses replace all others, so these have their default meaning again: %', called,
+      dropped;
+  end if;
+end $$;
+
+-- PUBLIC
+-- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied
+-- it. `scope` selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). The options are in
+-- docs/reference/settings.md.
+create or replace function rowbell.add_webhook(
+  name text, url text, types text[], scope text default null, options jsonb default '{}',
+  all_scopes boolean default false)
+returns table (subscription_id int, secret text)
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  options := rowbell.subscription_arguments('webhook', url, types, scope, options, all_scopes);
+  return query select * from rowbell.subscription_add_as('webhook', name, options);
+end $$;
+
+-- PUBLIC
+-- Changes one of the caller's webhooks, for the deliveries that begin after the commit. A null value restores the
+-- default. Returns false if the caller has no such webhook.
+create or replace function rowbell.set_webhook(name text, changes jsonb) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.subscription_set_as('webhook', name, changes);
+end $$;
