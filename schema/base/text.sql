@@ -36,3 +36,23 @@ return case when value in ('', '*') then null
             when octet_length(value) > 256 or strpos(value collate "C", chr(31)) > 0 then rowbell.scope_digest(value)
             when octet_length(value) = 71 and starts_with(value collate "C", 'sha256:') then rowbell.scope_digest(value)
             else value end;
+
+-- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
+-- subscription must name them. It is not STRICT, so that the planner can inline it.
+create or replace function rowbell.type_matches(pattern text, type text) returns boolean
+language sql immutable parallel safe
+return case
+  when pattern = '*' then not starts_with(type, 'rowbell.')
+  when starts_with(pattern, '*.') then right(type, length(pattern) - 1) = substr(pattern, 2)
+                                       and not starts_with(type, 'rowbell.')
+  when right(pattern, 2) = '.*' then starts_with(type, left(pattern, -1))
+  else pattern = type
+end;
+
+-- The share of letter pairs that two texts have in common, from 0 to 1 (Dice's coefficient).
+create or replace function rowbell.text_similarity(a text, b text) returns float8
+language sql immutable strict parallel safe
+return (select 2 * count(*) from (select substr(' ' || lower(a) || ' ', i, 2) from generate_series(1, length(a) + 1) as i
+                                  intersect all
+                                  select substr(' ' || lower(b) || ' ', i, 2) from generate_series(1, length(b) + 1) as i) as shared
+       )::float8 / (length(a) + length(b) + 2);

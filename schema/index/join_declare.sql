@@ -182,18 +182,6 @@ begin
                   and rowbell.join_root(s.settings) <> table_name;
 end $$;
 
--- Routes the events of the joined tables to an index. A table without a scope is shared by all tenants.
-create or replace function rowbell.join_routes(s rowbell.subscriptions) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  insert into rowbell.routes as r (type_id, subscription_id, scope, joined)
-    select distinct t.id, s.id, case when p.id is null or p.scope is not null then s.scope end, not rowbell.index_covers(s.types, n.name)
-      from rowbell.join_nodes(s.settings) n
-      join rowbell.event_types t on t.type in (n.name || '.create', n.name || '.update', n.name || '.delete') and t.published_id <> 0
-      left join rowbell.published p on p.name = n.name and p.tenant is null
-    on conflict (type_id, subscription_id) do update set scope = excluded.scope where r.joined and r.scope is distinct from excluded.scope;
-end $$;
-
 -- Rebuilds the indexes that join a table whose publication has changed. columns: only those that read one of these.
 create or replace function rowbell.join_follow_table(p rowbell.published, columns text[] default null) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$

@@ -9,25 +9,9 @@
 --   many          the field is an array
 --   through       a join table: the array has the values of its only child
 
--- The nodes below the root.
-create or replace function rowbell.join_nodes(settings jsonb)
-returns table (id int, parent int, name text, field text, columns text[], ours text[], theirs text[], many boolean, through boolean)
-language sql immutable rows 5
-begin atomic
-  select n.* from jsonb_to_recordset(settings -> 'joined')
-      as n (id int, parent int, name text, field text, columns text[], ours text[], theirs text[], many boolean, through boolean)
-   where n.id > 1;
-end;
-
 create or replace function rowbell.join_root(settings jsonb) returns text
 language sql immutable
 return settings -> 'joined' -> 0 ->> 'name';
-
--- True if an index's types ask for the documents of a table.
-create or replace function rowbell.index_covers(types text[], table_name text) returns boolean
-language sql immutable
-return exists (select from unnest(types) as pattern cross join unnest('{.create,.update,.delete}'::text[]) as op
-                where rowbell.type_matches(pattern, table_name || op));
 
 -- The table with this name. If none is published, only the name is set.
 create or replace function rowbell.join_table(table_name text) returns rowbell.published

@@ -21,6 +21,18 @@ return
       "linger.ms": "[0-9]{1,3}"}}'::jsonb;
   -- end
 
+-- The stored form of a secret as it was pasted: without blanks around it, and with plain: before a bare whsec_ or
+-- whsk_.
+create or replace function rowbell.secret_read(given text) returns text
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  form constant text := rowbell.trimmed(given);
+begin
+  return case when starts_with(form, 'plain:') then 'plain:' || rowbell.trimmed(substr(form, 7))
+              when form ~ '^(whsec|whsk)_' then 'plain:' || form
+              else form end;
+end $$;
+
 -- Returns options as they are stored: texts without blanks around them, and our own words in lower case.
 create or replace function rowbell.options_read(given jsonb) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$

@@ -1,26 +1,6 @@
 -- Which subscriptions want a type. Kept by triggers, so that the relay matches a batch by an index however many
 -- subscriptions there are.
 
--- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
--- subscription must name them. It is not STRICT, so that the planner can inline it.
-create or replace function rowbell.type_matches(pattern text, type text) returns boolean
-language sql immutable parallel safe
-return case
-  when pattern = '*' then not starts_with(type, 'rowbell.')
-  when starts_with(pattern, '*.') then right(type, length(pattern) - 1) = substr(pattern, 2)
-                                       and not starts_with(type, 'rowbell.')
-  when right(pattern, 2) = '.*' then starts_with(type, left(pattern, -1))
-  else pattern = type
-end;
-
--- The share of letter pairs that two texts have in common, from 0 to 1 (Dice's coefficient).
-create or replace function rowbell.text_similarity(a text, b text) returns float8
-language sql immutable strict parallel safe
-return (select 2 * count(*) from (select substr(' ' || lower(a) || ' ', i, 2) from generate_series(1, length(a) + 1) as i
-                                  intersect all
-                                  select substr(' ' || lower(b) || ' ', i, 2) from generate_series(1, length(b) + 1) as i) as shared
-       )::float8 / (length(a) + length(b) + 2);
-
 -- Warns about the first five patterns that match no known type, and suggests similar patterns. It is not an error, because the type may
 -- be published or declared later. kind is that of the subscription, or NULL for an operator's search; only that suggests private types.
 create or replace function rowbell.warn_unknown_types(patterns text[], kind text) returns void

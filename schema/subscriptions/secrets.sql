@@ -1,16 +1,5 @@
 -- The secrets of subscriptions: making, rotating and listing them. seal.sql has the rules for sealed ones.
 
--- The stored form of a secret as it was pasted: without blanks around it, and with plain: before a bare whsec_ or whsk_.
-create or replace function rowbell.secret_read(given text) returns text
-language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
-declare
-  form constant text := rowbell.trimmed(given);
-begin
-  return case when starts_with(form, 'plain:') then 'plain:' || rowbell.trimmed(substr(form, 7))
-              when form ~ '^(whsec|whsk)_' then 'plain:' || form
-              else form end;
-end $$;
-
 -- Checks a stored secret for a signature style. Returns the problem, or NULL if it is valid. Never quotes the secret.
 create or replace function rowbell.secret_problem(secret text, signature text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp

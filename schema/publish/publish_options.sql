@@ -39,16 +39,6 @@ begin
   end if;
 end $$;
 
--- The columns of a table's primary key. Empty if it has none.
-create or replace function rowbell.primary_key(relation oid) returns name[]
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return (select coalesce(array_agg(a.attname order by k.i), '{}')
-            from pg_index i cross join unnest(i.indkey::int2[]) with ordinality as k(attnum, i)
-            join pg_attribute a on a.attrelid = i.indrelid and a.attnum = k.attnum
-           where i.indrelid = relation and i.indisprimary and k.i <= i.indnkeyatts);
-end $$;
-
 -- The publication that the arguments of a call ask for, with its defaults. It has no id yet.
 create or replace function rowbell.publish_wanted(class pg_class, arguments jsonb) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$

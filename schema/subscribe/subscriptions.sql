@@ -1,4 +1,4 @@
--- Pauses, resumes and removes a subscription of any kind.
+-- Pauses, resumes, gives away and removes a subscription of any kind.
 
 -- PUBLIC
 -- Removes one of the caller's subscriptions and its jobs. Returns false if there is no such subscription.
@@ -86,6 +86,50 @@ begin
     perform rowbell.jobs_announce(changed, 0);
   else
     perform rowbell.hold_jobs(changed.id);
+  end if;
+  return true;
+end $$;
+
+-- PUBLIC
+-- Transfers a subscription to another role. Returns false if it does not exist. The caller must be an operator or a member of both
+-- roles.
+create or replace function rowbell.set_subscription_owner(name text, owner name) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.set_subscription_owner_as(name, owner);
+end $$;
+
+-- Does the work of rowbell.set_subscription_owner.
+create or replace function rowbell.set_subscription_owner_as(
+  name text, owner name, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.subscription_give(rowbell.caller_of(ticket, 'rowbell.set_subscription_owner'), name, owner);
+end $$;
+
+-- Gives one of the caller's subscriptions to another role. Returns false if there is no such subscription.
+create or replace function rowbell.subscription_give(caller name, name text, new_owner name) returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  found_row constant rowbell.subscriptions := rowbell.subscription_find(caller, name, true);
+begin
+  if not exists (select from pg_roles r where r.rolname = new_owner) then
+    raise exception 'rowbell.set_subscription_owner: there is no role %', coalesce(quote_ident(new_owner), 'NULL') using errcode = 'undefined_object';
+  end if;
+  if not rowbell.may_manage(caller, new_owner) then
+    raise exception 'rowbell.set_subscription_owner: must be a member of role %', quote_ident(new_owner) using errcode = 'insufficient_privilege';
+  end if;
+  if found_row.id is null then
+    return false;
+  end if;
+  if found_row.kind = 'index' then
+    perform rowbell.acts_as_check('rowbell.set_subscription_owner', caller, new_owner, 'the index will read');
+  end if;
+  if found_row.owner <> new_owner then
+    perform rowbell.owner_limit_check(new_owner);
+    update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
+    perform rowbell.values_check(caller, found_row, found_row.id);
   end if;
   return true;
 end $$;

@@ -116,29 +116,3 @@ begin
     'scope', scope::text, 'soft_delete', soft_delete::text, 'watch', watch::text[], 'key', key::text[], 'name', name, 'webhook', webhook,
     'capture', capture, 'lastval', lastval, 'subscope', subscope::text[]));
 end $$;
-
--- The command that publishes a table again with its options and current column names. Dropped columns are omitted, except the scope:
--- without it, addresses would reach other subscribers, so a person must decide.
-create or replace function rowbell.publish_command(p rowbell.published) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  target constant text := coalesce(p.relation::text, format('%I.%I', p.relation_schema, p.relation_name));
-begin
-  if p.tenant is not null or rowbell.capture_has_values(p) then   -- publish has no such arguments
-    return format('select rowbell.publish_table(%L, %L)', target,
-                  rowbell.published_options(p) || jsonb_build_object('name', p.name, 'webhook', p.webhook));
-  end if;
-  return format('select rowbell.publish(%L', target)
-         || coalesce(', scope => ' || quote_literal(coalesce(min(c.now::text) filter (where c.was = (p).scope), (p).scope::text)), '')
-         || coalesce(', subscope => ' || quote_literal((
-              select array_agg(coalesce(n.now, s.was) order by s.i)
-                from unnest((p).subscope) with ordinality as s(was, i) left join rowbell.published_columns(p) n on n.was = s.was)::text), '')
-         || coalesce(', soft_delete => ' || quote_literal(min(c.now::text) filter (where c.was = (p).soft_delete)), '')
-         || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now) filter (where c.was = any ((p).watch) and c.now is not null))::text), '')
-         || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null) filter (where c.was = any ((p).key))
-              then array_agg(c.now::text order by array_position((p).key, c.was)) filter (where c.was = any ((p).key)) end)::text), '')
-         || case when (p).key = '{}' and exists (select from pg_index i where i.indrelid = (p).relation and i.indisprimary) then ', key => ''{}''' else '' end
-         || format(', name => %L', (p).name) || case when (p).webhook and rowbell.webhook_default() then '' else ', webhook => ' || (p).webhook end
-         || case when (p).capture = 'rows' then '' else format(', capture => %L', (p).capture) end || coalesce(', lastval => ' || (p).lastval, '') || ')'
-    from rowbell.published_columns(p) c;
-end $$;

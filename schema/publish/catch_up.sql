@@ -144,3 +144,24 @@ begin
      and (select 2 * count(a.attname) > count(*)
             from jsonb_object_keys(p.shape -> 'columns') k left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
 end $$;
+
+-- Reports tables that changed without a write. Regenerates the capture functions of tables that were restored or renamed, unless another
+-- session publishes.
+create or replace function rowbell.published_follow() returns void
+language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  p rowbell.published;
+begin
+  perform rowbell.published_catch_up(t) from rowbell.published_tables() t where t.relation is not null;
+  for p in select t.* from rowbell.published_tables() t join pg_class c on c.oid = t.relation join pg_namespace n on n.oid = c.relnamespace
+            where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
+    exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
+    begin
+      perform rowbell.published_parts_tell(p);
+      perform rowbell.capture_create(p);
+      perform rowbell.published_note(p);
+    exception when others then
+      raise warning 'rowbell: table % is not followed: %', p.relation, sqlerrm;   -- rowbell doctor names it
+    end;
+  end loop;
+end $$;

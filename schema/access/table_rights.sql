@@ -1,0 +1,102 @@
+-- Whether a role may read a table of the application, and whose code a reader would run. Indexes, backfills and row
+-- values share these rules. index/index_read.sql gives the reasons.
+
+-- Returns why a role may not read the indexed columns of a table, or NULL if it may. columns NULL means all columns.
+create or replace function rowbell.index_denied(reader name, p rowbell.published, columns text[]) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (
+  select case
+    when r.oid is null
+      then format('the role that owns the subscription, %s, is gone', coalesce(quote_ident(reader), 'NULL'))
+    when not has_schema_privilege(r.oid, c.relnamespace, 'usage')
+      then format('role %I, who owns the subscription, has no right to schema %s', reader, c.relnamespace::regnamespace)
+    when x.attname is not null
+      then format('role %I, who owns the subscription, may not read column %I of table %s: grant select on %s to %I',
+                  reader, x.attname, c.oid::regclass, c.oid::regclass, reader)
+    when c.relrowsecurity and not r.rolsuper and not r.rolbypassrls
+         and (c.relforcerowsecurity or not pg_has_role(r.oid, c.relowner, 'usage'))
+      then format('row level security restricts what role %I, who owns the subscription, reads of table %s',
+                  reader, c.oid::regclass) end
+    from pg_class c left join pg_roles r on r.rolname = reader
+    left join lateral (
+      select a.attname from pg_attribute a
+       where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
+         and (columns is null or a.attname = any (columns) or a.attname = any ((p).key)
+              or a.attname in ((p).scope, (p).soft_delete))
+         and not has_column_privilege(r.oid, c.oid, a.attnum, 'select') order by a.attnum limit 1) x on true
+   where c.oid = (p).relation
+  union all
+  select format('table %s is gone', (p).name) where not exists (select from pg_class c where c.oid = (p).relation)
+  limit 1);
+end $$;
+
+-- True if code of this role gains nothing by running with the rights of the current user.
+create or replace function rowbell.index_trusts(role oid) returns boolean
+language sql stable
+return exists (select from pg_roles r cross join pg_namespace n
+                where r.oid = role and n.nspname = 'rowbell'
+                  and (r.rolsuper or r.rolname = current_user or pg_has_role(r.oid, n.nspowner, 'member')));
+
+-- A table with its partitions and children.
+create or replace function rowbell.index_tree(relation oid) returns setof oid
+language sql stable
+begin atomic
+  with recursive below as (
+    select relation as oid union select i.inhrelid from below b join pg_inherits i on i.inhparent = b.oid)
+  select b.oid from below b;
+end;
+
+-- The objects that could make PostgreSQL run code when this table is read, with their owners.
+create or replace function rowbell.index_code(relation oid) returns table (what text, owner oid)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  with recursive below as (
+    select relation as oid union select i.inhrelid from below b join pg_inherits i on i.inhparent = b.oid),
+  above as (
+    select relation as oid union select i.inhparent from above a join pg_inherits i on i.inhrelid = a.oid),
+  tables as (select b.oid from below b union select a.oid from above a),
+  evaluated as (
+    select 'pg_class'::regclass::oid as classid, i.indexrelid as objid
+      from tables t join pg_index i on i.indrelid = t.oid where i.indexprs is not null or i.indpred is not null
+    union all
+    select 'pg_class'::regclass, k.partrelid
+      from tables t join pg_partitioned_table k on k.partrelid = t.oid where k.partexprs is not null
+    union all
+    select 'pg_statistic_ext'::regclass, x.oid
+      from tables t join pg_statistic_ext x on x.stxrelid = t.oid where x.stxexprs is not null),
+  named as (
+    select distinct d.refclassid, d.refobjid
+      from evaluated e join pg_depend d on d.classid = e.classid and d.objid = e.objid
+     where d.refclassid in ('pg_proc'::regclass, 'pg_operator'::regclass, 'pg_type'::regclass))
+  select 'table ' || c.oid::regclass, c.relowner from tables t join pg_class c on c.oid = t.oid
+  union all
+  select 'schema ' || n.nspname, n.nspowner
+    from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = relation
+  union all
+  select 'function ' || f.oid::regprocedure, f.proowner
+    from named n join pg_proc f on n.refclassid = 'pg_proc'::regclass and f.oid = n.refobjid
+  union all
+  select 'operator ' || o.oid::regoperator, v.owner
+    from named n join pg_operator o on n.refclassid = 'pg_operator'::regclass and o.oid = n.refobjid
+    join pg_proc f on f.oid = o.oprcode cross join lateral (values (o.oprowner), (f.proowner)) as v(owner)
+  union all
+  select 'type ' || y.oid::regtype, y.typowner
+    from named n join pg_type y on n.refclassid = 'pg_type'::regclass and y.oid = n.refobjid;
+end $$;
+
+-- Returns the objects of index_code whose owners could gain rights from a reader. accepted: the owner may have the
+-- rights of a dispatcher.
+create or replace function rowbell.index_risks(relation oid) returns table (what text, owner name, accepted boolean)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select c.what, pg_get_userbyid(o.role), pg_has_role(o.role, to_regrole('rowbell_trusted')::oid, 'member') is true
+    from rowbell.index_code(relation) as c
+   -- pg_database_owner stands for a role, and cannot be given a membership itself.
+   cross join lateral (select coalesce(nullif(c.owner, 'pg_database_owner'::regrole::oid),
+                                       (select d.datdba from pg_database d where d.datname = current_database()))
+                             as role) as o
+   where not rowbell.index_trusts(o.role);
+end $$;
