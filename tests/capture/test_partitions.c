@@ -175,7 +175,7 @@ START_TEST(what_was_detached_rings_no_more) {
 }
 END_TEST
 
-// After a restore, the OID in a capture function may be that of a detached partition, or of no table.
+// After a restore, the stored OIDs may be those of another function, and of a detached partition or no table.
 START_TEST(a_reused_oid_is_not_the_published_table) {
     fixture_database();
     PGconn *owner = fixture_connect();
@@ -183,8 +183,7 @@ START_TEST(a_reused_oid_is_not_the_published_table) {
     sql_run(owner, "alter table p detach partition p_2");
     sql_run(owner, _i ? "select 1::oid as id into reused" : "select 'p_2'::regclass::oid as id into reused");
     sql_run(owner,
-            "do $$ begin execute (select replace(pg_get_functiondef(g.tgfoid), g.tgrelid::text, r.id::text) "
-            "from pg_trigger g, reused r where g.tgrelid = 'p'::regclass and g.tgname = '~rowbell_insert'); end $$");
+            "update rowbell.published set relation_oid = r.id, function_oid = 'rowbell.record'::regproc from reused r");
     told(owner);
     sql_run(owner, "insert into p_2 values (12, 'a', 1); insert into p values (4, 'a', 1)");
     ck_assert_str_eq(told(owner), "create a 4");
