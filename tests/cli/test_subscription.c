@@ -215,7 +215,7 @@ START_TEST(test_subscription_set) {
         {{"w", "--signature", "md5"}, 2, "--signature"},
         {{"w", "--client-key", "/nowhere"}, 2, "need each other"},
         {{"none", "--rate", "5"}, 1, "there is no webhook, broker, worker or index none"},
-        {{"stream", "--rate", "5"}, 1, "there is no webhook, worker or index stream"},
+        {{"stream", "--rate", "5"}, 1, "there is no webhook, broker, worker or index stream"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         const char *arguments[8] = {"subscription", "set"};

@@ -20,7 +20,7 @@ function* programLines() {
     yield `variable read by name ROWBELL_${name}`;
     if (plain.includes(flag)) yield `variable read by name ${name}`;
   }
-  for (const key of captures(tables, /^SETTING\((\w+),/gm)) yield `webhook-setting ${key}`;
+  for (const key of captures(tables, /^SETTING\((\w+), \w+, FOR_(?:WEBHOOK|SENDERS|CONSUMERS)/gm)) yield `webhook-setting ${key}`;
   for (const [, name, labels] of tables.matchAll(/^METRIC\([^"]*"(\w+)",\s+"([\w,]*)"/gm)) yield `metric-labels ${name}{${labels}}`;
   for (const [, kind, row] of tables.matchAll(/^(RENAMED|FIXED|ABBREVIATED)\(([^)]*)\)/gm)) {
     yield `alias ${kind.toLowerCase()} ${literals(row).join(' ').replace(/ +/g, ' ').trim()}`;
