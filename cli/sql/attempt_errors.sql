@@ -1,8 +1,11 @@
--- Failed attempts, grouped by subscription and error. Parameters: filter.sql; it reads the whole period in one step. Rows: most frequent
--- first, each with its newest event and that event's error text. Locks: none. Indexes: attempts_started, attempts_event.
+-- Failed attempts, grouped by subscription and error.
+-- Parameters: filter.sql; it reads the whole period in one step.
+-- Rows: most frequent first, each with its newest event and that event's error text.
+-- Locks: none. Indexes: attempts_started, attempts_event.
 \ir filter.sql
 , groups as materialized (
-  select a.subscription_id, a.class, rowbell.attempt_code(a.code, a.class, a.status, a.error) as code, count(*) as attempts,
+  select a.subscription_id, a.class, rowbell.attempt_code(a.code, a.class, a.status, a.error) as code,
+         count(*) as attempts,
          min(a.started_at) as first_at, max(a.started_at) as last_at, max(a.event_seq) as last_seq
     from filter f
    cross join rowbell.attempts a
@@ -16,7 +19,8 @@
    group by 1, 2, 3
    order by attempts desc, last_at desc limit $1
 )
-select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subscription_id), '#' || g.subscription_id) as subscription,
+select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subscription_id),
+                '#' || g.subscription_id) as subscription,
        g.class, g.code, g.attempts, g.first_at, g.last_at, g.last_seq,
        (select a.error from rowbell.attempts_stored a
          where a.event_seq = g.last_seq and a.subscription_id = g.subscription_id

@@ -1,8 +1,10 @@
--- One step of `attempt list`. Parameters: filter.sql. Rows: newest first; if none is found, one with only the cursor. Locks: none.
+-- One step of `attempt list`.
+-- Parameters: filter.sql. Rows: newest first; if none is found, one with only the cursor. Locks: none.
 --
--- attempts has no index in time order, because every delivery would pay for it. So a step sorts one period, which the BRIN index
--- attempts_started finds. The period grows while it has few matches, and shrinks when it has too many. The cursor is the last attempt's
--- time (Unix microseconds), seq, subscription id and number, and then the length of the next period in microseconds.
+-- attempts has no index in time order, because every delivery would pay for it. So a step sorts one period, which the
+-- BRIN index attempts_started finds. The period grows while it has few matches, and shrinks when it has too many. The
+-- cursor is the last attempt's time (Unix microseconds), seq, subscription id and number, and then the length of the
+-- next period in microseconds.
 \ir filter.sql
 , period as materialized (
   select p.*, case when f.seqs is null and p.length_us < 365 * 86400e6
@@ -13,9 +15,11 @@
              greatest(coalesce(f.after[5], 10000000), 1000000) as length_us) p
 ),
 examined as materialized (
-  select row_number() over (order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc) as place, a.*
+  select row_number() over (
+           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc) as place, a.*
     from (select a.* from filter f, rowbell.attempts a
-           where a.started_at between (select p.begins_at from period p) and (select coalesce(p.ends_at, 'infinity') from period p)
+           where a.started_at between (select p.begins_at from period p)
+                                  and (select coalesce(p.ends_at, 'infinity') from period p)
              and (f.after is null or (a.started_at, a.event_seq, a.subscription_id, a.attempt)
                                      < ((select p.ends_at from period p), f.after[2], f.after[3], f.after[4]))
              and
@@ -25,6 +29,7 @@ examined as materialized (
 found as materialized (
   select a.*, e.type_id, e.subject
     from filter f
+   -- offset 0 keeps the sort below the join, so that events are read only until $1 attempts match.
    cross join (select * from examined k order by k.place offset 0) a
     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
    where (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
@@ -35,13 +40,16 @@ found as materialized (
 next as materialized (
   select coalesce(
            (select array[extract(epoch from a.started_at) * 1000000, a.event_seq, a.subscription_id, a.attempt,
-                         extract(epoch from (select max(k.started_at) from examined k) - a.started_at) * 1500000]::bigint[]
+                         extract(epoch from (select max(k.started_at) from examined k) - a.started_at)
+                           * 1500000]::bigint[]
               from examined a where a.place = coalesce((select max(k.place) from found k having count(*) = $1), $2)),
            (select array[extract(epoch from p.begins_at) * 1000000, 0, 0, 0, 4 * p.length_us]::bigint[]
               from filter f, period p where p.begins_at > coalesce(f.since, '-infinity'))) as cursor
 )
-select coalesce((select s.name from rowbell.subscriptions s where s.id = a.subscription_id), '#' || a.subscription_id) as subscription,
-       a.event_seq as seq, a.attempt, a.manual, a.started_at, a.class, a.status, round(a.total_ms::numeric, 1) as total_ms, a.peer,
+select coalesce((select s.name from rowbell.subscriptions s where s.id = a.subscription_id),
+                '#' || a.subscription_id) as subscription,
+       a.event_seq as seq, a.attempt, a.manual, a.started_at, a.class, a.status,
+       round(a.total_ms::numeric, 1) as total_ms, a.peer,
        rowbell.attempt_code(a.code, a.class, a.status, a.error) as code,
        (select t.type from rowbell.event_types t where t.id = a.type_id), a.subject, a.error, n.cursor
   from next n left join found a on true

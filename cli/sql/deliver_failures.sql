@@ -1,5 +1,7 @@
--- What `rowbell deliver` has left: jobs that failed or were not tried, and events whose fan-out failed. Workers fetch their own jobs.
--- Rows: subscription (NULL for the events), how many, and the last error. Locks: none. Index: none, it is for a test's database.
+-- What `rowbell deliver` has left: jobs that failed or were not tried, and events whose fan-out failed.
+-- Workers fetch their own jobs.
+-- Rows: subscription (NULL for the events), how many, and the last error.
+-- Locks: none. Index: none, it is for a test's database.
 select s.name as subscription, count(*) as undelivered,
        coalesce(case when count(j.last_class) > 0 then coalesce(min(h.last_error), min(j.last_class)) end,
                 'not tried: the receiver asked for a pause, or another dispatcher runs') as error
@@ -9,5 +11,7 @@ select s.name as subscription, count(*) as undelivered,
    and (j.state in ('ready', 'running') and s.state = 'active' or j.state <> 'cancelled' and j.last_class is not null)
  group by s.name
 union all
-select null, count(*), min(e.last_error) from rowbell.events_set_aside a join rowbell.events e on e.seq = a.event_seq having count(*) > 0
+select null, count(*), min(e.last_error)
+  from rowbell.events_set_aside a join rowbell.events e on e.seq = a.event_seq
+having count(*) > 0
  order by 1;

@@ -1,7 +1,11 @@
--- Where an event went. $1 seq, $2 subscription or NULL. Rows: one for each subscription that got a job, with the job's present state.
--- `inferred` is true if no record proves that state. Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, attempts_event.
+-- Where an event went. $1 seq, $2 subscription or NULL.
+-- Rows: one for each subscription that got a job, with the job's present state.
+-- `inferred` is true if no record proves that state.
+-- Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, attempts_event.
 select coalesce(s.name, '#' || f.id) as subscription, s.kind,
-       case when j.state is not null then j.state when s.id is null and not a.delivered then 'removed' else 'delivered' end as state,
+       case when j.state is not null then j.state
+            when s.id is null and not a.delivered then 'removed'
+            else 'delivered' end as state,
        coalesce(j.attempts, a.attempts) as attempts, j.run_at, j.lease_until, j.last_class,
        j.state is null and s.id is not null and not a.delivered as inferred,
        case when s.id is null then 'the subscription was removed'
@@ -15,8 +19,10 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
             when j.state is not null and a.delivered then 'it was delivered before, and then queued again' end as detail
   from rowbell.events e cross join unnest(e.fanout) as f (id)
   left join rowbell.subscriptions s on s.id = f.id
-  left join lateral (select * from rowbell.job_states k where k.subscription_id = f.id and k.event_seq = e.seq limit 1) j on true
-  left join lateral (select k.blocked from rowbell.jobs_waiting k where k.subscription_id = f.id and k.event_seq = e.seq limit 1) w on true
+  left join lateral (select * from rowbell.job_states k
+                      where k.subscription_id = f.id and k.event_seq = e.seq limit 1) j on true
+  left join lateral (select k.blocked from rowbell.jobs_waiting k
+                      where k.subscription_id = f.id and k.event_seq = e.seq limit 1) w on true
  cross join lateral (
    select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
      from rowbell.attempts_of(e.seq) k where k.subscription_id = f.id) a

@@ -1,23 +1,27 @@
--- Why subscriptions did not get an event. $1 seq, $2 subscription or NULL, $3 limit. Rows: the closest matches first; none until the event
--- is fanned out. The relay records only which subscriptions got the event. So most reasons come from the present settings, which may
--- have changed since; those have `inferred`. Locks: none. Indexes: events_pkey, routes_pkey.
+-- Why subscriptions did not get an event. $1 seq, $2 subscription or NULL, $3 limit.
+-- Rows: the closest matches first; none until the event is fanned out. The relay records only which subscriptions got
+-- the event. So most reasons come from the present settings, which may have changed since; such reasons have
+-- `inferred`. Locks: none. Indexes: events_pkey, routes_pkey.
 with skipped as materialized (
   select s.id, s.name, s.kind, s.types, s.scope, s.condition, s.condition_aside, s."coalesce", s.created_at,
          exists (select from rowbell.routes r where r.type_id = e.type_id and r.subscription_id = s.id) as routed,
          s.scope is null or split_part(coalesce(e.scope, ''), chr(31), 1) in (s.scope, '*') as in_scope
     from rowbell.events e, rowbell.subscriptions s
-   where e.seq = $1::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true and ($2::text is null or s.name = $2)
+   where e.seq = $1::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true
+     and ($2::text is null or s.name = $2)
    order by in_scope desc, routed desc, s.name limit $3::int
 )
 select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
   from rowbell.events e
   join rowbell.event_types t on t.id = e.type_id
  cross join skipped s
+ -- offset 0 keeps this subquery apart, so that the condition is evaluated once for each subscription.
  cross join lateral (
    select case when s.routed and s.in_scope and s.condition is not null and not s.condition_aside
                     and (e.op is null or not rowbell.condition_may_read_values(s.condition))
                then rowbell.condition_alone(rowbell.condition_data(e), s.condition) end as verdict,
-          (select min(v.seq + 0) from rowbell.events v where s."coalesce" and v.seq = any (e.fanout_via) and s.id = any (v.fanout)) as via
+          (select min(v.seq + 0) from rowbell.events v
+            where s."coalesce" and v.seq = any (e.fanout_via) and s.id = any (v.fanout)) as via
    offset 0) c
  cross join lateral (
    select * from (values
@@ -31,7 +35,8 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
        (7, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
        (8, e.op is not null and rowbell.condition_may_read_values(s.condition), 'condition', true,
            format('%s reads row values, which this command does not', s.condition)),
-       (9, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true, 'its condition cannot be evaluated now'),
+       (9, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true,
+           'its condition cannot be evaluated now'),
        (10, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
      ) as v (priority, applies, reason, inferred, detail)
     where v.applies order by v.priority limit 1) r

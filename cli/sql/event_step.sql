@@ -5,7 +5,8 @@
   (select e.seq as place, e.*
      from filter f, rowbell.events e
     where (f.states <@ '{poisoned,retrying}') is not true
-      and (f.states is distinct from '{pending}' or e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null)
+      and (f.states is distinct from '{pending}'
+           or e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null)
       and e.seq between f.lowest_seq and least(f.highest_seq, f.after[1] - 1)
       and (f.seqs is null or e.seq = any (f.seqs))
     order by e.seq desc limit $2)

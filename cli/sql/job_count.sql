@@ -1,5 +1,6 @@
--- Undelivered jobs by state. $1 a subscription's name, or NULL for all. $2 the most rows to read of one kind. Rows: one for each state,
--- or none if there is no such subscription; at_least says that the limit cut the count short. Locks: none.
+-- Undelivered jobs by state. $1 a subscription's name, or NULL for all. $2 the most rows to read of one kind.
+-- Rows: one for each state, or none if there is no such subscription; at_least says that the limit cut the count short.
+-- Locks: none.
 -- Indexes: jobs_pkey, jobs_waiting_due and jobs_waiting_state; for one subscription, jobs_pkey and jobs_waiting_pkey.
 with chosen as materialized (
   select s.id from rowbell.subscriptions s where s.name = $1::text
@@ -7,7 +8,8 @@ with chosen as materialized (
 found as (
   (select 1 as part, case when j.lease_until > now() then 'running' else 'ready' end as state
      from rowbell.jobs j
-    where j.subscription_id between coalesce((select id from chosen), 0) and coalesce((select id from chosen), 2147483647)
+    where j.subscription_id between coalesce((select id from chosen), 0)
+                                and coalesce((select id from chosen), 2147483647)
     order by j.subscription_id, j.event_seq limit $2::int)
   union all
   -- A range instead of =, so that jobs_waiting_event cannot supply the order.
@@ -28,7 +30,7 @@ counts as materialized (
 )
 select k.state, coalesce((select sum(c.jobs) from counts c where c.state = k.state), 0)::bigint as jobs,
        coalesce((select sum(c.jobs) from counts c where c.part = any (k.parts)), 0) >= $2 as at_least
-  from (values (1, 'ready', '{1}'::int[]), (2, 'running', '{1}'), (3, 'waiting', '{2,3}'), (4, 'held', '{2,4}'), (5, 'poisoned', '{2,5}'),
-               (6, 'cancelled', '{2,6}')) k (place, state, parts)
+  from (values (1, 'ready', '{1}'::int[]), (2, 'running', '{1}'), (3, 'waiting', '{2,3}'),
+               (4, 'held', '{2,4}'), (5, 'poisoned', '{2,5}'), (6, 'cancelled', '{2,6}')) k (place, state, parts)
  where $1 is null or exists (select from chosen)
  order by k.place;

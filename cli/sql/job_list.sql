@@ -1,7 +1,9 @@
--- One step of `job list`. Parameters: filter.sql. Rows: by subscription and seq; if none is found, one with only the cursor. Locks: none.
+-- One step of `job list`.
+-- Parameters: filter.sql. Rows: by subscription and seq; if none is found, one with only the cursor. Locks: none.
 \ir job_step.sql
-select (select s.name from rowbell.subscriptions s where s.id = j.subscription_id) as subscription, j.event_seq as seq, j.state,
-       (select t.type from rowbell.event_types t where t.id = j.type_id), j.subject, j.attempts, j.run_at, j.lease_until, j.last_class,
-       j.code, j.error, n.cursor
+select (select s.name from rowbell.subscriptions s where s.id = j.subscription_id) as subscription,
+       j.event_seq as seq, j.state,
+       (select t.type from rowbell.event_types t where t.id = j.type_id), j.subject,
+       j.attempts, j.run_at, j.lease_until, j.last_class, j.code, j.error, n.cursor
   from next n left join found j on true
  order by j.subscription_id, j.event_seq;

@@ -1,5 +1,7 @@
--- One step over jobs, in key order: `found` has the selected jobs and `next` the cursor, which is a subscription id and a seq.
--- Indexes: jobs_pkey and jobs_waiting_pkey, merged. jobs_waiting_state finds a few poisoned jobs behind a large backlog.
+-- One step over jobs, in key order: `found` has the selected jobs and `next` the cursor, which is a
+-- subscription id and a seq.
+-- Indexes: jobs_pkey and jobs_waiting_pkey, merged.
+-- jobs_waiting_state finds a few poisoned jobs behind a large backlog.
 \ir filter.sql
 , rare as materialized (
   select w.subscription_id, w.event_seq, w.state, w.run_at, null::timestamptz as lease_until, w.attempts, w.last_class
@@ -8,8 +10,10 @@
    order by w.state limit $2 / 5
 ),
 range as not materialized (
-  select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after, coalesce(f.subscription_id, 2147483647) as last_id,
-         coalesce(f.states <@ '{held,poisoned,cancelled}', false) and (select count(*) from rare) < f.step_rows / 5 as all_rare
+  select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after,
+         coalesce(f.subscription_id, 2147483647) as last_id,
+         coalesce(f.states <@ '{held,poisoned,cancelled}', false)
+           and (select count(*) from rare) < f.step_rows / 5 as all_rare
     from filter f
 ),
 examined as not materialized (
@@ -36,6 +40,7 @@ examined as not materialized (
 found as materialized (
   select j.*, e.type_id, e.subject, a.code, a.error
     from filter f
+   -- offset 0 keeps the filters and the sort below the joins, so that details are read only until $1 jobs match.
    cross join (select k.* from filter f, examined k
                 where (f.states is null or k.state = any (f.states))
                   and (f.classes is null or k.last_class = any (f.classes))
@@ -56,8 +61,10 @@ found as materialized (
    order by j.subscription_id, j.event_seq limit $1
 ),
 next as (
-  select coalesce((select array[j.subscription_id, j.event_seq] from found j order by j.subscription_id, j.event_seq offset $1 - 1),
-                  (select array[j.subscription_id, j.event_seq] from examined j order by j.subscription_id, j.event_seq offset $2 - 1)) as cursor
+  select coalesce((select array[j.subscription_id, j.event_seq] from found j
+                    order by j.subscription_id, j.event_seq offset $1 - 1),
+                  (select array[j.subscription_id, j.event_seq] from examined j
+                    order by j.subscription_id, j.event_seq offset $2 - 1)) as cursor
 ),
 found_by_subscription as (
   select s.name, s.kind, array_agg(j.event_seq) as seqs

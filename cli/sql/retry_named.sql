@@ -1,6 +1,8 @@
--- Sends the named events to one subscription now, including delivered ones. Parameters: filter.sql, of which it uses the subscription
--- and the seqs. One row: how many, no cursor. Locks: the jobs, and the events of delivered ones. Index: events_pkey.
+-- Sends the named events to one subscription now, including delivered ones.
+-- Parameters: filter.sql, of which it uses the subscription and the seqs. One row: how many, no cursor.
+-- Locks: the jobs, and the events of delivered ones. Index: events_pkey.
 \ir filter.sql
-select count(*) filter (where case when f.dry_run then true else rowbell.retry_job(s.name, e.seq) is not null end), null as cursor
+select count(*) filter (where case when f.dry_run then true else rowbell.retry_job(s.name, e.seq) is not null end),
+       null as cursor
   from filter f, rowbell.subscriptions s, rowbell.events e
  where s.id = f.subscription_id and e.seq = any (f.seqs) and s.id = any (e.fanout);

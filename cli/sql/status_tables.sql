@@ -1,10 +1,13 @@
--- The outbox and the largest other tables, with live and dead rows. Shows the effect of retention, old snapshots and missing vacuums.
--- Rows: by size, with indexes, and the size that the present rate leads to; all numbers come from statistics. Locks: none.
+-- The outbox and the largest other tables, with live and dead rows.
+-- Shows the effect of retention, old snapshots and missing vacuums.
+-- Rows: by size, with indexes, and the size that the present rate leads to; all numbers come from statistics.
+-- Locks: none.
 select * from (
 select c.relname as table, pg_stat_get_live_tuples(c.oid) as rows, pg_stat_get_dead_tuples(c.oid) as dead,
        (c.relpages + coalesce((select sum(p.relpages) from pg_class p
-                                where p.oid = c.reltoastrelid or p.oid in (select i.indexrelid from pg_index i
-                                                                            where i.indrelid in (c.oid, c.reltoastrelid))), 0))
+                                where p.oid = c.reltoastrelid
+                                   or p.oid in (select i.indexrelid from pg_index i
+                                                 where i.indrelid in (c.oid, c.reltoastrelid))), 0))
          * current_setting('block_size')::bigint as bytes,
        (select g.expected_bytes from rowbell.growth g where g.name = c.relname)
   from pg_class c

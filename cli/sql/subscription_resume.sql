@@ -1,6 +1,7 @@
 -- Resumes a subscription and releases its held jobs at a limited rate. $1 name, $2 jobs per second or NULL (no limit).
 -- One row: whether it was found. Locks: its rows.
 select case s.kind when 'webhook' then rowbell.set_webhook(s.name, jsonb_build_object('resume_rate', $2::numeric))
-                   when 'broker' then rowbell.set_broker(s.name, jsonb_build_object('resume_rate', $2::numeric)) else true end
+                   when 'broker' then rowbell.set_broker(s.name, jsonb_build_object('resume_rate', $2::numeric))
+                   else true end
        and rowbell.set_subscription_state(s.name, 'active') as found
   from (select min(kind) as kind, $1::text as name from rowbell.subscriptions where name = $1) as s;

@@ -3,7 +3,8 @@
 select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.condition::text, h.owner, h.ordered, h."coalesce",
        h.settings, h.created_at,
        (select string_agg(case when c.key_id is null then 'plain' else 'sealed under ' || c.key_id end
-                          || coalesce(' until ' || to_char(c.ends_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'), ''), ', ')
+                          || coalesce(' until ' || to_char(c.ends_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'),
+                                      ''), ', ')
           from rowbell.subscription_secrets(h.name) as c) as signs_with,
        h.jobs_open as open, h.jobs_waiting as waiting, h.jobs_held as held, h.jobs_poisoned as poisoned,
        h.last_success_at, h.last_failure_at, h.failing_since, b.next_try_at, h.last_error

@@ -1,9 +1,10 @@
--- The data needed to send a test event. $1 name. One row or none: settings, secrets as stored (JSON array, newest
+-- The data needed to send a test event. $1 name. One row or none: kind, settings, secrets as stored (JSON array, newest
 -- first; NULL where this login may not read one), id and time of the event, whether this login may read all that a
 -- request needs, seal_id, the time in seconds since 1970, source, a subject in the first table that it gets.
 -- Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
-       (select json_agg(case when c.ends_at is null then '' else 'until=' || extract(epoch from c.ends_at)::bigint || ';' end
+       (select json_agg(case when c.ends_at is null then ''
+                             else 'until=' || extract(epoch from c.ends_at)::bigint || ';' end
                         || c.form)
           from rowbell.subscription_secrets(s.name) as c)::text as secrets,
        rowbell.event_id(now(), 0)::text as id,
@@ -11,6 +12,9 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        has_column_privilege('rowbell.subscriptions', 'settings', 'select')
          or not rowbell.subscription_settings(s.name) ?| '{headers,client_key}' as readable,
        s.seal_id, extract(epoch from now())::bigint as at_s, rowbell.source() as source,
-       coalesce((select regexp_replace(t.type, '[.][^.]*$', '') from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
-                  where r.subscription_id = s.id order by starts_with(t.type, 'rowbell.'), t.id limit 1), 'rowbell') || '/rowbell-test' as subject
+       coalesce((select regexp_replace(t.type, '[.][^.]*$', '')
+                   from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
+                  where r.subscription_id = s.id
+                  order by starts_with(t.type, 'rowbell.'), t.id limit 1),
+                'rowbell') || '/rowbell-test' as subject
   from rowbell.subscriptions s where s.name = $1;

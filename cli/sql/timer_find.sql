@@ -1,4 +1,5 @@
--- The timers that a person names. $1 an id, or a key in the scope $2; $3 the owner or NULL. Rows: at most two: id, key, is_schedule.
+-- The timers that a person names. $1 an id, or a key in the scope $2; $3 the owner or NULL.
+-- Rows: at most two: id, key, is_schedule.
 -- Locks: none. Index: timers_pkey, timers_key.
 -- Since PostgreSQL 17, a UNION without ALL may read all of timers_pkey for its order.
 select n.id, n.key, n.cron is not null as is_schedule

@@ -3,7 +3,8 @@
 select j.token,
        json_build_object('id', j.id, 'type', j.type, 'timestamp', j.occurred_at, 'subject', j.subject, 'scope', j.scope,
                          'attempt', j.attempt, 'data', j.data) || e'\n' as input,
-       j.id as "ROWBELL_EVENT_ID", j.type as "ROWBELL_EVENT_TYPE", j.subject as "ROWBELL_EVENT_SUBJECT", j.scope as "ROWBELL_EVENT_SCOPE",
+       j.id as "ROWBELL_EVENT_ID", j.type as "ROWBELL_EVENT_TYPE",
+       j.subject as "ROWBELL_EVENT_SUBJECT", j.scope as "ROWBELL_EVENT_SCOPE",
        (select rowbell.source()) as "ROWBELL_EVENT_SOURCE", j.attempt as "ROWBELL_ATTEMPT",
        substring(j.data ->> 'traceparent', '^00-[0-9a-f]{32}-[0-9a-f]{16}-[0-9a-f]{2}$') as "TRACEPARENT"
   from rowbell.worker_fetch($1, $2::int, $3::bigint * interval '1 millisecond') j;
