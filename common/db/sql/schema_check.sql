@@ -1,19 +1,21 @@
--- Fails if the schema is missing (3F000), belongs to a role whose code must not run with this login's rights (42P15), or was changed so
--- that this login could read incomplete or wrong data (55000). Parameters: none. Rows: none. Locks: none.
--- Index: pg_depend finds the schema's tables; there may be many others.
+-- Fails if the schema is missing (3F000), belongs to a role whose code must not run with this login's rights (42P15),
+-- or was changed so that this login could read incomplete or wrong data (55000).
+-- Parameters: none. Rows: none. Locks: none. Index: pg_depend finds the schema's tables; there may be many others.
 --
--- A view instead of rowbell.migrations would run its owner's code while the next statement is planned, so this reads only the catalog.
+-- A view instead of rowbell.migrations would run its owner's code while the next statement is planned, so this reads
+-- only the catalog.
 do $$
 declare
   home    record;
   problem text;
 begin
   perform pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
-  -- The owner may change any object in the schema. So it must be rowbell_owner, or a role that already has this login's privileges. The
-  -- owner of the database is trusted by all but superusers.
+  -- The owner may change any object in the schema. So it must be rowbell_owner, or a role that already has this login's
+  -- privileges. The owner of the database is trusted by all but superusers.
   select n.oid, n.nspowner as owner, o.rolname as owner_name, c.relkind, c.relowner,
          case when o.rolname = 'rowbell_owner' then not o.rolcanlogin
-              else o.oid = me.oid or o.rolsuper or pg_has_role(o.oid, me.oid, 'member') or (not me.rolsuper and o.oid = d.datdba) end as trusted
+              else o.oid = me.oid or o.rolsuper or pg_has_role(o.oid, me.oid, 'member')
+                   or (not me.rolsuper and o.oid = d.datdba) end as trusted
     into home
     from pg_namespace n
     join pg_roles o on o.oid = n.nspowner
@@ -32,7 +34,8 @@ begin
   end if;
 
   select format(case t.change
-                  when 'secured' then 'row security is on for %s, so that %2$I cannot see what is there: as the owner, alter table ... disable row level security'
+                  when 'secured' then 'row security is on for %s, so that %2$I cannot see what is there: '
+                                      'as the owner, alter table ... disable row level security'
                   when 'ruled' then 'rules change what statements on %s do: drop them'
                   else 'the owner of %s differs from the schema owner: run alter table ... owner to %3$I' end,
                 array_to_string((array_agg(t.name order by t.name))[1:4], ', ')
@@ -41,7 +44,8 @@ begin
     into problem
     from (select format('rowbell.%I', c.relname) as name,
                  case when c.relrowsecurity and (c.relforcerowsecurity or row_security_active(c.oid)) then 'secured'
-                      when c.relkind in ('r', 'p') and exists (select from pg_rewrite w where w.ev_class = c.oid) then 'ruled'
+                      when c.relkind in ('r', 'p') and exists (select from pg_rewrite w where w.ev_class = c.oid)
+                        then 'ruled'
                       when c.relowner <> home.owner then 'taken' end as change
             from pg_depend d join pg_class c on c.oid = d.objid
            where d.refclassid = 'pg_namespace'::regclass and d.refobjid = home.oid and d.classid = 'pg_class'::regclass
