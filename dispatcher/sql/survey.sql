@@ -1,5 +1,6 @@
 -- The gauges of the whole installation (survey.h). Parameters: none. Rows: metric, first label, second label, value.
--- Locks: none. Reads at most 10,000 rows of each state, and the first jobs of each subscription (schema/jobs/backlog.sql).
+-- Locks: none.
+-- Reads at most 10,000 rows of each state, and the first jobs of each subscription (schema/jobs/backlog.sql).
 select g.metric, l.lane, g.label, g.value::float8
   from rowbell.lane_backlog(10000) l
  cross join lateral (values ('rowbell_backlog_jobs', 'ready', l.ready),
@@ -16,7 +17,8 @@ select g.metric, g.label, null, g.value
  cross join lateral (values ('rowbell_backlog_events', 'pending', e.pending),
                             ('rowbell_backlog_events', 'retrying', e.retrying),
                             ('rowbell_backlog_events', 'poisoned', e.poisoned),
-                            ('rowbell_oldest_due_age_seconds', 'outbox', greatest(e.oldest_due_seconds, 0))) g(metric, label, value)
+                            ('rowbell_oldest_due_age_seconds', 'outbox',
+                             greatest(e.oldest_due_seconds, 0))) g(metric, label, value)
 union all
 select 'rowbell_oldest_transaction_age_seconds', null, null, greatest(extract(epoch from now() - min(t.since)), 0)
   from (select o.since from rowbell.old_snapshots() o

@@ -1,14 +1,19 @@
--- The second half of job_claim and job_claim_ordered. It claims the rows of `found` that fit, records lost attempts, and reads the events.
--- `found` has subscription_id, place (of the subscription in the arrays), event_seq, at, lease_token, and expired (an earlier lease ran out).
--- Rows fit while the sum of their events' bytes stays within $7. Each subscription's first job comes before any second job.
--- The very first job always fits, so a large event is delivered when its subscription is first. Other oversized jobs are skipped.
+-- The second half of job_claim and job_claim_ordered.
+-- It claims the rows of `found` that fit, records lost attempts, and reads the events.
+-- `found` has subscription_id, place (of the subscription in the arrays), event_seq, at, lease_token, and expired (an
+-- earlier lease ran out).
+-- Rows fit while the sum of their events' bytes stays within $7.
+-- Each subscription's first job comes before any second job.
+-- The very first job always fits, so a large event is delivered when its subscription is first.
+-- Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 -- A webhook in $9 waits until the caller has its present version. Else new columns could go to its former URL.
 sized as materialized (
   select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f
     left join lateral (
-      select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0) + coalesce(pg_column_size(v.key), 0)
+      select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
+             + coalesce(pg_column_size(v.key), 0)
              + case when $9::jsonb ? f.subscription_id::text then rowbell.values_bytes(v.seq) else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
@@ -28,8 +33,10 @@ left_over as materialized (
    where (select sum(s.bytes) from sized s) > $7::bigint
      and b.turn > 1 and b.bytes is not null and greatest(b.bytes, b.total) > $7::bigint
 ),
--- A row that changed between the snapshot and its lock is in found and not here: what follows reads this one only.
--- An application's open transaction may have removed, held or cancelled a job. Such a row has an xmax, and is skipped if it is locked.
+-- A row that changed between the snapshot and its lock is in `found` but not in `claimed`.
+-- The later parts read only `claimed`.
+-- An application's open transaction may have removed, held or cancelled a job.
+-- Such a row has an xmax, and is skipped if it is locked.
 claimed as (
   update rowbell.jobs j
      set lease_until = now() + ($3::bigint[])[f.place] * interval '1 millisecond',
@@ -54,21 +61,26 @@ noted as (
 ),
 \ir job_claim_types.sql
 select c.subscription_id, c.event_seq, c.attempts,
-       c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type, c.subject, case when c.is_body is null then c.op end as op, c.key,
+       c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type,
+       c.subject, case when c.is_body is null then c.op end as op, c.key,
        case when octet_length(c.text) <= 33554432 then c.text end as data,
        c.uncounted, c.lost, c.lost_alone,
-       case when c.stored > 33554432 then c.stored when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
+       case when c.stored > 33554432 then c.stored
+            when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
        c.attempts > 1 and exists (
          select from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long,
        c.is_body, c.traceparent, c.denied
+  -- The inner offset 0 keeps the test of $9 before the call of values_to_send.
+  -- The outer offset 0 makes PostgreSQL convert the data to text only once.
   from (select k.*, coalesce(v.data, k.data::text) as text, v.is_body, v.traceparent, v.denied
           from claimed k
           left join lateral (select * from rowbell.values_to_send(k.subscription_id, k.event_seq, k.attempts)
                               where $9::jsonb ? k.subscription_id::text offset 0) v on true
         offset 0) c
 union all
-select b.subscription_id, min(b.event_seq), 0::smallint, null, null, null, null, null, null, null, null, null, null, false, null, null, null
+select b.subscription_id, min(b.event_seq), 0::smallint,
+       null, null, null, null, null, null, null, null, null, null, false, null, null, null
   from left_over b
  group by b.subscription_id;

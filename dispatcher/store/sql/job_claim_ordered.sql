@@ -1,10 +1,12 @@
--- The same for ordered subscriptions: a job is sendable only when every event below it is fanned out and no earlier job or event
--- of its subject is open. Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
--- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned block
--- their own subject only.
+-- Claims ready jobs of ordered subscriptions, under a lease.
+-- A job is sendable only when every event below it is fanned out and no earlier job or event of its subject is open.
+-- Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
+-- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned
+-- block their own subject only.
 -- A claim starts at rowbell.order_start (schema/jobs/queue_start.sql) unless its lowest seq is 0.
--- Parameters and rows as job_claim.sql; locks: the rows it moves or claims; of each subscription the lowest 500 are looked at. Index: jobs_pkey, events_claim,
--- events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
+-- It examines the lowest 500 jobs of each subscription.
+-- Parameters and rows: as in job_claim.sql. Locks: the rows it moves or claims.
+-- Index: jobs_pkey, events_claim, events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 bound as materialized (
   select coalesce((select v.seq from rowbell.events v
@@ -13,7 +15,8 @@ bound as materialized (
                     order by v.seq limit 1), 9223372036854775807) as seq
 ),
 seen as materialized (
-  select w.id as subscription_id, w.slots, w.place, l.event_seq, l.at, l.lease_until, l.lease_token, l.attempts, l.uncounted, l.subject
+  select w.id as subscription_id, w.slots, w.place,
+         l.event_seq, l.at, l.lease_until, l.lease_token, l.attempts, l.uncounted, l.subject
     from wanted w
    cross join bound b
    cross join lateral (
@@ -21,20 +24,24 @@ seen as materialized (
             (select e.subject from rowbell.events e where e.seq = j.event_seq) as subject
        from rowbell.jobs j
       where j.subscription_id = w.id
-        and j.event_seq between case when w.lowest > 0 then greatest(w.lowest, w.mark) else 0 end and least(w.highest, b.seq - 1)
+        and j.event_seq between case when w.lowest > 0 then greatest(w.lowest, w.mark) else 0 end
+                            and least(w.highest, b.seq - 1)
       order by j.event_seq
       limit 500) l
 ),
+-- `between` instead of = leaves only the indexes by subject with the right order (docs/decisions/0006-plans.md).
 judged as materialized (
   select s.*,
          s.lease_until is null or s.lease_until < now() as free,
          s.subject is not null and (
            row_number() over (partition by s.subscription_id, s.subject order by s.event_seq) > 1
            or (select k.event_seq < s.event_seq from rowbell.jobs_waiting k
-                where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
+                where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject
+                  and k.state <> 'cancelled'
                 order by k.subject, k.event_seq limit 1) is true
            or (select a.event_seq < s.event_seq from rowbell.events_set_aside a
-                where a.subject between s.subject and s.subject order by a.subject, a.event_seq limit 1) is true) as behind
+                where a.subject between s.subject and s.subject
+                order by a.subject, a.event_seq limit 1) is true) as behind
     from seen s
 ),
 found as (
@@ -52,7 +59,8 @@ parked as (
 blocked as (
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject, blocked)
   select p.subscription_id, p.event_seq, 'held', p.attempts, p.uncounted,
-         (select e.subject from rowbell.events e where e.seq = p.event_seq limit 1), true   -- a join with judged may go over all pairs
+         -- A subquery finds the subject, because a join with `judged` may compare all pairs of rows.
+         (select e.subject from rowbell.events e where e.seq = p.event_seq limit 1), true
     from parked p
   on conflict (subscription_id, event_seq) do nothing
 ),

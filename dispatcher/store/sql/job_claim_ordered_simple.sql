@@ -1,16 +1,20 @@
--- The usual ordered claim of brokers, which take hundreds of jobs at once. It decides by one grouping which jobs are the first open ones
--- of their subjects, where job_claim_ordered makes two look-ups for each. It blocks no job: one that is behind another stays in place.
--- It returns a job with 0 attempts, and so asks for job_claim_ordered, if most jobs are behind others or much is waiting.
+-- The usual ordered claim of brokers, which take hundreds of jobs at once. It decides by one grouping which jobs are
+-- the first open ones of their subjects, where job_claim_ordered makes two look-ups for each. It blocks no job: one
+-- that is behind another stays in place.
+-- It returns a job with 0 attempts, and so asks for job_claim_ordered, if most jobs are behind others or
+-- much is waiting.
 -- Parameters and rows as job_claim_simple.sql. Locks: the rows it claims. Index: jobs_pkey, events_claim, events_pkey,
 -- jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 -- The jobs to claim, and those that run. A broker has at most 1000 in flight.
 seen as materialized (
-  select w.id as subscription_id, l.event_seq, l.at, l.free, (select e.subject from rowbell.events e where e.seq = l.event_seq) as subject
+  select w.id as subscription_id, l.event_seq, l.at, l.free,
+         (select e.subject from rowbell.events e where e.seq = l.event_seq) as subject
     from wanted w
    cross join lateral (
      select j.ctid as at, j.event_seq, j.lease_until is null or j.lease_until < now() as free,
-            count(*) filter (where j.lease_until is null or j.lease_until < now()) over (order by j.event_seq rows unbounded preceding) as slot
+            count(*) filter (where j.lease_until is null or j.lease_until < now())
+              over (order by j.event_seq rows unbounded preceding) as slot
        from rowbell.jobs j
       where j.subscription_id = w.id
         and j.event_seq between case when w.lowest > 0 then greatest(w.lowest, w.mark) else 0 end and w.highest
@@ -18,7 +22,8 @@ seen as materialized (
       limit 1000) l
    where l.slot <= w.slots
 ),
--- It is sought only up to these jobs. A relay may be far ahead, and the index keeps the events between until vacuum comes.
+-- The first event that still waits for a relay. The search ends at the last job of `seen`: a relay may be far ahead,
+-- and the index keeps the events in between until they are vacuumed.
 bound as materialized (
   select v.seq from rowbell.events v
    where v.fanned_out_at is null and v.poisoned_at is null and v.retry_at is null
@@ -32,7 +37,8 @@ elsewhere as materialized (
      (select k.subject, k.event_seq, k.state <> 'cancelled' as open from rowbell.jobs_waiting k
        where k.subscription_id = w.id and k.subject is not null order by k.subject limit 500)
      union all
-     (select a.subject, a.event_seq, true from rowbell.events_set_aside a where a.subject is not null order by a.subject limit 500)) o
+     (select a.subject, a.event_seq, true from rowbell.events_set_aside a
+       where a.subject is not null order by a.subject limit 500)) o
    where exists (select from seen s where s.free)
 ),
 judged as materialized (

@@ -1,16 +1,18 @@
--- The second half of job_claim_simple and job_claim_ordered_simple. It claims the rows of `found` that are first attempts of small
--- events, and returns the others with 0 attempts.
+-- The second half of job_claim_simple and job_claim_ordered_simple.
+-- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
 share as materialized (select $7::bigint / sum(w.slots) as bytes from wanted w),
 sized as materialized (
   select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data
     from found f
     left join lateral (
-      select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key, v.data::text
+      select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us,
+             v.subject, v.op, v.key, v.data::text
         from rowbell.events v
        where v.seq = f.event_seq
-         and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0) + coalesce(pg_column_size(v.key), 0)
-             <= (select s.bytes from share s)
-       limit 1) e on e.data is null or octet_length(e.data) <= (select s.bytes from share s)   -- the text can be much longer
+         and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
+             + coalesce(pg_column_size(v.key), 0) <= (select s.bytes from share s)
+       -- The size is checked again, because the text can be much longer than the stored data.
+       limit 1) e on e.data is null or octet_length(e.data) <= (select s.bytes from share s)
 ),
 claimed as (
   update rowbell.jobs j

@@ -1,20 +1,22 @@
--- Ends attempts, however they ended (job_finish_delivered has the usual case). It deletes delivered jobs, moves the others to
--- jobs_waiting, and records the attempts. A job with another lease token is left alone and is not returned.
+-- Ends attempts, however they ended (job_finish_delivered has the usual case). It deletes delivered jobs, moves the
+-- others to jobs_waiting, and records the attempts. A job with another lease token is left alone and is not returned.
 -- Parameters, arrays of equal length: $1 int[] subscription, $2 bigint[] seq, $3 bigint[] token, $4 smallint[] attempt,
--- $5 bigint[] milliseconds since the attempt began, $6 to $10 real[] dns, connect, tls, first byte, total in milliseconds,
--- $11 smallint[] status, $12 text[] peer, $13 text[] response head, $14 text[] fate (delivered, waiting, held, poisoned,
--- cancelled), $15 bigint[] delay in milliseconds, $16 text[] class, $17 text[] error, $18 bigint[] milliseconds for which the
--- endpoint asked to be left alone (0: it did not), $19 text[] subject, of ordered subscriptions,
--- $20 smallint[] 1 for an attempt that uses up no retry, $21 text[] error code.
+-- $5 bigint[] milliseconds since the attempt began, $6 to $10 real[] dns, connect, tls, first byte, total in
+-- milliseconds, $11 smallint[] status, $12 text[] peer, $13 text[] response head, $14 text[] fate (delivered, waiting,
+-- held, poisoned, cancelled), $15 bigint[] delay in milliseconds, $16 text[] class, $17 text[] error,
+-- $18 bigint[] milliseconds for which the endpoint asked to be left alone (0: it did not), $19 text[] subject, of
+-- ordered subscriptions, $20 smallint[] 1 for an attempt that uses up no retry, $21 text[] error code.
 -- Rows: subscription_id, event_seq of each that was ended. Locks: jobs rows in the arrays' order (callers sort by key).
 -- Index: jobs_pkey, TID scan; jobs_waiting_pkey, subscription_state_pkey.
 with ended as (
   select *
     from unnest($1::int[], $2::bigint[], $3::bigint[], $4::smallint[], $5::bigint[],
                 $6::real[], $7::real[], $8::real[], $9::real[], $10::real[], $11::smallint[], $12::text[], $13::text[],
-                $14::text[], $15::bigint[], $16::text[], $17::text[], $18::bigint[], $19::text[], $20::smallint[], $21::text[])
-      as e(subscription_id, event_seq, lease_token, attempt, age_ms, dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
-           status, peer, response_head, fate, delay_ms, class, error, pause_ms, subject, uncounts, code)
+                $14::text[], $15::bigint[], $16::text[], $17::text[], $18::bigint[],
+                $19::text[], $20::smallint[], $21::text[])
+      as e(subscription_id, event_seq, lease_token, attempt, age_ms,
+           dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms, status, peer, response_head,
+           fate, delay_ms, class, error, pause_ms, subject, uncounts, code)
 ),
 done as (
   delete from rowbell.jobs j
@@ -25,7 +27,8 @@ done as (
   returning e.*, j.uncounted
 ),
 moved as (
-  insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
+  insert into rowbell.jobs_waiting as w
+    (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
   select d.subscription_id, d.event_seq, d.fate,
          case when d.fate = 'waiting' then now() + d.delay_ms * interval '1 millisecond' end,
          d.attempt, d.uncounted + d.uncounts, d.class, d.subject
@@ -36,10 +39,13 @@ moved as (
          uncounted = excluded.uncounted, last_class = excluded.last_class, subject = excluded.subject, blocked = false
 ),
 logged as (
-  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms,
-                                       first_byte_ms, total_ms, status, class, peer, response_head, error, code)
-  select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt, statement_timestamp() - d.age_ms * interval '1 millisecond',
-         d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms, d.status, d.class, d.peer, d.response_head, d.error, d.code
+  insert into rowbell.attempts_stored
+    (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
+     status, class, peer, response_head, error, code)
+  select d.subscription_id, d.event_seq, d.attempt, d.uncounted >= d.attempt,
+         statement_timestamp() - d.age_ms * interval '1 millisecond',
+         d.dns_ms, d.connect_ms, d.tls_ms, d.first_byte_ms, d.total_ms,
+         d.status, d.class, d.peer, d.response_head, d.error, d.code
     from done d
 ),
 outcomes as materialized (

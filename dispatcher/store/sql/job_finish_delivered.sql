@@ -1,45 +1,55 @@
--- Ends attempts in the usual case: delivered, with no error and no pause. They are stored in batches (schema/jobs/attempt_storage.sql).
--- Parameters: $1 to $13 of job_finish. Rows and indexes: those of job_finish. Locks: jobs rows, in the order of the table.
+-- Ends attempts in the usual case: delivered, with no error and no pause.
+-- They are stored in batches (schema/jobs/attempt_storage.sql).
+-- Parameters: $1 to $13 of job_finish. Rows and indexes: as in job_finish. Locks: jobs rows, in the order of the table.
 --
--- The DELETE has no join, which would start a TID scan for each job. unnest is in the select lists, because in FROM it would first
--- store every array as a table (docs/decisions/0002).
+-- The DELETE has no join, which would start a TID scan for each job.
+-- unnest is in the select lists, because in FROM it would first store every array as a table (docs/decisions/0002).
 with done as (
   delete from rowbell.jobs j
    where j.ctid = any (array(
            select (select k.ctid from rowbell.jobs k
-                    where k.subscription_id = e.subscription_id and k.event_seq = e.event_seq and k.lease_token = e.lease_token)
-             from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq, unnest($3::bigint[]) as lease_token) e))
-     and j.lease_token = any (array(select distinct unnest($3::bigint[])))   -- another process may have claimed the job meanwhile
+                    where k.subscription_id = e.subscription_id and k.event_seq = e.event_seq
+                      and k.lease_token = e.lease_token)
+             from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq,
+                          unnest($3::bigint[]) as lease_token) e))
+     -- The token is checked again, because another process may have claimed the job meanwhile.
+     and j.lease_token = any (array(select distinct unnest($3::bigint[])))
   returning j.subscription_id, j.event_seq, j.lease_token, j.uncounted >= j.attempts as manual
 ),
 batches as (
-  select e.subscription_id, e.event_seq - e.event_seq % :ATTEMPT_BLOCK as block, e.attempt, e.age_ms, e.dns_ms, e.connect_ms, e.tls_ms,
-         e.status, e.peer, e.response_head,
-         (e.subscription_id, e.event_seq) in (select d.subscription_id, d.event_seq from done d where d.manual) as manual,
+  select e.subscription_id, e.event_seq - e.event_seq % :ATTEMPT_BLOCK as block, e.attempt, e.age_ms,
+         e.dns_ms, e.connect_ms, e.tls_ms, e.status, e.peer, e.response_head,
+         (e.subscription_id, e.event_seq)
+           in (select d.subscription_id, d.event_seq from done d where d.manual) as manual,
          case when not (select i.batch_attempts from rowbell.installation i limit 1) then e.event_seq end as apart,
          count(*) > 1 as many, array_agg((e.event_seq % :ATTEMPT_BLOCK)::smallint) as offsets,
          array_agg(e.first_byte_ms) as first_byte_ms, array_agg(e.total_ms) as total_ms
-    from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq, unnest($3::bigint[]) as lease_token,
+    from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq,
+                 unnest($3::bigint[]) as lease_token,
                  unnest($4::smallint[]) as attempt, unnest($5::bigint[]) as age_ms, unnest($6::real[]) as dns_ms,
                  unnest($7::real[]) as connect_ms, unnest($8::real[]) as tls_ms, unnest($9::real[]) as first_byte_ms,
                  unnest($10::real[]) as total_ms, unnest($11::smallint[]) as status, unnest($12::text[]) as peer,
                  unnest($13::text[]) as response_head) e
    where (select count(*) = cardinality($1::int[]) from done)
-      or (e.subscription_id, e.event_seq, e.lease_token) in (select d.subscription_id, d.event_seq, d.lease_token from done d)
+      or (e.subscription_id, e.event_seq, e.lease_token)
+         in (select d.subscription_id, d.event_seq, d.lease_token from done d)
    group by 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12
 ),
 logged as (
-  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, status, class, peer,
-                                       response_head, first_byte_ms, total_ms, batch_offsets, batch_first_byte_ms, batch_total_ms)
+  insert into rowbell.attempts_stored
+    (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, status, class, peer,
+     response_head, first_byte_ms, total_ms, batch_offsets, batch_first_byte_ms, batch_total_ms)
   select b.subscription_id, b.block + case when b.many then 0 else b.offsets[1] end, b.attempt, b.manual,
-         statement_timestamp() - b.age_ms * interval '1 millisecond', b.dns_ms, b.connect_ms, b.tls_ms, b.status, 'delivered', b.peer,
-         b.response_head, case when not b.many then b.first_byte_ms[1] end, case when not b.many then b.total_ms[1] end,
-         case when b.many then b.offsets end, case when b.many then b.first_byte_ms end, case when b.many then b.total_ms end
+         statement_timestamp() - b.age_ms * interval '1 millisecond',
+         b.dns_ms, b.connect_ms, b.tls_ms, b.status, 'delivered', b.peer, b.response_head,
+         case when not b.many then b.first_byte_ms[1] end, case when not b.many then b.total_ms[1] end,
+         case when b.many then b.offsets end, case when b.many then b.first_byte_ms end,
+         case when b.many then b.total_ms end
     from batches b
 ),
 outcomes as materialized (
-  select d.subscription_id, null::timestamptz as not_before, null::timestamptz as failing_since, now() as last_success_at,
-         null::timestamptz as last_failure_at, null::text as last_error
+  select d.subscription_id, null::timestamptz as not_before, null::timestamptz as failing_since,
+         now() as last_success_at, null::timestamptz as last_failure_at, null::text as last_error
     from done d
    group by d.subscription_id
 ),

@@ -1,6 +1,7 @@
 -- One step of moving the ready jobs of inactive subscriptions to jobs_waiting, as held.
 -- Parameters: $1 int[] subscriptions, $2 int[] the most jobs of each, $3 bigint[] the seq to continue after.
--- Rows: one for each subscription whose step was full: id, jobs, last seq. Locks: jobs rows, SKIP LOCKED. Index: jobs_pkey, TID scan.
+-- Rows: one for each subscription whose step was full: id, jobs, last seq.
+-- Locks: jobs rows, SKIP LOCKED. Index: jobs_pkey, TID scan.
 with found as materialized (
   select s.id, s.most, l.at, l.event_seq
     from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq)

@@ -1,4 +1,5 @@
--- One step of holding the retries of inactive subscriptions. A retry that this scan misses is held by job_promote when it is due.
+-- One step of holding the retries of inactive subscriptions.
+-- A retry that this scan misses is held by job_promote when it is due.
 -- Parameters and rows: as in job_hold; $2 limits the rows that are examined. Locks: jobs_waiting rows, SKIP LOCKED.
 -- Index: jobs_waiting_pkey (no other index can serve the row comparison), TID scan.
 with found as materialized (
@@ -12,6 +13,7 @@ with found as materialized (
       order by k.subscription_id, k.event_seq
       limit s.most) l
 ),
+-- `|| ''` hides the state from the partial indexes, so that the TID scan is used.
 held as (
   update rowbell.jobs_waiting w
      set state = 'held', run_at = null

@@ -1,14 +1,17 @@
--- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may. Those of a subscription that is not
--- active are held, so the next call does not read them again.
--- Parameters: $1 int the most to move, $2 bigint and $3 bigint the lowest and highest due time, in milliseconds since 1970.
+-- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may run it.
+-- The jobs of a subscription that is not active are held, so the next call does not read them again.
+-- Parameters: $1 int the most to move, $2 bigint and $3 bigint the lowest and highest due time, in
+-- milliseconds since 1970.
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
 -- next one is due (NULL if none waits, and in a step of a sweep), the due time to continue at.
 -- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with due as materialized (
-  select k.ctid as at, k.run_at, (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
+  select k.ctid as at, k.run_at,
+         (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
     from rowbell.jobs_waiting k
    where k.state = 'waiting' and k.run_at <= now()
-     and k.run_at >= timestamptz 'epoch' + least($2::bigint, 10000000000000) * interval '1 millisecond'   -- more would overflow
+     -- A number above this limit would overflow.
+     and k.run_at >= timestamptz 'epoch' + least($2::bigint, 10000000000000) * interval '1 millisecond'
      and k.run_at < timestamptz 'epoch' + (least($3::bigint, 10000000000000) + 1) * interval '1 millisecond'
    order by k.run_at
    limit $1::int
@@ -25,7 +28,8 @@ select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
        -- Another process may own their shards.
        (select count(rowbell.notify(:CHANNEL_JOBS, n.kind || ' ' || n.shard || ' ' || n.lowest))
-          from (select (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind,   -- a join may read all of them
+          -- A subquery finds the kind, because a join may read all subscriptions.
+          from (select (select s.kind from rowbell.subscriptions s where s.id = m.subscription_id) as kind,
                        m.subscription_id % :SHARD_COUNT as shard, min(m.event_seq) as lowest
                   from moved m group by 1, 2) n),
        (select ceil(extract(epoch from k.run_at - clock_timestamp()) * 1000)::bigint
@@ -33,4 +37,5 @@ select (select count(*) from due),
          where k.state = 'waiting' and k.run_at > now() and $3::bigint = 9223372036854775807
          order by k.run_at
          limit 1),
-       (select floor(extract(epoch from case when count(*) = $1::int then max(d.run_at) else now() end) * 1000)::bigint from due d);
+       (select floor(extract(epoch from case when count(*) = $1::int then max(d.run_at) else now() end) * 1000)::bigint
+          from due d);

@@ -3,5 +3,6 @@
 -- Rows: subscription_id, how many were moved, the last seq.
 -- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_held, TID scan.
 select s.id, r.released, r.last_seq
-  from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq), rowbell.release_held(s.id, s.after_seq, s.most) r
+  from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq),
+       rowbell.release_held(s.id, s.after_seq, s.most) r
  where r.released > 0;

@@ -1,4 +1,5 @@
--- The process of these leases is gone: what it had in flight may be claimed again, and is then recorded as lost.
+-- Ends the leases of processes that are gone.
+-- Their jobs can be claimed again, and that claim records the attempts as lost.
 -- Parameters: $1 int[] subscriptions, $2 bigint[] process parts of tokens. Rows: none. Locks: jobs rows, SKIP LOCKED.
 -- Index: jobs_pkey, TID scan.
 update rowbell.jobs j
@@ -10,7 +11,8 @@ update rowbell.jobs j
             select k.at
               from (select c.ctid as at, c.lease_until, c.lease_token
                       from rowbell.jobs c
-                     where c.subscription_id = o.subscription_id and c.event_seq >= (select rowbell.queue_start(o.subscription_id))
+                     where c.subscription_id = o.subscription_id
+                       and c.event_seq >= (select rowbell.queue_start(o.subscription_id))
                      order by c.event_seq
                      limit 200
                        for update skip locked) k

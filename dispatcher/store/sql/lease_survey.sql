@@ -2,14 +2,17 @@
 -- the fleet). Only the lowest 200 jobs of a subscription are looked at: leases are given from the low end, and
 -- a backlog of a million must not be read.
 -- Parameters: $1 int[] subscriptions, $2 bigint the process part of our own tokens (token >> 24).
--- Rows: one for each subscription and process that has such leases: subscription, number, process part of the tokens, whether that
--- process has a session here, and where its jobs start. A subscription without leases has a row only if that is above 0.
+-- Rows: one for each subscription and process that has such leases: subscription, number, process part of the tokens,
+-- whether that process has a session here, and where its jobs start. A subscription without leases has a row only if
+-- its start is above 0.
 -- Locks: none. Index: jobs_pkey.
 select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
        exists (select from pg_locks k
-                where k.locktype = 'advisory' and k.classid = :LOCK_LEASE_OWNER and k.objid = (l.owner & 2147483647)::oid and k.objsubid = 2
+                where k.locktype = 'advisory' and k.classid = :LOCK_LEASE_OWNER
+                  and k.objid = (l.owner & 2147483647)::oid and k.objsubid = 2
                   and k.database = (select d.oid from pg_database d where d.datname = current_database())),
        s.start
+  -- offset 0 makes PostgreSQL compute the start only once for each subscription.
   from (select id, case when (select rowbell.vacuum_is_behind()) then rowbell.queue_start(id) else 0 end as start
           from unnest($1::int[]) id offset 0) s
   left join lateral (

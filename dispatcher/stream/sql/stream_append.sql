@@ -7,10 +7,12 @@
 with stream as materialized (
   select t.subscription_id, h.timeline, h.system_identifier,
          (t.timeline, t.system_identifier) is distinct from (h.timeline, h.system_identifier) as moved,
-         coalesce((select g.position from rowbell.stream_log g where g.stream_id = $1::int order by g.position desc limit 1), 0) as newest,
+         coalesce((select g.position from rowbell.stream_log g
+                    where g.stream_id = $1::int order by g.position desc limit 1), 0) as newest,
          (date_part('epoch', clock_timestamp()) * 1000000)::bigint as now_us
     from rowbell.streams t
-   cross join (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline, (pg_control_system()).system_identifier) h
+   cross join (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline,
+                      (pg_control_system()).system_identifier) h
    where t.id = $1::int and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)
 ),
 taken as (
@@ -28,16 +30,22 @@ taken as (
 ),
 added as (
   insert into rowbell.stream_log as g (stream_id, position, prev, event_seq, scope, name, key, op)
-  select $1::int, p.first + e.n - 1, case when e.n = 1 then p.newest else p.first + e.n - 2 end, e.event_seq, e.scope, e.name, e.key, e.op
+  select $1::int, p.first + e.n - 1, case when e.n = 1 then p.newest else p.first + e.n - 2 end,
+         e.event_seq, e.scope, e.name, e.key, e.op
     from (select row_number() over (order by k.event_seq) as n, k.event_seq, a.*
             from taken k
            cross join lateral (
-             select v.scope, left((select t.type from rowbell.event_types t where t.id = v.type_id), -length(v.op) - 1) as name, v.key, v.op
+             select v.scope,
+                    left((select t.type from rowbell.event_types t where t.id = v.type_id), -length(v.op) - 1) as name,
+                    v.key, v.op
                from rowbell.events v
               where v.seq = k.event_seq and v.op is not null
               limit 1) a) e
-   -- After a failover the first position jumps by a minute, so that clocks that differ cannot issue a lost id again (G6).
-   cross join (select s.newest, greatest(s.newest + 1, s.now_us) + case when s.moved then 60000000 else 0 end as first from stream s) p
+   -- After a failover the first position jumps by a minute, so that clocks that differ cannot issue a lost
+   -- id again (G6).
+   cross join (select s.newest,
+                      greatest(s.newest + 1, s.now_us) + case when s.moved then 60000000 else 0 end as first
+                 from stream s) p
   returning g.position, g.prev, g.scope, g.name, g.key, g.op, g.event_seq
 ),
 -- Only if there is an entry: an empty append must leave the jump to the next append.

@@ -26,8 +26,8 @@ poisoned as (
   select g.subscription_id, g.event_seq, 'poisoned', g.attempts, 'rejected' from gone g
   on conflict (subscription_id, event_seq) do update set state = 'poisoned', run_at = null
 ),
--- Its position follows the rule of stream_append.sql. Scope * reaches every subscriber. Redis messages cannot carry this
--- entry, so gateways are always woken by NOTIFY and read it from the log.
+-- The `damaged` entry. Its position follows the rule of stream_append.sql. Scope * reaches every subscriber.
+-- Redis messages cannot carry this entry, so gateways are always woken by NOTIFY and read it from the log.
 mark as (
   insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
   select $1::int,
@@ -39,7 +39,8 @@ mark as (
     from gone g
     join rowbell.streams t on t.id = $1::int
    cross join pg_control_system() c
-    left join (select e.position from rowbell.stream_log e where e.stream_id = $1::int order by e.position desc limit 1) n on true
+    left join (select e.position from rowbell.stream_log e
+                where e.stream_id = $1::int order by e.position desc limit 1) n on true
   returning l.position
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,
