@@ -10,7 +10,9 @@ select head.holds,
        (select position from rowbell.stream_log
          where stream_id = $1::int and position >= case when head.holds then least($4::bigint, $2::bigint) else 0 end
          order by position limit 1),
-       case when not head.holds then (select position from rowbell.stream_log where stream_id = $1::int order by position desc limit 1) end,
+       case when not head.holds
+            then (select position from rowbell.stream_log where stream_id = $1::int
+                   order by position desc limit 1) end,
        entry.position, entry.prev, entry.scope, entry.name, entry.key, entry.op
   from head
   left join lateral (

@@ -1,4 +1,4 @@
--- After the log lost entries that this gateway has: the newest of its positions that the log still holds.
+-- Returns the newest of this gateway's positions that the log still holds. It runs after the log has lost entries.
 -- Parameters: $1 stream, $2 positions (bigint[], at most the ring's size). Rows: one, NULL if it holds none.
 -- Locks: none. Index: stream_log_pkey, one probe per position, index only.
 select max(p.position)

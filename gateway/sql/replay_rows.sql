@@ -14,14 +14,17 @@ rules as materialized (
 tenants as materialized (
   select distinct split_part(r.scope, chr(31), 1) as tenant from rules r where r.kind = 'scope_prefix'
 ),
--- An upgrade does not build the two indexes on a large log (docs/rows.md).
+-- An upgrade does not build stream_log_subject and stream_log_tenant on a large log (docs/rows.md).
 possible as materialized (
   select $5::text[] = '{}'
-         and exists (select from pg_index where indexrelid = to_regclass('rowbell.stream_log_subject') and indisvalid) as by_row,
+         and exists (select from pg_index
+                      where indexrelid = to_regclass('rowbell.stream_log_subject') and indisvalid) as by_row,
          $7::text[] is not null
          and (not exists (select from tenants)
-              or exists (select from pg_index where indexrelid = to_regclass('rowbell.stream_log_tenant') and indisvalid)) as by_scope
+              or exists (select from pg_index
+                          where indexrelid = to_regclass('rowbell.stream_log_tenant') and indisvalid)) as by_scope
 ),
+-- `- 0` leaves no range for stream_log_pkey, which would read the entries of all scopes.
 up_to_head as not materialized (
   select position, prev, scope, name, key, op, (name || '/' || coalesce(key, '')) collate "C" as subject
     from rowbell.stream_log
@@ -30,7 +33,7 @@ up_to_head as not materialized (
 missed as not materialized (
   select * from up_to_head where position > $2::bigint and position <= $3::bigint
 ),
--- The same entries. With `+ 0`, the planner can use only those two indexes.
+-- The entries of `missed` again. With `+ 0`, the planner can use only stream_log_subject and stream_log_tenant.
 missed_by_expression as not materialized (
   select position + 0 as position, prev, scope, name, key, op, (name || '/' || coalesce(key, '')) collate "C" as subject
     from rowbell.stream_log
