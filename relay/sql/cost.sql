@@ -1,5 +1,7 @@
--- Runs before and after a pass, to measure it (common/queue/queue_scan.h). Rows: one: a running count of the entries that were read, and the
--- highest seq assigned so far. PostgreSQL does not count entries that are marked as dead, so we add ten for each page.
+-- Runs before and after a pass, to measure it (common/queue/queue_scan.h).
+-- Rows: one: a running count of the entries that were read, and the highest seq assigned so far.
+-- PostgreSQL does not count entries that are marked as dead, so we add ten for each page.
 -- Locks: none.
-select pg_stat_get_xact_tuples_returned(i.oid) + 10 * pg_stat_get_xact_blocks_fetched(i.oid) as entries, s.last_value as newest
+select pg_stat_get_xact_tuples_returned(i.oid) + 10 * pg_stat_get_xact_blocks_fetched(i.oid) as entries,
+       s.last_value as newest
   from rowbell.events_seq_seq s, to_regclass('rowbell.events_claim') as i(oid)

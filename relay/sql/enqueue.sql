@@ -4,13 +4,14 @@
 --   wanted (lane)                       the lanes to wake
 --   special_counts                      jobs, poisoned, alerts, put_aside (conditions)
 --
--- The commit does not wait for the disk. If a crash loses it, fanned_out_at and the jobs are lost together, and the pass is repeated.
+-- The commit does not wait for the disk.
+-- If a crash loses it, fanned_out_at and the jobs are lost together, and the pass is repeated.
 queued as (
   insert into rowbell.jobs (subscription_id, event_seq) select q.subscription_id, q.seq from queue q
 )
 -- Rows: one. `special` is true if a claimed event has a special subscription. The relay reads a NULL number as 0.
-select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1), clock_timestamp()) - statement_timestamp()) * 1000
-         as claim_ms,
+select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1), clock_timestamp())
+                          - statement_timestamp()) * 1000 as claim_ms,
        pg_current_snapshot() as snapshot,
        c.claimed,
        c.lowest,
@@ -25,7 +26,8 @@ select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1),
        -- Receipts wait for these.
        case when d.events > 0 then rowbell.notify(:CHANNEL_FANNED, d.seqs) end as fanned,
        -- For dispatchers: lane, shard and a lower bound for the seqs of the new jobs. PostgreSQL removes duplicates.
-       case when d.events > 0 then (select count(rowbell.notify(:CHANNEL_JOBS, w.lane || ' ' || c.lowest)) from wanted w) end as notified,
+       case when d.events > 0
+            then (select count(rowbell.notify(:CHANNEL_JOBS, w.lane || ' ' || c.lowest)) from wanted w) end as notified,
        set_config('synchronous_commit', 'off', true) as commit_mode
   from (select count(*) as claimed, min(k.seq) as lowest, max(k.seq) as highest from claimed k) c
  cross join (select count(*) as events, sum(cardinality(k.simple)) as jobs, min(k.occurred_at) as oldest,

@@ -11,7 +11,8 @@ update rowbell.events e
        poisoned_at = case when e.fanout_attempts + 1 >= 5 then now() end
  where e.ctid = (select k.ctid from rowbell.events k where k.seq = $1::bigint for no key update skip locked)
    and e.fanout_attempts = $2::smallint and e.fanned_out_at is null and e.poisoned_at is null
-returning e.poisoned_at is not null as poisoned, e.fanout_attempts as attempts, e.seq, e.type_id, e.subject, e.last_error, e.retry_at
+returning e.poisoned_at is not null as poisoned, e.fanout_attempts as attempts,
+          e.seq, e.type_id, e.subject, e.last_error, e.retry_at
 ),
 listed as (
   insert into rowbell.events_set_aside as a (event_seq, subject, retry_at)
@@ -21,5 +22,6 @@ listed as (
 select f.poisoned, f.attempts,
        case when f.poisoned and not starts_with(t.type, 'rowbell.') then
          rowbell.alert('rowbell.event.poisoned', t.type,
-                       jsonb_build_object('seq', f.seq, 'type', t.type, 'subject', f.subject, 'error', f.last_error))::text end
+                       jsonb_build_object('seq', f.seq, 'type', t.type, 'subject', f.subject,
+                                          'error', f.last_error))::text end
   from failed f left join rowbell.event_types t on t.id = f.type_id

@@ -1,11 +1,12 @@
 -- A part of pass.sql and retry.sql, after `claimed` (row_id, seq, type_id, scope).
--- Parameters: $2 true in a retry: an error in a condition then affects only its own job; $3 text[] keys of conditions that are too slow
--- to evaluate (rowbell.condition_key); $4 text[] those of them that must be put aside.
+-- Parameters: $2 true in a retry: an error in a condition then affects only its own job; $3 text[] keys of conditions
+-- that are too slow to evaluate (rowbell.condition_key); $4 text[] the keys in $3 whose conditions must be put aside.
 --
 -- It examines events up to 1 MiB of stored data, and at least one. The rest is deferred to the next pass.
 --
--- UPDATE FIRST: jobs are inserted only for the rows that the UPDATE returned. A row that changed between the snapshot and its lock is
--- claimed, but the UPDATE does not find it. It gets no job now and is claimed again. Joins by ctid are TID scans at any table size.
+-- UPDATE FIRST: jobs are inserted only for the rows that the UPDATE returned.
+-- A row that changed between the snapshot and its lock is claimed, but the UPDATE does not find it.
+-- It gets no job now and is claimed again. Joins by ctid are TID scans at any table size.
 \ir match.sql
 wanting as materialized (
   select m.type_id, m.scope, s.id as subscription_id, s.kind, s.state, s."coalesce", s.condition, s.ordered,
@@ -13,30 +14,38 @@ wanting as materialized (
                                and rowbell.condition_key(s.id, s.condition) = any ($3::text[])) as aside,
          rowbell.condition_may_read_values(s.condition) as on_values
     from matched m cross join unnest(m.special) as u(subscription_id)
+   -- offset 0 forces a lookup by index.
    cross join lateral (select x.id, x.kind, x.state, x."coalesce", x.condition, x.condition_aside, x.ordered
                          from rowbell.subscriptions x where x.id = u.subscription_id offset 0) s
 ),
 examined as materialized (
   -- The input of conditions and coalescing.
   select l.seq, l.type_id, l.scope, l.subject, l.op, l.data
-    from (select c.seq, c.type_id, m.scope, e.subject, e.op, e.data, sum(e.bytes) over (order by c.seq) - e.bytes as bytes_before
+    from (select c.seq, c.type_id, m.scope, e.subject, e.op, e.data,
+                 sum(e.bytes) over (order by c.seq) - e.bytes as bytes_before
             from matched m
             join claimed c on c.type_id = m.type_id and coalesce(c.scope, '') = m.scope
-           cross join lateral (select v.subject, v.op, coalesce(pg_column_size(v.data), 0) as bytes, coalesce(v.data, jsonb_build_object(
-                         'table', (select left(t.type, -1 - length(v.op)) from rowbell.event_types t where t.id = v.type_id),
-                         'key', coalesce(v.key, ''), 'op', v.op)) as data
-                                 from rowbell.events v where v.ctid = c.row_id) e
+           cross join lateral (
+             select v.subject, v.op, coalesce(pg_column_size(v.data), 0) as bytes,
+                    coalesce(v.data, jsonb_build_object(
+                      'table', (select left(t.type, -1 - length(v.op))
+                                  from rowbell.event_types t where t.id = v.type_id),
+                      'key', coalesce(v.key, ''), 'op', v.op)) as data
+               from rowbell.events v where v.ctid = c.row_id) e
            where not m.all_simple) l
    where l.bytes_before < 1048576
 ),
 verdicts as materialized (
   select x.seq, x.domain_type, x.subscription_id, x.kind, x.state, x.verdict, x.ordered_by,
-         -- Coalescing: within the batch, the latest event of a subject stands for those before it. For workers, it must also have
-         -- the same scope and, if it is a domain event, the same type.
+         -- Coalescing: within the batch, the latest event of a subject stands for those before it.
+         -- For workers, it must also have the same scope and, if it is a domain event, the same type.
          case when x."coalesce" and x.verdict = 'true' and x.subject is not null then max(x.seq) over (
-           partition by x.subscription_id, x.subject, x.scope, x.domain_type, x."coalesce" and coalesce(x.verdict = 'true', false)) end as latest
-    from (select c.seq, c.subject, w.subscription_id, w.kind, w.state, w."coalesce", case when w.ordered then c.subject end as ordered_by,
-                 case when w.kind = 'worker' then c.scope end as scope, case when c.op is null then c.type_id end as domain_type,
+           partition by x.subscription_id, x.subject, x.scope, x.domain_type,
+                        x."coalesce" and coalesce(x.verdict = 'true', false)) end as latest
+    from (select c.seq, c.subject, w.subscription_id, w.kind, w.state, w."coalesce",
+                 case when w.ordered then c.subject end as ordered_by,
+                 case when w.kind = 'worker' then c.scope end as scope,
+                 case when c.op is null then c.type_id end as domain_type,
                  case when w.condition is null then 'true'
                       when w.aside then '"aside"'
                       when w.on_values then rowbell.condition_on_values(w.subscription_id, c.seq)
@@ -57,8 +66,8 @@ special as materialized (
 ),
 special_by_event as materialized (
   select s.seq,
-         coalesce(array_agg(s.subscription_id order by s.subscription_id) filter (where s.outcome in ('ready', 'held', 'poisoned')),
-                  '{}') as fanout,
+         coalesce(array_agg(s.subscription_id order by s.subscription_id)
+                    filter (where s.outcome in ('ready', 'held', 'poisoned')), '{}') as fanout,
          array_agg(distinct s.latest) filter (where s.outcome = 'covered') as via
     from special s group by s.seq
 ),
@@ -90,7 +99,8 @@ set_apart as (
 coalesced as (
   select rowbell.values_coalesce(array_agg(s.subscription_id), array_agg(s.latest), array_agg(s.seq)) as jobs
     from special s
-   where s.outcome = 'covered' and s.kind = 'worker' and s.domain_type is null and s.seq = any (array(select k.seq from fanned k))
+   where s.outcome = 'covered' and s.kind = 'worker' and s.domain_type is null
+     and s.seq = any (array(select k.seq from fanned k))
   having count(*) > 0
 ),
 alerted as (
@@ -99,7 +109,9 @@ alerted as (
                        jsonb_build_object('subscription', s.name, 'jobs', count(*), 'class', 'condition',
                                           'seqs', to_jsonb((array_agg(a.seq order by a.seq))[1:20])))::text as done
     from fanned_special a
-   cross join lateral (select x.name, x.condition_aside from rowbell.subscriptions x where x.id = a.subscription_id offset 0) s
+   -- offset 0 forces a lookup by index.
+   cross join lateral (select x.name, x.condition_aside from rowbell.subscriptions x
+                        where x.id = a.subscription_id offset 0) s
    where a.outcome = 'poisoned' and not s.condition_aside
      and not exists (select from claimed c join rowbell.event_types t on t.id = c.type_id
                       where c.seq = a.seq and starts_with(t.type, 'rowbell.'))
@@ -116,8 +128,10 @@ wanted as (
   select s.kind || ' ' || s.subscription_id % :SHARD_COUNT from fanned_special s where s.outcome = 'ready'
 ),
 special_counts as (
-  select count(*) filter (where s.outcome = 'ready') as jobs, count(*) filter (where s.outcome = 'poisoned') as poisoned,
-         (select count(l.done) from alerted l) + 0 * (select count(c.jobs) from coalesced c) as alerts,   -- a part runs only if it is read
+  select count(*) filter (where s.outcome = 'ready') as jobs,
+         count(*) filter (where s.outcome = 'poisoned') as poisoned,
+         -- `0 *` reads `coalesced`, which runs only if it is read.
+         (select count(l.done) from alerted l) + 0 * (select count(c.jobs) from coalesced c) as alerts,
          (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
     from fanned_special s
 ),

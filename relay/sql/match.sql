@@ -1,13 +1,15 @@
--- A part of a pass, after `claimed` (row_id, seq, type_id, scope): finds the subscriptions for each distinct (type, scope) of the batch.
+-- A part of a pass, after `claimed` (row_id, seq, type_id, scope): finds the subscriptions for each distinct (type,
+-- scope) of the batch.
 -- A subscription matches the first part of a scope of several columns.
 -- Index: routes_match, subscriptions_pkey.
 --
--- A simple subscription is active, has no condition and does not coalesce, so it gets a job for every matching event. All others are
--- special: the event must be examined for them. `lanes` are the lanes of the simple ones.
+-- A simple subscription is active, has no condition and does not coalesce, so it gets a job for every matching event.
+-- All others are special: the event must be examined for them. `lanes` are the lanes of the simple ones.
 matched as materialized (
-  select d.type_id, coalesce(d.scope, '') as scope, d.claimed_at, s.simple, s.lanes, s.special, s.special is null as all_simple,
-         -- This adds no row, but the planner estimates ten, so the UPDATE of the events hashes the kinds. With an estimate of one it
-         -- reads the batch once for each kind (a batch of 200 tenants took five times as long).
+  select d.type_id, coalesce(d.scope, '') as scope, d.claimed_at, s.simple, s.lanes, s.special,
+         s.special is null as all_simple,
+         -- This adds no row, but the planner estimates ten, so the UPDATE of the events hashes the kinds. With an
+         -- estimate of one it reads the batch once for each kind (a batch of 200 tenants took five times as long).
          unnest(d.once)
     from (select c.type_id, c.scope, clock_timestamp() as claimed_at, array[c.type_id] as once
             from claimed c group by c.type_id, c.scope) d
@@ -17,7 +19,8 @@ matched as materialized (
             array_agg(b.id) filter (where not b.simple) as special
        from (select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope is null
              union all   -- with OR, the scan would read the routes of all tenants
-             select r.subscription_id from rowbell.routes r where r.type_id = d.type_id and r.scope = split_part(d.scope, chr(31), 1)
+             select r.subscription_id from rowbell.routes r
+              where r.type_id = d.type_id and r.scope = split_part(d.scope, chr(31), 1)
              union all
              select r.subscription_id from rowbell.routes r
               where r.type_id = d.type_id and r.scope is not null and d.scope = '*') w
