@@ -1,8 +1,9 @@
 -- Writes the bodies of the capture functions. capture_body, at the end, puts the parts together.
 -- The parts that read the catalog are in PL/pgSQL, which keeps its plans: doctor writes every body of every table.
 
--- True if statements on a table preserve lastval(). Without an explicit option, they do if a column takes values from a sequence.
--- The default is read as a tree, because its text depends on the session's settings.
+-- True if statements on a table preserve lastval(). `told` is the option lastval. If it is NULL, they preserve it if a
+-- column takes values from a sequence. A column's default is read as a tree, because its text depends on the session's
+-- settings.
 create or replace function rowbell.keeps_lastval(relation oid, told boolean) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -10,24 +11,28 @@ begin
     select coalesce(told, exists (
       select from pg_attribute a left join pg_attrdef d on d.adrelid = a.attrelid and d.adnum = a.attnum
        where a.attrelid = relation and not a.attisdropped
-         and (a.attidentity <> '' or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0))));
+         and (a.attidentity <> ''
+              or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0))));
 end $$;
 
--- The alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes it when a captured column is
--- missing, so it gives the remedy.
+-- Returns the alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes the
+-- alias when a captured column is missing, so the alias gives the remedy.
 create or replace function rowbell.capture_alias(which text default 'row') returns text
 language sql immutable
 return '"rowbell.publish must be called again: ' || which || '"';
 
--- The id of a table's event type for create, update or delete.
+-- Returns the id of a table's event type for create, update or delete.
 create or replace function rowbell.capture_type_id(p rowbell.published, event_op text) returns int
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select t.id from rowbell.event_types t where t.published_id in ((p).id, 0) and t.type = (p).name || '.' || event_op);
+  return (select t.id from rowbell.event_types t
+           where t.published_id in ((p).id, 0) and t.type = (p).name || '.' || event_op);
 end $$;
 
--- A condition that is true if a row's key may be unfit (rowbell.key_fits). It estimates without escaping: a byte becomes one %XX, or up
--- to three if the encoding is not UTF-8. NULL if no key can be unfit.
+-- Writes a condition that is true if a row's key may be unfit for a URL (rowbell.key_fits). Returns NULL if no key can
+-- be unfit. The length is estimated without escaping: a byte becomes one %XX, or up to three if the encoding is not
+-- UTF-8. For a key of one text column in UTF-8:
+--   (octet_length(KEY) > 328 or KEY in ('.', '..'))
 create or replace function rowbell.capture_unfit_sql(p rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -39,13 +44,17 @@ begin
           having count(*) > 0);
 end $$;
 
--- The watched columns of a row as one value. The key and the scope need not be among them: their change is a change of address.
+-- Writes a row's image, which is its watched columns as one value: row(ALIAS.title, ALIAS.body)::record. Without the
+-- option watch, the image is the whole row. The key and the scope need not be watched, because a change of them is a
+-- change of the row's address.
 create or replace function rowbell.capture_image_sql(p rowbell.published, alias text) returns text
 language sql stable
 return case when (p).watch is null then alias
-            else format('row(%s)::record', (select string_agg(format('%s.%I', alias, w), ', ') from unnest((p).watch) as w)) end;
+            else format('row(%s)::record',
+                        (select string_agg(format('%s.%I', alias, w), ', ') from unnest((p).watch) as w)) end;
 
--- A query of the old or the new transition table, rendered: key, scope, gone, image.
+-- Writes a query that renders the rows of the old or the new transition table:
+--   select KEY as key, SCOPE as scope, GONE as gone, IMAGE as image from "rowbell$new" as ALIAS
 create or replace function rowbell.capture_side_sql(p rowbell.published, side text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -53,10 +62,11 @@ declare
 begin
   return format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$%s" as %s',
                 coalesce(rowbell.capture_key_sql(p.relation, p.key, alias) || ' collate "C"', 'null::text'),
-                rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), side, alias);
+                rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias),
+                rowbell.capture_image_sql(p, alias), side, alias);
 end $$;
 
--- Opens the cursors over the old and new rows of an UPDATE (rowbell.capture_pairs).
+-- Writes the statements that open the cursors over the old and new rows of an UPDATE, for rowbell.capture_pairs.
 create or replace function rowbell.capture_cursors_sql(p rowbell.published) returns text
 language sql stable
 return format($sql$
@@ -64,7 +74,8 @@ return format($sql$
     open new_rows no scroll for %s;$sql$,
   rowbell.capture_side_sql(p, 'old'), rowbell.capture_side_sql(p, 'new'));
 
--- An event for each row of one transition table. For an UPDATE, the caller has found that no key is unfit.
+-- Writes the statements that record an event for each row of one transition table. Rows with unfit keys get one
+-- collection event for each scope instead. For an UPDATE, the surrounding code has found that no key is unfit.
 create or replace function rowbell.capture_rows_sql(p rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -86,11 +97,12 @@ begin
     union all
     select distinct %s, s.scope, null, %L, %L from sides s where not s.gone and not rowbell.key_fits(s.key);
     else%4$s;
-    end if;$sql$, side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op,
+    end if;$sql$,
+    side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op,
     rowbell.published_subject(p));
 end $$;
 
--- A condition that is true if a row exists before and after an UPDATE, at the same address, and its key is not unfit.
+-- Writes a condition that is true if a row exists before and after an UPDATE, at the same address, and its key fits.
 create or replace function rowbell.capture_stays_sql(p rowbell.published, old_row text, new_row text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -100,12 +112,13 @@ begin
                           string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
                    'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
                    'not ' || rowbell.capture_unfit_sql(p, new_row))
-            from pg_attribute a where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
+            from pg_attribute a
+           where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
 end $$;
 
--- An event for each row that an UPDATE changed.
+-- Writes the statements that record an event for each row that an UPDATE changed.
 --
--- The usual case, one row that keeps its address, needs no pairing. In every other case, changed is NULL.
+-- The usual case, one row that keeps its address, needs no pairing. In every other case, `changed` is NULL.
 create or replace function rowbell.capture_updated_rows_sql(p rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -123,13 +136,15 @@ begin
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
-    old_row, new_row, rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), rowbell.published_subject(p),
+    rowbell.capture_stays_sql(p, old_row, new_row),
+    rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
+    old_row, new_row,
+    rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), rowbell.published_subject(p),
     rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
     rowbell.capture_unfit_sql(p, new_row) is not null);
 end $$;
 
--- An event for each scope that a statement touched.
+-- Writes the statements that record a collection event for each scope that a statement touched.
 create or replace function rowbell.capture_scopes_sql(p rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -138,8 +153,11 @@ begin
     return rowbell.capture_cursors_sql(p) || rowbell.capture_context_sql(p, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, v.scope, null, 'update', %L
-      from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
-     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope or p.old_gone is distinct from p.new_gone$sql$,
+      from rowbell.capture_pairs(old_rows, new_rows) p
+     cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
+     where p.changed is distinct from false
+        or p.old_scope is distinct from p.new_scope
+        or p.old_gone is distinct from p.new_gone$sql$,
       rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p))) || $sql$
     close old_rows;
     close new_rows;$sql$;
@@ -153,8 +171,8 @@ begin
     rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p)));
 end $$;
 
--- One event for the whole collection, in each of its scopes. For a table that is captured as a collection, this handles every kind of
--- statement (see publish_triggers).
+-- Writes the statements that record one event for the whole collection, in all of its scopes. They handle TRUNCATE, and
+-- for a table that is captured as a collection, every kind of statement (see publish_triggers).
 create or replace function rowbell.capture_truncate_sql(p rowbell.published) returns text
 language sql stable
 return format($sql$
@@ -167,8 +185,8 @@ return format($sql$
   rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
   rowbell.published_whole_scope(p), rowbell.published_subject(p)));
 
--- The body of the function that saves lastval(). It runs with the writer's rights, so every name is qualified. The next trigger
--- function recognizes the saved value by the id.
+-- Writes the body of the function that saves lastval(). That function runs with the writer's rights, so every name is
+-- qualified. The next trigger function recognizes the saved value by the publication's id.
 create or replace function rowbell.capture_lastval_body(p rowbell.published) returns text
 language sql stable
 return case when rowbell.keeps_lastval((p).relation, (p).lastval) then format($body$
@@ -185,7 +203,7 @@ begin
   return old;
 end $body$, (p).id) else ' begin return old; end ' end;
 
--- What follows a statement that made events: lastval() is restored, and a relay is woken.
+-- Writes the statements that run after events were recorded: they restore lastval() and wake a relay.
 create or replace function rowbell.capture_end_sql(p rowbell.published) returns text
 language sql stable
 return concat(
@@ -197,9 +215,10 @@ return concat(
       perform rowbell.wake_relay();
     end if;$sql$ end);
 
--- The body of the function for one of rowbell.capture_kinds().
+-- Writes the body of a table's capture function. `op` is one of rowbell.capture_kinds().
 create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
   event_op  constant text := case op when 'insert' then 'create' else op end;
   by_row    constant text := $sql$current_setting('rowbell.capture', true) is distinct from 'collection'$sql$;
@@ -210,21 +229,26 @@ begin
   if op = 'lastval' then
     return rowbell.capture_lastval_body(p);
   end if;
-  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(p) else rowbell.capture_scopes_sql(p, event_op) end;
+  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(p)
+                       else rowbell.capture_scopes_sql(p, event_op) end;
   if op <> 'truncate' and cardinality(p.key) > 0 and rowbell.capture_has_values(p) then
-    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(p) else rowbell.capture_value_rows_sql(p, event_op) end;
+    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(p)
+                        else rowbell.capture_value_rows_sql(p, event_op) end;
   elsif op <> 'truncate' and cardinality(p.key) > 0 then
-    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(p) else rowbell.capture_rows_sql(p, event_op) end;
+    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(p)
+                        else rowbell.capture_rows_sql(p, event_op) end;
   end if;
-  select c.relname, n.nspname into class from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
+  select c.relname, n.nspname into class
+    from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
 
   -- The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
-  -- OLD is null here. Returning it needs no plan, unlike the constant.
+  -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
   return format($body$
 declare
   kept bigint;%s%s
 begin
-  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L or rowbell.capture_covers(%s, tg_relid) then%s
+  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L
+     or rowbell.capture_covers(%s, tg_relid) then%s
   end if;
   if found then%s
   end if;

@@ -18,7 +18,8 @@ begin
   begin
     perform rowbell.capture_create(publication);
   exception when syntax_error_or_access_rule_violation or data_exception then
-    raise warning 'rowbell: table % keeps the capture functions of the earlier release: %', publication.relation, sqlerrm
+    raise warning 'rowbell: table % keeps the capture functions of the earlier release: %',
+      publication.relation, sqlerrm
       using hint = 'Run rowbell doctor.';
   end;
 end $$;

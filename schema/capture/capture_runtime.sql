@@ -1,7 +1,8 @@
 -- What the generated capture functions call while a statement of the application runs.
 
--- True if the relation is the published table or one of its partitions or children. A detached partition keeps its triggers, and they
--- must capture nothing. The stored OIDs are checked first, because rowbell.published_tables() is slower.
+-- True if the relation is the published table or one of its partitions or children. A detached partition keeps its
+-- triggers, and they must capture nothing. The stored OIDs are checked first, because rowbell.published_tables() is
+-- slower.
 create or replace function rowbell.capture_covers(published_id int, relation oid) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -21,9 +22,12 @@ begin
   return exists (select from rowbell.published_tables() p where p.id = published_id and p.relation = any (above));
 end $$;
 
--- False for the functions of a dump without data: their type ids would mean other types here. A snapshot that is too old to see the
--- types is also too old to see the functions. It is declared immutable so that the planner computes it once for each trigger and
--- session. That is safe, because a false result only leads to capture_covers, and publish replaces the functions.
+-- True if the ids in a capture function belong to this installation. It is false for functions that were loaded from a
+-- dump without data: their type ids would mean other types here. A snapshot that is too old to see the types is also
+-- too old to see the functions.
+--
+-- It is declared immutable so that the planner computes it once for each trigger and session. That is safe, because a
+-- false result only leads to capture_covers, and publish replaces the functions.
 create or replace function rowbell.capture_is_ours(published_id int, type_id int) returns boolean
 language plpgsql immutable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
 #variable_conflict use_variable
@@ -33,20 +37,25 @@ begin
                  where p.id = published_id and p.tenant is not null and t.id = type_id) then
     return true;
   end if;
-  return not exists (select from pg_proc f where f.proname = format('capture_%s_insert', published_id)::name and f.pronamespace = 'rowbell'::regnamespace);
+  return not exists (select from pg_proc f
+                      where f.proname = format('capture_%s_insert', published_id)::name
+                        and f.pronamespace = 'rowbell'::regnamespace);
 end $$;
 
--- The OID if that relation has this name, else NULL. The capture functions of schema 24 call it while an upgrade commits.
+-- Returns the relation's OID if the relation has this name, else NULL. The capture functions of schema 24 call it while
+-- an upgrade commits.
 create or replace function rowbell.oid_if_named(relation oid, table_name text, schema_name text) returns oid
 language sql immutable
-return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names = array[schema_name, table_name]
+return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names
+                 = array[schema_name, table_name]
             then relation end;
 
--- Pairs the rows of two cursors over the rendered transition tables (key, scope, gone, image). An UPDATE adds old and new rows in the
--- same order, so they are paired by position and read once. A join or a sort would spill large sets to disk again, TOAST values
--- included.
+-- Pairs the rows of two cursors over the rendered transition tables (key, scope, gone, image). An UPDATE adds old and
+-- new rows in the same order, so they are paired by position and read once. A join or a sort would spill large sets to
+-- disk again, TOAST values included.
 create or replace function rowbell.capture_pairs(old_rows refcursor, new_rows refcursor)
-returns table (old_key text, old_scope text, old_gone boolean, new_key text, new_scope text, new_gone boolean, changed boolean)
+returns table (old_key text, old_scope text, old_gone boolean,
+               new_key text, new_scope text, new_gone boolean, changed boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   o record;
@@ -76,10 +85,11 @@ create or replace function rowbell.key_fits(key text) returns boolean
 language sql immutable
 return octet_length(key) <= 1024 and key collate "C" !~ '(^|/)[.][.]?(/|$)';
 
--- What an UPDATE changed. If the rows of a pair have different keys, they are joined on the key instead. A row that exists before but
--- not after (changed key or scope, soft delete) is a delete. A row that exists only after is a create, and comes last. It is declared
--- stable so that it is inlined.
-create or replace function rowbell.capture_changes(old_rows refcursor, new_rows refcursor) returns table (op text, scope text, key text)
+-- Returns the changes that an UPDATE made. If the rows of a pair have different keys, they are joined on the key
+-- instead. A row that exists before but not after (changed key or scope, soft delete) is a delete. A row that exists
+-- only after is a create, and comes last. The function is declared stable so that it is inlined.
+create or replace function rowbell.capture_changes(old_rows refcursor, new_rows refcursor)
+returns table (op text, scope text, key text)
 language sql stable
 begin atomic
   with pairs as (select p.* from rowbell.capture_pairs(old_rows, new_rows) as p),
@@ -88,27 +98,34 @@ begin atomic
   rows as (
     select p.* from pairs p where p.old_key = p.new_key
     union all
-    select o.old_key, o.old_scope, o.old_gone, n.new_key, n.new_scope, n.new_gone, true from leaves o left join comes n on n.new_key = o.old_key
+    select o.old_key, o.old_scope, o.old_gone, n.new_key, n.new_scope, n.new_gone, true
+      from leaves o left join comes n on n.new_key = o.old_key
     union all
     select null, null, null, n.new_key, n.new_scope, n.new_gone, true
       from comes n where not exists (select from leaves o where o.old_key = n.new_key))
-  select v.op, case v.op when 'delete' then v.old_scope else v.new_scope end, case v.op when 'delete' then v.old_key else v.new_key end
-    from (select r.*, unnest(case when r.old_key is null or r.old_gone then case when not r.new_gone then '{create}'::text[] end
+  select v.op,
+         case v.op when 'delete' then v.old_scope else v.new_scope end,
+         case v.op when 'delete' then v.old_key else v.new_key end
+    from (select r.*, unnest(case when r.old_key is null or r.old_gone
+                                    then case when not r.new_gone then '{create}'::text[] end
                                   when r.new_key is null or r.new_gone then '{delete}'
                                   when r.old_scope is distinct from r.new_scope then '{delete,create}'
                                   when r.changed then '{update}' end) as op
             from rows r) v;
 end;
 
--- Writes the events of an UPDATE that needs pairing, and returns whether there were any. All tables share it, so a session keeps its
--- large plans only once. The first statement need not store the changes.
-create or replace function rowbell.capture_updates(old_rows refcursor, new_rows refcursor, name text, create_id int, update_id int,
-                                                   delete_id int, unfit_keys boolean) returns boolean
+-- Records the events of an UPDATE that needs pairing, and returns whether there were any. All tables share this
+-- function, so a session keeps its large plans only once. If no key can be unfit, a simpler statement runs, which need
+-- not store the changes.
+create or replace function rowbell.capture_updates(
+  old_rows refcursor, new_rows refcursor, name text, create_id int, update_id int, delete_id int, unfit_keys boolean)
+returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 begin
   if not unfit_keys then
     insert into rowbell.events (type_id, scope, key, op, subject)
-    select case c.op when 'create' then create_id when 'update' then update_id else delete_id end, c.scope, c.key, c.op, name || '/' || c.key
+    select case c.op when 'create' then create_id when 'update' then update_id else delete_id end,
+           c.scope, c.key, c.op, name || '/' || c.key
       from rowbell.capture_changes(old_rows, new_rows) c;
     return found;
   end if;
@@ -122,12 +139,16 @@ begin
   return found;
 end $$;
 
--- A TRUNCATE of a table with partitions or children fires the trigger of each of them, the root's first. The BEFORE
--- trigger counts those that will follow, and their AFTER triggers count down: one event for the whole statement. The count is
--- in a table of ours, since a setting could be changed by the writer.
+-- True if this TRUNCATE trigger must record no event, because another trigger records one for the whole statement.
 --
--- The table is never searched. ON CONFLICT and a ctid take no predicate locks, so serializable TRUNCATEs do not conflict here (G8).
-create or replace function rowbell.truncate_is_covered(published_id int, relation oid, trigger_when text) returns boolean
+-- A TRUNCATE of a table with partitions or children fires the trigger of each of them, the root's first. The BEFORE
+-- trigger counts the triggers that will follow, and these count down. The count is in rowbell.truncating, since the
+-- writer could change a setting.
+--
+-- That table is never searched. ON CONFLICT and a ctid take no predicate locks, so serializable TRUNCATEs do not
+-- conflict here (G8).
+create or replace function rowbell.truncate_is_covered(published_id int, relation oid, trigger_when text)
+returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_tidscan = on as $$
 #variable_conflict use_variable
 declare
@@ -140,7 +161,8 @@ begin
       union select i.inhrelid from pg_inherits i join below b on i.inhparent = b.inhrelid where not i.inhdetachpending)
     select count(*) into following from below b
       join pg_trigger g on g.tgrelid = b.inhrelid and g.tgname = '~rowbell_truncate' and g.tgenabled in ('O', 'A');
-    insert into rowbell.truncating as t (published_id, xact, left_to_skip) values (published_id, pg_current_xact_id(), following)
+    insert into rowbell.truncating as t (published_id, xact, left_to_skip)
+      values (published_id, pg_current_xact_id(), following)
       on conflict on constraint truncating_pkey do update set left_to_skip = excluded.left_to_skip
         where t.left_to_skip = 0;   -- else this is a partition that has partitions: its root has counted
     return true;

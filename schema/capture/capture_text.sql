@@ -1,60 +1,75 @@
 -- Renders the key and the scope of a row as text, for capture and for indexes.
 --
--- The table's owner chooses the column types and may change them later. PostgreSQL resolves casts, operators and functions each time it
--- plans a statement, so the generated code must use none that the owner of a type can define. Rows are compared byte by byte (*=, *<>).
--- Values are rendered by concat(), which calls the type's output function; only a superuser can define that. A cast to text is faster.
--- It is guarded by a test, repeated for each plan, that the column still has its original built-in type. Everything else works on the
--- rendered text.
+-- The table's owner chooses the column types and may change them later. PostgreSQL resolves casts, operators and
+-- functions each time it plans a statement, so the generated code must use none that the owner of a type can define.
+-- Rows are compared byte by byte (*=, *<>). Values are rendered by concat(), which calls the type's output function;
+-- only a superuser can define that. A cast to text is faster. It is guarded by a test, repeated for each plan, that the
+-- column still has its original built-in type. Everything else works on the rendered text.
 
 -- True for types whose values need no escaping, no pinned setting and no length check.
 create or replace function rowbell.capture_plain_type(type oid) returns boolean
 language sql immutable
 return type in ('int2'::regtype, 'int4'::regtype, 'int8'::regtype, 'uuid'::regtype, 'oid'::regtype, 'bool'::regtype);
 
--- True of types whose text depends on no setting.
+-- True for types whose text depends on no setting.
 create or replace function rowbell.capture_settled_type(type oid) returns boolean
 language sql immutable strict
-return rowbell.capture_plain_type(type) or type in ('text'::regtype, 'varchar'::regtype, 'bpchar'::regtype, 'numeric'::regtype);
+return rowbell.capture_plain_type(type)
+    or type in ('text'::regtype, 'varchar'::regtype, 'bpchar'::regtype, 'numeric'::regtype);
 
--- True if a value has the given type. Call it with `case when false then COLUMN end`. The planner folds that to a NULL of the column's
--- type, evaluates this function, and drops the excluded branch before it can evaluate anything in it. The type comes from the parsed
--- statement. The catalog would be wrong here, because a REPEATABLE READ snapshot may be older than the table's definition.
+-- True if a value has the given type. Call it with `case when false then COLUMN end`. The planner folds that to a NULL
+-- of the column's type, evaluates this function, and drops the excluded branch before it can evaluate anything in it.
+-- The type comes from the parsed statement. The catalog would be wrong here, because a REPEATABLE READ snapshot may be
+-- older than the table's definition.
 create or replace function rowbell.type_is(value anyelement, type oid) returns boolean
 language sql immutable set search_path = pg_catalog, pg_temp as $$ select pg_typeof(value)::oid = type $$;
 
--- A value of any type as text, whatever the session's settings.
+-- Returns a value of any type as text, whatever the session's settings.
 create or replace function rowbell.text_of(value anyelement) returns text
 language sql stable strict cost 1
-set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex' set extra_float_digits = 1
-set lc_monetary = 'C' set quote_all_identifiers = off set search_path = pg_catalog, pg_temp as $$
+set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
+set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off
+set search_path = pg_catalog, pg_temp as $$
   select case pg_typeof(value) when 'bool'::regtype then case concat(value) when 't' then 'true' else 'false' end
                                when 'bpchar'::regtype then rtrim(concat(value), ' ')
                                else concat(value) end collate "C" $$;
 
--- The SQL expression that renders a column reference as text. escape names a function to apply, or is NULL. Plain types need no
--- escaping. Types that are not built in are rendered with the settings that capture_create pins.
-create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null) returns text
+-- Writes the expression that renders a column reference as text. `escape` names a function to apply, or is NULL. Plain
+-- types need no escaping. Types that are not built in are rendered with the settings that capture_create pins. For the
+-- bigint column r.id, without `escape`:
+--   (case when rowbell.type_is(case when false then r.id end, 20) then (r.id::text)
+--         else (rowbell.text_of(r.id)) end collate "C")
+create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select case when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
-                   then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")', reference, (a).atttypid,
-                               case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end || format('(%s::text)', reference),
-                               coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
-                   else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', coalesce(escape, ''), reference) end
-            from pg_type t where t.oid = (a).atttypid);
+  return (
+    select case
+      when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
+      then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")',
+                  reference, (a).atttypid,
+                  case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end
+                    || format('(%s::text)', reference),
+                  coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
+      else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")',
+                  coalesce(escape, ''), reference) end
+      from pg_type t where t.oid = (a).atttypid);
 end $$;
 
--- The SQL expression for a row's key. A missing column stays in it, so that the statement fails: a part of a key is another row's address.
+-- Writes the expression for a row's key: PART || '/' || PART. A missing column stays in the expression, so that the
+-- statement fails: the rest of the key would be another row's address.
 create or replace function rowbell.capture_key_sql(relation oid, key name[], alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference), ' || ''/'' || ' order by k.i)
-            from unnest(key) with ordinality as k(attname, i) cross join format('%s.%I', alias, k.attname) as r(reference)
+  return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference),
+                            ' || ''/'' || ' order by k.i)
+            from unnest(key) with ordinality as k(attname, i)
+           cross join format('%s.%I', alias, k.attname) as r(reference)
             left join pg_attribute a on a.attrelid = relation and a.attname = k.attname and not a.attisdropped);
 end $$;
 
--- The SQL expression for a row's scope. In a scope of several columns, a missing value is an empty part, which no grant can name. So a NULL
--- or a dropped column never gives a row a wider scope.
+-- Writes the expression for a row's scope. A scope of several columns is concat(PART, chr(31), PART). There a missing
+-- value is an empty part, which no grant can name. So a NULL or a dropped column never gives a row a wider scope.
 create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -63,26 +78,34 @@ begin
   end if;
   return (
     with parts as (
-      select c.i, case when (p).scope_lost and (p).subscope is null then 'chr(31)'   -- two empty parts; NULL would mean no scope
+      select c.i, case when (p).scope_lost and (p).subscope is null
+                         then 'chr(31)'   -- two empty parts; NULL would mean no scope
                        when c.attname is null or c.i = 1 and (p).scope_lost then 'null::text'
-                       when a.attname is null then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
-                       else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of') end as sql
+                       when a.attname is null
+                         then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
+                       else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of')
+                  end as sql
         from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
         left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
-    select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i)) from parts s);
+    select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i))
+      from parts s);
 end $$;
 
--- A condition that is true if a row is soft-deleted: the column is neither NULL nor false. Both forms stay right if the column
--- becomes a flag or stops being one. IS NOT NULL would test each field of a composite.
+-- Writes a condition that is true if a row is soft-deleted: the column is neither NULL nor false. There is one form for
+-- boolean columns and one for all others. Both stay right if the column becomes a boolean or stops being one. IS NOT
+-- NULL is avoided, because it would test each field of a composite.
 create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return case when (p).soft_delete is null then 'false'
-              else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)', rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
+              else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)',
+                                           rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
                                from pg_attribute a join pg_type t on t.oid = a.atttypid
                               where a.attrelid = (p).relation and a.attname = (p).soft_delete and t.typcategory = 'B'),
-                            format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
-                                   'else %1$s.%2$I is distinct from null end)', alias, (p).soft_delete, 'bool'::regtype::oid)) end;
+                            format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) '
+                                   'then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
+                                   'else %1$s.%2$I is distinct from null end)',
+                                   alias, (p).soft_delete, 'bool'::regtype::oid)) end;
 end $$;
 
 -- True if the soft-delete column marks every row as deleted.
@@ -90,5 +113,6 @@ create or replace function rowbell.capture_all_gone(p rowbell.published) returns
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return exists (select from pg_attribute a join pg_type t on t.oid = a.atttypid
-                  where a.attrelid = (p).relation and a.attname = (p).soft_delete and (a.attnotnull or t.typnotnull) and t.typcategory <> 'B');
+                  where a.attrelid = (p).relation and a.attname = (p).soft_delete
+                    and (a.attnotnull or t.typnotnull) and t.typcategory <> 'B');
 end $$;

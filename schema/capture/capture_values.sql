@@ -1,28 +1,33 @@
--- Captures row values (include) and the writer's context. They go to rowbell.event_values, which only Rowbell's own functions read
--- (subscriptions/row_values.sql). A table that has neither option runs nothing of this file.
+-- Captures row values (include) and the writer's context. They go to rowbell.event_values, which only Rowbell's own
+-- functions read (subscriptions/row_values.sql). A table that has neither option runs nothing of this file.
 --
--- The rules of capture_text.sql apply: the generated code uses no cast, operator or function that the owner of a type can define.
+-- The rules of capture_text.sql apply: the generated code uses no cast, operator or function that the owner of a type
+-- can define.
 
 -- ---- values
 
--- How a value of this type becomes JSON. Call it as rowbell.type_is, so that the planner computes it from the column's present type.
--- A domain arrives as its base type. An enum that the snapshot cannot see yet takes the general way, which gives the same result.
+-- Returns how a value of this type becomes JSON: fixed, varying, enum, or NULL for the general way (rowbell.value_of).
+-- Call it like rowbell.type_is, so that the planner computes it from the column's present type. A domain arrives as its
+-- base type. An enum that the snapshot cannot see yet takes the general way, which gives the same result.
 create or replace function rowbell.value_way(value anyelement) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
   type constant oid := pg_typeof(value);
 begin
-  return case when type = any ('{bool,int2,int4,int8,float4,float8,uuid,date,time,timestamp,timestamptz}'::regtype[]) then 'fixed'
+  return case when type = any ('{bool,int2,int4,int8,float4,float8,uuid,date,time,timestamp,timestamptz}'::regtype[])
+                then 'fixed'
               when type = any ('{text,varchar,bpchar,numeric}'::regtype[]) then 'varying'
               when (select t.typtype = 'e' from pg_type t where t.oid = type) then 'enum' end;
 end $$;
 
--- A value of any type as JSON, whatever the session's settings. NULL if that is longer than 64 KiB, or if jsonb cannot hold it.
--- to_jsonb looks up casts for types whose OID is 16384 or higher, so those become text.
+-- Returns a value of any type as JSON, whatever the session's settings. Returns NULL if the JSON is longer than 64 KiB,
+-- or if jsonb cannot hold it. to_jsonb looks up casts for types whose OID is 16384 or higher, so values of such types
+-- become text.
 create or replace function rowbell.value_of(value anyelement) returns jsonb
 language plpgsql stable strict
-set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex' set extra_float_digits = 1
-set lc_monetary = 'C' set quote_all_identifiers = off set search_path = pg_catalog, pg_temp as $$
+set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
+set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off
+set search_path = pg_catalog, pg_temp as $$
 declare
   most_bytes constant int := 65536;
   result jsonb;
@@ -43,7 +48,8 @@ exception when data_exception or program_limit_exceeded then
   return null;
 end $$;
 
--- The same for an array whose type is not built in. One with several dimensions becomes text.
+-- Returns the JSON of an array whose type is not built in, for rowbell.value_of. Unless its elements are of a domain
+-- over a built-in type, each element becomes text, and an array with several dimensions becomes one text.
 create or replace function rowbell.value_of_array(value anyelement) returns jsonb
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 -- @plpgsql_check_options: anyelementtype = _int4
@@ -57,14 +63,14 @@ begin
             from (select unnest(value) as item) u);
 end $$;
 
--- The settings that a statement with rowbell.capture_values_sql needs, as clauses of its function.
+-- Returns the SET clauses that a function needs if it contains the expression of rowbell.capture_values_sql.
 create or replace function rowbell.capture_values_settings() returns text
 language sql immutable
 return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
 
--- The SQL expression for a row's included values: a jsonb[] in the order of `include`, for event_values.old and new. An element is NULL
--- if its value is left out. 256 stored bytes cannot decompress to more than the limit of rowbell.value_of. coalesce with NULL turns a
--- domain into its base type.
+-- Writes the expression for a row's included values: a jsonb[] in the order of `include`, for event_values.old and new.
+-- An element is NULL if its value is left out. 256 stored bytes cannot decompress to more than the limit of
+-- rowbell.value_of. coalesce with NULL turns a domain into its base type.
 create or replace function rowbell.capture_values_sql(p rowbell.published, alias text) returns text
 language sql stable
 return coalesce('array[' || (
@@ -75,28 +81,33 @@ return coalesce('array[' || (
                                    else coalesce(to_jsonb(%1$s), 'null') end
           else case when %1$s is not distinct from null then 'null'
                     when rowbell.value_way(case when false then %1$s end) = 'enum' then to_jsonb(concat(%1$s))
-                    else rowbell.value_of(coalesce(%1$s, null)) end end$sql$, format('%s.%I', alias, c.name)), ',' order by c.i)
+                    else rowbell.value_of(coalesce(%1$s, null)) end end$sql$,
+           format('%s.%I', alias, c.name)), ',' order by c.i)
     from unnest((p).include) with ordinality as c (name, i)) || ']', 'null::jsonb[]');
 
 -- ---- versions
 --
--- Of two changes of a row, the later has the higher version. The seq cannot serve: if an AFTER ROW trigger updates its own row, the inner
--- statement is captured first. So each statement notes a mark: the newest seq at the moment when it has changed and locked all its rows,
--- and none of their AFTER triggers has run. That is when PostgreSQL evaluates the WHEN of a statement trigger. Statements with the same
--- mark are ordered by their place among those that still wait for their capture. Changes within one statement are ordered by turn.
+-- Of two changes of a row, the later has the higher version. The seq cannot be the version: if an AFTER ROW trigger
+-- updates its own row, the inner statement is captured first. So a version has three parts:
+--   mark   the newest seq when the statement has changed and locked all its rows, and none of their AFTER triggers has
+--          run. That is when PostgreSQL evaluates the WHEN of a statement trigger.
+--   place  orders statements with the same mark. It is their position among the statements that wait for capture.
+--   turn   orders the changes within one statement.
 
--- The version of a change, as a text of fixed length that compares as the numbers do.
+-- Returns the version of a change, as a text of fixed length that compares as the numbers do.
 create or replace function rowbell.row_version(mark bigint, place int, turn bigint) returns text
 language sql immutable
-return lpad(to_hex(mark), 16, '0') || '-' || lpad(to_hex(least(place, 65535)), 4, '0') || '-' || lpad(to_hex(turn), 10, '0');
+return lpad(to_hex(mark), 16, '0')
+       || '-' || lpad(to_hex(least(place, 65535)), 4, '0')
+       || '-' || lpad(to_hex(turn), 10, '0');
 
--- Identifies the statements of one kind (insert, update, delete) on a published table.
+-- Returns the number that identifies the statements of one kind (insert, update, delete) on a published table.
 create or replace function rowbell.version_tag(published_id int, op text) returns bigint
 language sql immutable
 return 4::bigint * published_id + array_position('{insert,update,delete}'::text[], op);
 
--- Notes the mark of a statement in the setting rowbell.marks, newest first, as ";TAG:DEPTH:PLACE:MARK:". The statements that a foreign key
--- runs for each row are captured together, so a mark replaces one of the same tag and depth.
+-- Notes the mark of a statement in the setting rowbell.marks, newest first, as ";TAG:DEPTH:PLACE:MARK:". The statements
+-- that a foreign key runs for each row are captured together, so a mark replaces one of the same tag and depth.
 create or replace function rowbell.version_mark(tag bigint) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -117,20 +128,24 @@ end $$;
 
 -- ---- what the generated functions call
 
--- The writer's context, unchecked. One that is too long becomes the empty text, which is invalid.
+-- Returns the writer's context, unchecked. A context that is too long becomes the empty text, which is invalid.
 create or replace function rowbell.context_now() returns text
 language sql stable
-return case when octet_length(current_setting('rowbell.context', true)) > 2048 then '' else nullif(current_setting('rowbell.context', true), '') end;
+return case when octet_length(current_setting('rowbell.context', true)) > 2048 then ''
+            else nullif(current_setting('rowbell.context', true), '') end;
 
+-- Returns the writer's traceparent, or NULL if it does not have 55 bytes. Nothing else is checked here.
 create or replace function rowbell.traceparent_now() returns text
 language sql stable
-return case when octet_length(current_setting('rowbell.traceparent', true)) = 55 then current_setting('rowbell.traceparent', true) end;
+return case when octet_length(current_setting('rowbell.traceparent', true)) = 55
+            then current_setting('rowbell.traceparent', true) end;
 
--- rowbell.capture_pairs with values. The cursors also have `cells`, the included columns as records. Where a value is left out, they tell
--- whether it is unchanged.
+-- Pairs old and new rows as rowbell.capture_pairs does, and also returns their values. The cursors also have `cells`,
+-- the included columns as records. Where a value is left out, the cells show whether its column is unchanged.
 create or replace function rowbell.capture_value_pairs(old_rows refcursor, new_rows refcursor, columns text[])
 returns table (old_key text, old_scope text, old_gone boolean, old_values jsonb[], old_turn bigint,
-               new_key text, new_scope text, new_gone boolean, new_values jsonb[], new_turn bigint, changed boolean, unchanged text[])
+               new_key text, new_scope text, new_gone boolean, new_values jsonb[], new_turn bigint,
+               changed boolean, unchanged text[])
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   o record;
@@ -168,11 +183,12 @@ begin
   end loop;
 end $$;
 
--- rowbell.capture_changes with values. A delete has only the old ones and a create only the new ones, so a row that moves shows each
--- tenant only its own side.
+-- Returns the changes of a statement as rowbell.capture_changes does, with their values. A delete has only the old
+-- values and a create only the new values, so a row that moves shows each tenant only its own side.
 --
--- Foreign keys can change a row several times in one statement. A key that comes and leaves again is then a create and a delete. That
--- cannot be told if rows are missing from one side, as when a trigger of a partition drops a row that moves there.
+-- Foreign keys can change a row several times in one statement. A key that comes and leaves again is then a create and
+-- a delete. This case cannot be recognized if rows are missing from one side, as when a trigger of a partition drops a
+-- row that moves there.
 create or replace function rowbell.capture_value_changes(old_rows refcursor, new_rows refcursor, columns text[])
 returns table (op text, scope text, key text, old jsonb[], new jsonb[], unchanged text[], turn bigint)
 language sql stable
@@ -183,43 +199,57 @@ begin atomic
   rows as (
     select p.* from pairs p where p.old_key = p.new_key
     union all
-    select o.old_key, o.old_scope, o.old_gone, o.old_values, o.old_turn, n.new_key, n.new_scope, n.new_gone, n.new_values,
+    select o.old_key, o.old_scope, o.old_gone, o.old_values, o.old_turn,
+           n.new_key, n.new_scope, n.new_gone, n.new_values,
            greatest(n.new_turn, o.old_turn + 1), true, null
-      from leaves o left join comes n on n.new_key = o.old_key and (n.new_turn > o.old_turn or exists (select from pairs p where p.changed is null))
+      from leaves o
+      left join comes n on n.new_key = o.old_key
+                       and (n.new_turn > o.old_turn or exists (select from pairs p where p.changed is null))
     union all
     select null, null, null, null, null, n.new_key, n.new_scope, n.new_gone, n.new_values, n.new_turn, true, null
       from comes n
      where not exists (select from leaves o
-                        where o.old_key = n.new_key and (n.new_turn > o.old_turn or exists (select from pairs p where p.changed is null))))
-  select v.op, case v.op when 'delete' then v.old_scope else v.new_scope end, case v.op when 'delete' then v.old_key else v.new_key end,
+                        where o.old_key = n.new_key
+                          and (n.new_turn > o.old_turn or exists (select from pairs p where p.changed is null))))
+  select v.op,
+         case v.op when 'delete' then v.old_scope else v.new_scope end,
+         case v.op when 'delete' then v.old_key else v.new_key end,
          case when v.op <> 'create' then v.old_values end, case when v.op <> 'delete' then v.new_values end,
          case when v.op = 'update' then v.unchanged end, case v.op when 'delete' then v.old_turn else v.new_turn end
-    from (select r.*, unnest(case when r.old_key is null or r.old_gone then case when not r.new_gone then '{create}'::text[] end
+    from (select r.*, unnest(case when r.old_key is null or r.old_gone
+                                    then case when not r.new_gone then '{create}'::text[] end
                                   when r.new_key is null or r.new_gone then '{delete}'
                                   when r.old_scope is distinct from r.new_scope then '{delete,create}'
                                   when r.changed then '{update}' end) as op
             from rows r) v;
 end;
 
--- rowbell.capture_updates with values. type_ids are those of create, update and delete. The arguments from published_id on are
--- those of rowbell.capture_shared_sql.
-create or replace function rowbell.capture_value_updates(old_rows refcursor, new_rows refcursor, name text, type_ids int[], unfit_keys boolean,
-                                                         published_id int, mark bigint, place int, context text, traceparent text, columns text[])
-returns boolean language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
+-- Records the events of a statement that needs pairing, with their values, and returns whether there were any. It is
+-- the counterpart of rowbell.capture_updates. type_ids has the ids of the types for create, update and delete.
+-- rowbell.capture_shared_sql writes the arguments from published_id on.
+create or replace function rowbell.capture_value_updates(
+  old_rows refcursor, new_rows refcursor, name text, type_ids int[], unfit_keys boolean,
+  published_id int, mark bigint, place int, context text, traceparent text, columns text[])
+returns boolean
+language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
 begin
   with changes as materialized (
     select case when not unfit_keys or rowbell.key_fits(c.key) then nextval('rowbell.events_seq_seq') end as seq, c.*
       from rowbell.capture_value_changes(old_rows, new_rows, columns) c),
   collections as materialized (
-    select nextval('rowbell.events_seq_seq') as seq, d.* from (select distinct c.op, c.scope from changes c where unfit_keys and c.seq is null) d),
+    select nextval('rowbell.events_seq_seq') as seq, d.*
+      from (select distinct c.op, c.scope from changes c where unfit_keys and c.seq is null) d),
   stored as (
-    insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, old, new, unchanged, turn)
-    select c.seq, published_id, mark, place, context, traceparent, columns, c.old, c.new, c.unchanged, c.turn from changes c where c.seq is not null
+    insert into rowbell.event_values
+      (event_seq, published_id, mark, place, context, traceparent, columns, old, new, unchanged, turn)
+    select c.seq, published_id, mark, place, context, traceparent, columns, c.old, c.new, c.unchanged, c.turn
+      from changes c where c.seq is not null
     union all
     select c.seq, published_id, mark, place, context, traceparent, null, null, null, null, 0 from collections c)
   insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
-  select c.seq, type_ids[array_position('{create,update,delete}'::text[], c.op)], c.scope, c.key, c.op, coalesce(name || '/' || c.key, name)
+  select c.seq, type_ids[array_position('{create,update,delete}'::text[], c.op)], c.scope, c.key, c.op,
+         coalesce(name || '/' || c.key, name)
     from (select k.seq, k.op, k.scope, k.key from changes k where k.seq is not null
           union all
           select k.seq, k.op, k.scope, null from collections k) c;
@@ -233,7 +263,8 @@ create or replace function rowbell.capture_has_values(p rowbell.published) retur
 language sql immutable
 return (p).include is not null or (p).context is true;
 
--- The variables of a capture function, besides those of capture_body. They take the statement's mark out of rowbell.marks.
+-- Writes the variables that a capture function needs for values, in addition to the variables of capture_body. Their
+-- initializers take the statement's mark out of rowbell.marks.
 create or replace function rowbell.capture_values_declare_sql(p rowbell.published, op text) returns text
 language sql stable
 return concat(
@@ -241,16 +272,21 @@ return concat(
           else E'\n  old_rows refcursor;\n  new_rows refcursor;' end,
   case when (p).include is not null then format($sql$
   marked constant text := split_part(split_part(current_setting('rowbell.marks', true), %1$L, 2), ';', 1);
-  others constant text := set_config('rowbell.marks', replace(current_setting('rowbell.marks', true), %1$L || marked, ''), true);$sql$,
+  others constant text :=
+    set_config('rowbell.marks', replace(current_setting('rowbell.marks', true), %1$L || marked, ''), true);$sql$,
     format(';%s:', rowbell.version_tag((p).id, op))) end);
 
--- What all rows of a statement share in event_values: published_id, mark, place, context, traceparent and columns.
+-- Writes the list of the values that all rows of a statement share in event_values: published_id, mark, place, context,
+-- traceparent and columns.
 create or replace function rowbell.capture_shared_sql(p rowbell.published) returns text
 language sql stable
-return format('%s, %s, %s, %L::text[]', (p).id,
-              case when (p).include is null then 'null::bigint, null::int'
-                   else $sql$nullif(split_part(marked, ':', 3), '')::bigint, nullif(split_part(marked, ':', 2), '')::int$sql$ end,
-              case when (p).context then 'rowbell.context_now(), rowbell.traceparent_now()' else 'null::text, null::text' end, (p).include);
+return format(
+  '%s, %s, %s, %L::text[]',
+  (p).id,
+  case when (p).include is null then 'null::bigint, null::int'
+       else $sql$nullif(split_part(marked, ':', 3), '')::bigint, nullif(split_part(marked, ':', 2), '')::int$sql$ end,
+  case when (p).context then 'rowbell.context_now(), rowbell.traceparent_now()' else 'null::text, null::text' end,
+  (p).include);
 
 -- Adds the context to an INSERT of collection events, if the table has that option.
 create or replace function rowbell.capture_context_sql(p rowbell.published, insert_sql text) returns text
@@ -261,14 +297,16 @@ return case when (p).context then format($sql$
     select m.seq, %s, rowbell.context_now(), rowbell.traceparent_now() from made m;$sql$, insert_sql, (p).id)
             else insert_sql || ';' end;
 
--- Passes the rows of a statement to rowbell.capture_value_updates. A side that the statement lacks is empty.
+-- Writes the code that passes the rows of a statement to rowbell.capture_value_updates. The old side of an INSERT and
+-- the new side of a DELETE are empty.
 create or replace function rowbell.capture_value_pairing_sql(p rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias constant text := rowbell.capture_alias();
-  side  constant text := format('select %s collate "C" as key, %s as scope, %s as gone, %s as image, %s as "values", %s as cells from ',
-    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias),
-    rowbell.capture_image_sql(p, alias), rowbell.capture_values_sql(p, alias),
+  side  constant text := format(
+    'select %s collate "C" as key, %s as scope, %s as gone, %s as image, %s as "values", %s as cells from ',
+    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias),
+    rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), rowbell.capture_values_sql(p, alias),
     (select format('array[%s]::record[]', string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i))
        from unnest(p.include) with ordinality as c (name, i)));
 begin
@@ -278,13 +316,16 @@ begin
     perform where rowbell.capture_value_updates(old_rows, new_rows, %L, '{%s,%s,%s}', %L, %s);
     close old_rows;
     close new_rows;$sql$,
-    side || format(case event_op when 'create' then '"rowbell$new" as %s limit 0' else '"rowbell$old" as %s' end, alias),
-    side || format(case event_op when 'delete' then '"rowbell$old" as %s limit 0' else '"rowbell$new" as %s' end, alias),
-    rowbell.published_subject(p), rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
+    side || format(case event_op when 'create' then '"rowbell$new" as %s limit 0'
+                                 else '"rowbell$old" as %s' end, alias),
+    side || format(case event_op when 'delete' then '"rowbell$old" as %s limit 0'
+                                 else '"rowbell$new" as %s' end, alias),
+    rowbell.published_subject(p),
+    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
     rowbell.capture_unfit_sql(p, alias) is not null, rowbell.capture_shared_sql(p));
 end $$;
 
--- An event and its values for each row of an INSERT or a DELETE.
+-- Writes the statements that record an event and its values for each row of an INSERT or a DELETE.
 create or replace function rowbell.capture_value_rows_sql(p rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -300,7 +341,8 @@ declare
       select s.seq, %7$s, s.values from sides s)
     insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
     select s.seq, %s, s.scope, s.key, %L, %L || s.key from sides s;$sql$,
-    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias), rowbell.capture_values_sql(p, alias),
+    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias),
+    rowbell.capture_values_sql(p, alias),
     side, alias, rowbell.capture_gone_sql(p, alias), rowbell.capture_shared_sql(p),
     rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p) || '/');
 begin
@@ -314,7 +356,8 @@ begin
     end if;$sql$, side, alias, unfit_sql, rowbell.capture_value_pairing_sql(p, event_op), rows_sql);
 end $$;
 
--- The same for an UPDATE. The usual case needs no pairing: one row that keeps its address, and has no value left out.
+-- Writes the statements that record an event and its values for each row that an UPDATE changed. The usual case needs
+-- no pairing: one row that keeps its address, and has no value left out.
 create or replace function rowbell.capture_value_updated_rows_sql(p rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -327,14 +370,16 @@ begin
       from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
     if changed and array_position(old_values || new_values, null) is null then
     with made as (
-      insert into rowbell.events (type_id, scope, key, op, subject) values (%s, row_scope, row_key, 'update', %L || row_key) returning seq)
+      insert into rowbell.events (type_id, scope, key, op, subject)
+      values (%s, row_scope, row_key, 'update', %L || row_key) returning seq)
     insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, old, new)
     select m.seq, %s, old_values, new_values from made m;
     elsif found and changed is not false then%s
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(p, old_row, new_row), rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
+    rowbell.capture_stays_sql(p, old_row, new_row),
+    rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
     rowbell.capture_key_sql(p.relation, p.key, new_row), rowbell.capture_scope_sql(p, new_row),
     rowbell.capture_values_sql(p, old_row), rowbell.capture_values_sql(p, new_row), old_row, new_row,
     rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p) || '/', rowbell.capture_shared_sql(p),

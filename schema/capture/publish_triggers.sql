@@ -1,6 +1,6 @@
 -- The triggers that a published table needs, and how its owner gets the locks and the right to create them.
 
--- Every table whose statements must be captured: the published one, its partitions and its children.
+-- Returns every table whose statements must be captured: the published table, its partitions and its children.
 create or replace function rowbell.publish_relations(root oid) returns setof oid
 language sql stable
 begin atomic
@@ -11,45 +11,55 @@ begin atomic
    where (select c.relkind in ('r', 'p') and c.relpersistence <> 't' from pg_class c where c.oid = t.relation);
 end;
 
--- The argument `capture` of publish_triggers: collection, rows, or values for rows with included columns.
+-- Returns the argument `capture` of publish_triggers: collection, rows, or values for rows with included columns.
 create or replace function rowbell.capture_mode(capture text, include name[]) returns text
 language sql immutable
 return case when capture = 'rows' and cardinality(include) > 0 then 'values' else capture end;
 
--- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right form. If a
--- trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So tables that are
--- captured as a collection or have a foreign descendant use no transition tables: the TRUNCATE function reports each statement as a
--- change of the whole collection. A disabled trigger counts as missing, except while DDL is followed: that must not undo DISABLE TRIGGER.
+-- Lists the capture triggers that a table, its partitions and its children need, and whether each exists in the right
+-- form. A disabled trigger counts as missing, except while DDL is followed: following must not undo DISABLE TRIGGER.
+--
+-- If a trigger names a transition table, PostgreSQL stores every changed row, and fails for rows of foreign tables. So
+-- tables that are captured as a collection or have a foreign descendant (`blind`) use no transition tables: the
+-- TRUNCATE function reports each statement as a change of the whole collection.
 create or replace function rowbell.publish_triggers(published_id int, root oid, capture text, lastval boolean)
 returns table (target regclass, name name, is_there boolean, ddl text)
-language plpgsql stable set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan set jit = off as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set plan_cache_mode = force_generic_plan set jit = off as $$
 begin
   return query
   with recursive over_foreign as (
     select i.inhparent as oid from pg_inherits i join pg_foreign_table f on f.ftrelid = i.inhrelid
     union select i.inhparent from over_foreign o join pg_inherits i on i.inhrelid = o.oid),
   targets as (
-    select r as oid, exists (select from pg_inherits i where i.inhparent = r) as has_children, capture = 'collection' or r in (select o.oid from over_foreign o) as blind
+    select r as oid, exists (select from pg_inherits i where i.inhparent = r) as has_children,
+           capture = 'collection' or r in (select o.oid from over_foreign o) as blind
       from rowbell.publish_relations(root) as r)
   select t.oid::regclass, w.name,
          exists (select from pg_trigger g
                   where g.tgrelid = t.oid and g.tgname = w.name
                     and (g.tgenabled in ('O', 'A') or rowbell.is_following())
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
-                    and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new and (g.tgqual is not null) = (w.tag is not null)),
+                    and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new
+                    and (g.tgqual is not null) = (w.tag is not null)),
          format('create or replace trigger %I %s on %s %s for each statement%s execute function rowbell.%I()',
                 w.name, w.event, t.oid::regclass,
-                nullif(concat(case when w.has_old or w.has_new then 'referencing' end, case when w.has_old then ' old table as "rowbell$old"' end,
+                nullif(concat(case when w.has_old or w.has_new then 'referencing' end,
+                              case when w.has_old then ' old table as "rowbell$old"' end,
                               case when w.has_new then ' new table as "rowbell$new"' end), ''),
                 ' when (rowbell.version_mark(' || w.tag || '))', w.function)
     from targets t
-   -- The names sort last, because an AFTER trigger of the application may change the row again. ~rowbell saves lastval() and the next
-   -- trigger restores it; nothing fires between them. The numbers are values of pg_trigger.tgtype.
+   -- The names sort last, because an AFTER trigger of the application may change the row again. ~rowbell saves
+   -- lastval() and the next trigger restores it; nothing fires between them. The numbers are values of
+   -- pg_trigger.tgtype.
     join lateral (
-          select v.name::name, v.event, format('capture_%s_%s', published_id, case when t.blind and v.op <> 'lastval' then 'truncate' else v.op end) as function,
+          select v.name::name, v.event,
+                 format('capture_%s_%s', published_id,
+                        case when t.blind and v.op <> 'lastval' then 'truncate' else v.op end) as function,
                  v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new, v.only_parents,
                  case when capture = 'values' and not t.blind then rowbell.version_tag(published_id, v.op) end as tag
-            from (values ('~rowbell', 'after insert or update or delete or truncate', 'lastval', 60, false, false, false),
+            from (values ('~rowbell', 'after insert or update or delete or truncate',
+                          'lastval', 60, false, false, false),
                          ('~rowbell_insert', 'after insert', 'insert', 4, false, true, false),
                          ('~rowbell_delete', 'after delete', 'delete', 8, true, false, false),
                          ('~rowbell_update', 'after update', 'update', 16, true, true, false),
@@ -59,18 +69,20 @@ begin
            where v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) w on t.has_children or not w.only_parents;
 end $$;
 
--- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of owner. The second
--- test reads the current catalog: only an owner has the grant option, or a role that got it from an owner.
+-- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of
+-- owner. The second test reads the current catalog: only an owner has the grant option, or a role that got it from an
+-- owner.
 create or replace function rowbell.owns(caller name, relation oid) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return coalesce((select pg_has_role(caller, c.relowner, 'usage') and has_table_privilege(caller, c.oid, 'trigger with grant option')
+  return coalesce((select pg_has_role(caller, c.relowner, 'usage')
+                          and has_table_privilege(caller, c.oid, 'trigger with grant option')
                      from pg_class c where c.oid = relation), false);
 end $$;
 
--- Takes the publication lock and locks all of these tables, or none. Other sessions queue behind a waiting lock request, so it makes
--- short attempts with pauses between them: up to 0.4 s if writers would wait, 0.1 s if readers would. Raises 55P03 after lock_timeout,
--- or after 10 s if that is not set.
+-- Takes the publication lock and locks all of these tables, or none. Other sessions queue behind a waiting lock
+-- request, so the function makes short attempts with pauses between them: up to 0.4 s if writers would wait, 0.1 s if
+-- readers would. Raises 55P03 after lock_timeout, or after 10 s if that is not set.
 create or replace function rowbell.lock_gently(relations oid[], mode text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -85,17 +97,20 @@ begin
     turn_end := least(clock_timestamp() + turn * interval '1 s', give_up);
     begin
       foreach relation in array relations loop
-        perform set_config('lock_timeout', greatest(1, 1000 * extract(epoch from turn_end - clock_timestamp()))::int::text, true);
+        perform set_config('lock_timeout',
+                           greatest(1, 1000 * extract(epoch from turn_end - clock_timestamp()))::int::text, true);
         execute format('lock table only %s in %s mode', relation::regclass, mode);
       end loop;
       if not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0) then
-        raise exception 'rowbell: another transaction changes what is published, or adds subscriptions' using errcode = 'lock_not_available';
+        raise exception 'rowbell: another transaction changes what is published, or adds subscriptions'
+          using errcode = 'lock_not_available';
       end if;
       perform set_config('lock_timeout', theirs, true);
       return;
     exception when lock_not_available or deadlock_detected then   -- two transactions have written, and both publish
       if clock_timestamp() >= give_up then
-        raise exception 'rowbell: lock timeout while waiting for other transactions: %', sqlerrm using errcode = 'lock_not_available';
+        raise exception 'rowbell: lock timeout while waiting for other transactions: %', sqlerrm
+          using errcode = 'lock_not_available';
       end if;
     end;
     perform pg_sleep(turn);
@@ -103,8 +118,9 @@ begin
   end loop;
 end $$;
 
--- Creating a trigger needs EXECUTE on its function; firing it does not. So the caller has it while publish makes the triggers.
--- The owner of the functions always has it.
+-- Grants EXECUTE on a table's capture functions to the caller, or revokes it if `lend` is false. Creating a trigger
+-- needs this right; firing it does not. So the caller has it while publish makes the triggers. The owner of the
+-- functions always has it.
 create or replace function rowbell.publish_lend_as(
   published_id int, lend boolean, ticket text default rowbell.caller_ticket())
 returns void
@@ -115,7 +131,8 @@ begin
   if not rowbell.acts_as(caller, current_user)
      and exists (select from rowbell.published p cross join rowbell.published_candidates(p) c
                   where p.id = published_id and rowbell.owns(caller, c.relation)) then
-    execute format(case when lend then 'grant execute on function %s to %I' else 'revoke execute on function %s from %I' end,
+    execute format(case when lend then 'grant execute on function %s to %I'
+                        else 'revoke execute on function %s from %I' end,
                    rowbell.capture_functions(published_id), caller);
   end if;
 end $$;

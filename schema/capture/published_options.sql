@@ -1,6 +1,6 @@
 -- The options of a published table as they are today, and the command that publishes it again with them.
 
--- The columns of a table's primary key. Empty if it has none.
+-- Returns the columns of a table's primary key, or an empty array if it has none.
 create or replace function rowbell.primary_key(relation oid) returns name[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -10,8 +10,8 @@ begin
            where i.indrelid = relation and i.indisprimary and k.i <= i.indnkeyatts);
 end $$;
 
--- All options of a publication, with the current names of its columns. `lost` lists dropped columns; in subscope, they
--- are null.
+-- Returns all options of a publication, with the current names of its columns. `lost` lists dropped columns; in
+-- subscope, a dropped column is null.
 create or replace function rowbell.published_settings(p rowbell.published) returns jsonb
 language sql stable
 begin atomic
@@ -36,7 +36,7 @@ begin atomic
     from rowbell.published_columns(p) c;
 end;
 
--- The options that differ from their defaults, as rowbell.publish_table takes them.
+-- Returns the options that differ from their defaults, as rowbell.publish_table takes them.
 create or replace function rowbell.published_options(p rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -50,8 +50,8 @@ begin
            where o.value <> 'null' and o.value is distinct from defaults -> o.key);
 end $$;
 
--- The command that publishes a table again with its options and current column names. Dropped columns are omitted,
--- except the scope: without it, addresses would reach other subscribers, so a person must decide.
+-- Returns the command that publishes a table again with its options and current column names. Dropped columns are
+-- omitted, except the scope: without it, addresses would reach other subscribers, so a person must decide.
 create or replace function rowbell.publish_command(p rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare

@@ -1,11 +1,12 @@
 -- How a writer wakes a sleeping relay (G8).
 
--- True if no relay is awake, so that this writer should wake one. Relays hold this lock in shared mode while they are awake. The writer
--- releases it at once: if a long transaction kept it, other writers would wake no relay.
+-- True if no relay is awake, so that this writer should wake one. Relays hold this lock in shared mode while they are
+-- awake. The writer releases it at once: if a long transaction kept it, other writers would wake no relay.
 create or replace function rowbell.relays_sleep() returns boolean
 language sql volatile
 return pg_try_advisory_lock(:LOCK_RELAY_AWAKE, 0) and pg_advisory_unlock(:LOCK_RELAY_AWAKE, 0);
 
+-- Sends the notification that wakes a sleeping relay.
 create or replace function rowbell.wake_relay() returns void
 language sql volatile
 begin atomic
@@ -13,8 +14,8 @@ begin atomic
 end;
 
 -- PUBLIC
--- notify: a writer wakes a sleeping relay, and pays nothing while one is awake. poll: relays look every --poll; for
--- databases with two-phase commit.
+-- Sets how relays learn of new events. With notify, a writer wakes a sleeping relay, and pays nothing while one is
+-- awake. With poll, relays look every --poll; use it for databases with two-phase commit.
 create or replace function rowbell.set_wake(mode text) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
