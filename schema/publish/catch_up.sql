@@ -1,25 +1,32 @@
--- Lets subscribers catch up when a table's rows change without a write. No trigger fires then, so the catalog is compared with the shape
--- that was stored at the last look. Dispatchers look every few seconds, and so do publish and follow_ddl. In doubt, an event is sent.
+-- Lets subscribers catch up when a table's rows change without a write. No trigger fires then, so the catalog is
+-- compared with the shape that was stored at the last look. Dispatchers look every few seconds, and so do publish and
+-- follow_ddl. In doubt, an event is sent.
 
--- What the catalog says about the values of a table's rows.
+-- Returns a table's shape, which is what the catalog says about the values of its rows:
 --   relation, function  OIDs. The numbers below are valid only while both stay the same.
---   columns             by name. version changes with each ALTER of the column. varchar counts as text, since the values are the same.
---   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and TRUNCATE keep
---                       the OID of a TOAST table, so they change it only for a table that has none.
+--   columns             by name. `version` changes with each ALTER of the column. varchar counts as text, since the
+--                       values are the same.
+--   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and
+--                       TRUNCATE keep the OID of a TOAST table, so they change it only for a table that has none.
 create or replace function rowbell.published_shape(p rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_build_object(
     'relation', p.relation::oid, 'function', to_regprocedure(format('rowbell.capture_%s_insert()', p.id))::oid,
     'columns', (select coalesce(jsonb_object_agg(a.attname, (
-                         select jsonb_build_object('number', a.attnum, 'version', concat(a.xmin, '.', a.cmin),
-                                                   'type', case t.oid when 'varchar'::regtype then 'text' else t.typname end,
-                                                   'labels', array(select e.enumlabel from pg_enum e
-                                                                    where e.enumtypid in (t.oid, t.typelem, t.typbasetype) order by e.enumsortorder))
+                         select jsonb_build_object(
+                                  'number', a.attnum, 'version', concat(a.xmin, '.', a.cmin),
+                                  'type', case t.oid when 'varchar'::regtype then 'text' else t.typname end,
+                                  'labels', array(select e.enumlabel from pg_enum e
+                                                   where e.enumtypid in (t.oid, t.typelem, t.typbasetype)
+                                                   order by e.enumsortorder))
                            from pg_type t where t.oid = a.atttypid)), '{}')
                   from pg_attribute a where a.attrelid = p.relation and a.attnum > 0 and not a.attisdropped),
-    'storage', (with recursive tree (oid) as (select p.relation::oid union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
-                select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode) from pg_class c where c.oid = t.oid))
+    'storage', (with recursive tree (oid) as (
+                  select p.relation::oid
+                  union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
+                select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
+                                                 from pg_class c where c.oid = t.oid))
                   from tree t));
 end $$;
 
@@ -28,7 +35,8 @@ create or replace function rowbell.shape_rewritten(p rowbell.published, shape js
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   restored  constant boolean := p.shape -> 'function' <> shape -> 'function';
-  has_moved constant boolean := exists (select from jsonb_each(shape -> 'storage') s where p.shape -> 'storage' -> s.key <> s.value);
+  has_moved constant boolean := exists (select from jsonb_each(shape -> 'storage') s
+                                         where p.shape -> 'storage' -> s.key <> s.value);
 begin
   if p.shape = shape then
     return false;
@@ -44,19 +52,22 @@ begin
   end if;
   -- A column of the address was missing at the last look, and another has its name now.
   if exists (select from unnest(p.key || p.scope || p.subscope || p.soft_delete) c
-              where not p.shape -> 'columns' ? c and shape -> 'columns' -> c -> 'number' <> coalesce(p.attnums -> c, '0')) then
+              where not p.shape -> 'columns' ? c
+                and shape -> 'columns' -> c -> 'number' <> coalesce(p.attnums -> c, '0')) then
     return true;
   end if;
   return exists (
     select from jsonb_each(p.shape -> 'columns') as o (name, facts)
-      join jsonb_each(shape -> 'columns') as n (name, facts) on n.name = o.name or not restored and n.facts -> 'number' = o.facts -> 'number'
+      join jsonb_each(shape -> 'columns') as n (name, facts)
+        on n.name = o.name or not restored and n.facts -> 'number' = o.facts -> 'number'
      where n.facts -> 'type' <> o.facts -> 'type'
-        or not restored and (n.facts -> 'number' <> o.facts -> 'number' or has_moved and n.facts -> 'version' <> o.facts -> 'version')
+        or not restored and (n.facts -> 'number' <> o.facts -> 'number'
+                             or has_moved and n.facts -> 'version' <> o.facts -> 'version')
         -- An enum may gain labels, but a renamed label changes rows.
         or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts));
 end $$;
 
--- The indexes that get events of a publication. A table without a key has no documents.
+-- Returns the indexes that get events of a publication. A table without a key has no documents.
 create or replace function rowbell.published_indexes(p rowbell.published) returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -67,25 +78,28 @@ begin
                    where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete') and not r.joined);
 end $$;
 
--- The columns that were added, dropped or renamed between the stored shape and this one.
+-- Returns the columns that were added, dropped or renamed between the stored shape and this one.
 create or replace function rowbell.shape_changed_columns(p rowbell.published, shape jsonb) returns text[]
 language sql immutable
 return array(select c from jsonb_object_keys(((p).shape -> 'columns') || (shape -> 'columns')) c
               where ((p).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
 
--- The indexes whose documents have other fields in this shape.
-create or replace function rowbell.shape_stale_indexes(p rowbell.published, shape jsonb) returns setof rowbell.subscriptions
+-- Returns the indexes whose documents have other fields in this shape.
+create or replace function rowbell.shape_stale_indexes(p rowbell.published, shape jsonb)
+returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   changed constant text[] := rowbell.shape_changed_columns(p, shape);
 begin
   if changed <> '{}' then
-    return query select s.* from rowbell.published_indexes(p) s where coalesce(rowbell.index_columns(s.settings) && changed, true);
+    return query select s.* from rowbell.published_indexes(p) s
+                 where coalesce(rowbell.index_columns(s.settings) && changed, true);
   end if;
 end $$;
 
--- Stores the table's shape, after it has sent a collection event or queued the walks that the change needs. missed: send the event in any
--- case. It depends only on the catalog, so any role may trigger it. It never waits: what it skips is found by the next look.
+-- Sends a collection event or queues walks if a change of the table's shape needs them, and then stores the new shape.
+-- missed: send the event in any case. The function depends only on the catalog, so any role may trigger it. It never
+-- waits: the next look finds what it skips.
 create or replace function rowbell.published_catch_up(p rowbell.published, missed boolean default false) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -110,58 +124,68 @@ begin
   update rowbell.published o set shape = present where o.id = p.id and o.shape is distinct from present;
 end $$;
 
--- True if the subscribers of p's name may have missed changes, which capture will see from now on. was is the table's publication until now.
+-- True if the subscribers of p's name may have missed changes, which capture will see from now on. `was` is the table's
+-- publication until now.
 create or replace function rowbell.publish_missed(was rowbell.published, p rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   is_followed constant boolean := rowbell.is_following();
 begin
   if (was.name, was.tenant) is distinct from (p.name, p.tenant) then   -- event types outlive their publication
-    return exists (select from rowbell.event_types t where t.type = p.name || '.update' and t.published_id <> -1)   -- -1: see seed.sql
-       and (p.tenant is null or exists (select from rowbell.publish_relations(p.relation) r where rowbell.may_have_had_rows(r)));
+    return exists (select from rowbell.event_types t
+                    where t.type = p.name || '.update' and t.published_id <> -1)   -- -1: see seed.sql
+       and (p.tenant is null
+            or exists (select from rowbell.publish_relations(p.relation) r where rowbell.may_have_had_rows(r)));
   end if;
-  -- published_parts_tell reports new partitions. follow_ddl enables no trigger, and has called it already.
+  -- published_parts_tell reports new partitions. follow_ddl has called that function already, and enables no trigger.
   return was.scope_lost and not p.scope_lost or rowbell.shape_rewritten(was, rowbell.published_shape(was)) or exists (
     select from rowbell.publish_relations(p.relation) r
      where (select count(*) from pg_trigger g
-             where g.tgrelid = r and g.tgname in ('~rowbell_insert', '~rowbell_update', '~rowbell_delete', '~rowbell_truncate')
+             where g.tgrelid = r
+               and g.tgname in ('~rowbell_insert', '~rowbell_update', '~rowbell_delete', '~rowbell_truncate')
                and (g.tgenabled in ('O', 'A') or is_followed)) < 4
        and (r = p.relation or not is_followed and rowbell.may_have_had_rows(r)
                               and r not in (select d.part from rowbell.published_parts_changed(was) d)));
 end $$;
 
--- The tables that seem to have replaced a published table, as an online migration does: it makes a copy and swaps the names. Such a
--- table has a former name of the published one, most of its columns, and no capture triggers.
+-- Returns the tables that seem to have replaced a published table, as an online migration does: it makes a copy and
+-- swaps the names. Such a table has a former name of the published one, most of its columns, and no capture triggers.
 create or replace function rowbell.published_heirs(p rowbell.published) returns setof regclass
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
   select distinct c.oid::regclass
-    from unnest(p.former_names || rowbell.qualified_name(p.relation_schema, p.relation_name)) as f (name) cross join parse_ident(f.name) as i (parts)
-    join pg_namespace n on n.nspname = i.parts[1] join pg_class c on c.relnamespace = n.oid and c.relname = i.parts[2]
+    from unnest(p.former_names || rowbell.qualified_name(p.relation_schema, p.relation_name)) as f (name)
+   cross join parse_ident(f.name) as i (parts)
+    join pg_namespace n on n.nspname = i.parts[1]
+    join pg_class c on c.relnamespace = n.oid and c.relname = i.parts[2]
    where c.oid is distinct from p.relation and c.relkind in ('r', 'p')
      and not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))
      and (select 2 * count(a.attname) > count(*)
-            from jsonb_object_keys(p.shape -> 'columns') k left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
+            from jsonb_object_keys(p.shape -> 'columns') k
+            left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
 end $$;
 
--- Reports tables that changed without a write. Regenerates the capture functions of tables that were restored or renamed, unless another
--- session publishes.
+-- Reports tables that changed without a write. Regenerates the capture functions of tables that were restored or
+-- renamed, unless another session publishes.
 create or replace function rowbell.published_follow() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  p rowbell.published;
+  publication rowbell.published;
 begin
   perform rowbell.published_catch_up(t) from rowbell.published_tables() t where t.relation is not null;
-  for p in select t.* from rowbell.published_tables() t join pg_class c on c.oid = t.relation join pg_namespace n on n.oid = c.relnamespace
-            where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
+  for publication in
+      select t.* from rowbell.published_tables() t
+        join pg_class c on c.oid = t.relation
+        join pg_namespace n on n.oid = c.relnamespace
+       where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
     exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
     begin
-      perform rowbell.published_parts_tell(p);
-      perform rowbell.capture_create(p);
-      perform rowbell.published_note(p);
+      perform rowbell.published_parts_tell(publication);
+      perform rowbell.capture_create(publication);
+      perform rowbell.published_note(publication);
     exception when others then
-      raise warning 'rowbell: table % is not followed: %', p.relation, sqlerrm;   -- rowbell doctor names it
+      raise warning 'rowbell: table % is not followed: %', publication.relation, sqlerrm;   -- rowbell doctor names it
     end;
   end loop;
 end $$;

@@ -1,7 +1,8 @@
 -- Chooses tables by patterns, and publishes them one after the other.
 
--- A pattern such as t*.posts as two regular expressions. As in psql, * is any text, and a part is folded to lower case unless it has
--- double quotes, in which * and . are plain characters. schema_regex is NULL if the pattern has one part.
+-- Turns a pattern such as t*.posts into two regular expressions. As in psql, * is any text, and a part is folded to
+-- lower case unless it has double quotes, in which * and . are plain characters. schema_regex is NULL if the pattern
+-- has one part.
 create or replace function rowbell.table_pattern(pattern text, out schema_regex text, out table_regex text)
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -9,14 +10,18 @@ declare
   parts text[] := regexp_match(btrim(pattern), format('^(?:(%s)\.)?(%1$s)$', part));
 begin
   if parts is null or length(pattern) > 1000 then
-    raise exception 'rowbell: % is not a pattern of tables', quote_nullable(left(pattern, 200)) using errcode = 'invalid_parameter_value',
-      hint = 'Write posts, public.* or t*.posts. A name with capitals, dots or spaces needs double quotes.';
+    raise exception 'rowbell: % is not a pattern of tables', quote_nullable(left(pattern, 200))
+      using errcode = 'invalid_parameter_value',
+            hint = 'Write posts, public.* or t*.posts. A name with capitals, dots or spaces needs double quotes.';
   end if;
   for i in 1 .. 2 loop
     parts[i] := (
-      select '^' || string_agg(case when m.piece[1] = '*' then '.*' else regexp_replace(t.plain, '[][\\^$.|?*+(){}]', '\\\&', 'g') end, '' order by m.n) || '$'
+      select '^' || string_agg(case when m.piece[1] = '*' then '.*'
+                                    else regexp_replace(t.plain, '[][\\^$.|?*+(){}]', '\\\&', 'g') end,
+                               '' order by m.n) || '$'
         from regexp_matches(parts[i], '"(?:[^"]|"")+"|\*|[^"*]+', 'g') with ordinality as m (piece, n)
-       cross join lateral (select case when starts_with(m.piece[1], '"') then replace(left(substr(m.piece[1], 2), -1), '""', '"')
+       cross join lateral (select case when starts_with(m.piece[1], '"')
+                                       then replace(left(substr(m.piece[1], 2), -1), '""', '"')
                                        else lower(m.piece[1] collate "C") end) as t (plain));
   end loop;
   schema_regex := parts[1];
@@ -24,73 +29,89 @@ begin
 end $$;
 
 -- PUBLIC
--- The tables that match a pattern and no exclusion, by schema and name. A pattern without a schema finds tables on the search_path, and
--- such an exclusion holds in every schema. Never partitions, children, temporary tables, or those of PostgreSQL, Rowbell or an extension.
-create or replace function rowbell.tables_matching(patterns text[], exclusions text[] default '{}') returns setof regclass
+-- Returns the tables that match a pattern and no exclusion, ordered by schema and name. A pattern without a schema
+-- finds tables on the search_path; an exclusion without a schema holds in every schema. Partitions, children, temporary
+-- tables, and the tables of PostgreSQL, Rowbell or an extension never match.
+create or replace function rowbell.tables_matching(patterns text[], exclusions text[] default '{}')
+returns setof regclass
 language sql stable set jit = off
 begin atomic
   with wanted as materialized (select r.* from unnest(patterns) as p cross join rowbell.table_pattern(p) r),
   unwanted as materialized (select r.* from unnest(exclusions) as p cross join rowbell.table_pattern(p) r),
   -- Each pattern is tried on all tables in turn, because PostgreSQL keeps only a few compiled expressions.
+  -- The two `offset 0` below keep the planner from changing that order.
   tables as materialized (
     select c.oid, n.nspname, c.relname from pg_class c join pg_namespace n on n.oid = c.relnamespace
      where c.relkind in ('r', 'p') and n.nspname !~ '^(pg_|information_schema$|rowbell$)'
        and not exists (select from pg_inherits i where i.inhrelid = c.oid)
-       and not exists (select from pg_depend d where d.classid = 'pg_class'::regclass and d.objid = c.oid and d.deptype = 'e'))
+       and not exists (select from pg_depend d
+                        where d.classid = 'pg_class'::regclass and d.objid = c.oid and d.deptype = 'e'))
   select f.oid::regclass
     from (select t.* from wanted w cross join lateral (
-            select a.* from tables a where a.relname ~ w.table_regex and coalesce(a.nspname ~ w.schema_regex, pg_table_is_visible(a.oid)) offset 0) t
+            select a.* from tables a
+             where a.relname ~ w.table_regex and coalesce(a.nspname ~ w.schema_regex, pg_table_is_visible(a.oid))
+            offset 0) t
           except
           select t.* from unwanted u cross join lateral (
-            select a.* from tables a where a.relname ~ u.table_regex and coalesce(a.nspname ~ u.schema_regex, true) offset 0) t) f
+            select a.* from tables a
+             where a.relname ~ u.table_regex and coalesce(a.nspname ~ u.schema_regex, true)
+            offset 0) t) f
    order by f.nspname, f.relname;
 end;
 
--- A pattern that finds nothing is probably misspelt. An exclusion may name a table that only some databases have.
+-- Reports patterns and exclusions that matched no table. Such a pattern is an error, because it is probably misspelt.
+-- Such an exclusion is a warning, because it may name a table that only some databases have.
 create or replace function rowbell.tell_unmatched(patterns text[], exclusions text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   if patterns <> '{}' then
     raise exception 'rowbell: no table matches %', array_to_string(patterns, ', ') using errcode = 'undefined_table',
-      hint = 'Put the schema before a table that is not on the search_path. Views, partitions and children never match.';
+      hint = 'Put the schema before a table that is not on the search_path. '
+             'Views, partitions and children never match.';
   elsif exclusions <> '{}' then
     raise warning 'rowbell: the exclusion of % matches none of the tables', array_to_string(exclusions, ', ');
   end if;
 end $$;
 
--- tables_matching, after a check of each pattern and exclusion.
+-- Returns the tables of tables_matching as an array, after it has reported patterns and exclusions that match nothing.
 create or replace function rowbell.tables_chosen(patterns text[], exclusions text[]) returns regclass[]
 language sql
 begin atomic
   select rowbell.tell_unmatched(
     array(select p from unnest(patterns) as p where not exists (select from rowbell.tables_matching(array[p]))),
     array(select e from unnest(exclusions) as e
-           where (select count(*) from rowbell.tables_matching(patterns, array[e])) = (select count(*) from rowbell.tables_matching(patterns))));
+           where (select count(*) from rowbell.tables_matching(patterns, array[e]))
+                 = (select count(*) from rowbell.tables_matching(patterns))));
   select array(select rowbell.tables_matching(patterns, exclusions));
 end;
 
--- Publishes one of many tables, and returns published, changed or unchanged. A table that is published already keeps the options that
--- are not given, because a pattern may cover tables that have options of their own.
+-- Publishes one of many tables, and returns published, changed or unchanged. A table that is published already keeps
+-- the options that are not given, because a pattern may cover tables that have options of their own.
 create or replace function rowbell.publish_or_set(relation regclass, options jsonb) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  before constant jsonb := (select n from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation);
+  before constant jsonb := (select n from rowbell.published_now_json(array[relation::oid]) n
+                             where (n ->> 'relation')::oid = relation);
 begin
   if before is null then
     perform rowbell.publish_table(relation, options);
     return 'published';
-  elsif before ->> 'lost' is null and not exists (select from jsonb_each(options) o where o.value is distinct from before -> o.key) then
+  elsif before ->> 'lost' is null
+        and not exists (select from jsonb_each(options) o where o.value is distinct from before -> o.key) then
     -- Unlike set_published, this takes no lock if nothing needs a repair.
-    return case when rowbell.publish_table(relation, before - '{relation,lost,gone}'::text[]) then 'changed' else 'unchanged' end;
+    return case when rowbell.publish_table(relation, before - '{relation,lost,gone}'::text[])
+                then 'changed' else 'unchanged' end;
   end if;
   perform rowbell.set_published(relation, options);
   return 'changed';
 end $$;
 
 -- PUBLIC
--- Publishes the tables of tables_matching, each in a transaction of its own, so it cannot be called inside one. If some fail, it warns of
--- each, goes on, and raises an error at the end. A procedure that commits cannot pin its search_path, so every name is qualified.
-create or replace procedure rowbell.publish_tables(patterns text[], exclusions text[] default '{}', options jsonb default '{}')
+-- Publishes the tables of tables_matching, each in a transaction of its own, so it cannot be called inside a
+-- transaction. If some tables fail, it warns of each, goes on, and raises an error at the end. A procedure that commits
+-- cannot pin its search_path, so every name is qualified.
+create or replace procedure rowbell.publish_tables(
+  patterns text[], exclusions text[] default '{}', options jsonb default '{}')
 language plpgsql as $$
 declare
   tables   constant pg_catalog.regclass[] := rowbell.tables_chosen(patterns, exclusions);
@@ -101,7 +122,8 @@ begin
   for i in 1 .. pg_catalog.cardinality(tables) loop
     relation := tables[i];
     begin
-      raise notice 'rowbell: % of %: % %', i, pg_catalog.cardinality(tables), rowbell.publish_or_set(relation, options), relation;
+      raise notice 'rowbell: % of %: % %',
+        i, pg_catalog.cardinality(tables), rowbell.publish_or_set(relation, options), relation;
     exception when others then
       raise warning 'rowbell: table % failed: %', relation, sqlerrm;
       failed := pg_catalog.array_append(failed, relation);
@@ -109,7 +131,8 @@ begin
     commit;
   end loop;
   if failed is not null then
-    raise exception 'rowbell.publish_tables: % of % tables failed: %', pg_catalog.cardinality(failed), pg_catalog.cardinality(tables),
-      pg_catalog.array_to_string(failed, ', ') using hint = 'The others are published. The warnings give the reasons.';
+    raise exception 'rowbell.publish_tables: % of % tables failed: %',
+      pg_catalog.cardinality(failed), pg_catalog.cardinality(tables), pg_catalog.array_to_string(failed, ', ')
+      using hint = 'The others are published. The warnings give the reasons.';
   end if;
 end $$;

@@ -1,6 +1,6 @@
 -- Reads and checks the options of rowbell.publish. Each check raises an error for the first fault that it finds.
 
--- The JSON type of each option.
+-- Returns the JSON type of each option.
 create or replace function rowbell.publish_option_types() returns jsonb
 language sql immutable
 return jsonb_build_object(
@@ -31,7 +31,8 @@ begin
     raise exception '%: the options must be a JSON object', what using errcode = 'invalid_parameter_value';
   end if;
   select case when types ? c.key then format('%s must be a JSON %s, or null', c.key, types ->> c.key)
-              else format('there is no option %L: options are %s', c.key, (select string_agg(k, ', ' order by k) from jsonb_object_keys(types) k)) end
+              else format('there is no option %L: options are %s', c.key,
+                          (select string_agg(k, ', ' order by k) from jsonb_object_keys(types) k)) end
     into fault from jsonb_each(options) c
    where not types ? c.key or jsonb_typeof(c.value) not in ('null', types ->> c.key) limit 1;
   if found then
@@ -39,41 +40,47 @@ begin
   end if;
 end $$;
 
--- The publication that the arguments of a call ask for, with its defaults. It has no id yet.
+-- Returns the publication that the arguments of a call ask for, with its defaults. It has no id yet.
 create or replace function rowbell.publish_wanted(class pg_class, arguments jsonb) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  p rowbell.published;
+  wanted rowbell.published;
 begin
-  p.relation := class.oid;
-  p.scope := arguments ->> 'scope';
-  if p.scope = '*' and not exists (select from pg_attribute a where a.attrelid = class.oid and a.attname = '*') then
-    p.scope := null;   -- not the empty text, which an unset variable would give
+  wanted.relation := class.oid;
+  wanted.scope := arguments ->> 'scope';
+  if wanted.scope = '*'
+     and not exists (select from pg_attribute a where a.attrelid = class.oid and a.attname = '*') then
+    wanted.scope := null;   -- not the empty text, which an unset variable would give
   end if;
-  p.scope_lost := false;
-  p.soft_delete := arguments ->> 'soft_delete';
-  p.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
-  p.name := coalesce(arguments ->> 'name', class.relname);
-  p.capture := coalesce(arguments ->> 'capture', 'rows');
-  p.lastval := (arguments ->> 'lastval')::boolean;
-  p.watch := rowbell.call_texts(arguments, 'watch');
-  p.include := nullif(rowbell.call_texts(arguments, 'include'), '{}');
-  p.context := coalesce((arguments ->> 'context')::boolean, false);
-  p.key := rowbell.call_texts(arguments, 'key');
-  p.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
-  if p.key is null then
-    p.key := rowbell.primary_key(p.relation);
+  wanted.scope_lost := false;
+  wanted.soft_delete := arguments ->> 'soft_delete';
+  wanted.webhook := coalesce((arguments ->> 'webhook')::boolean, rowbell.webhook_default());
+  wanted.name := coalesce(arguments ->> 'name', class.relname);
+  wanted.capture := coalesce(arguments ->> 'capture', 'rows');
+  wanted.lastval := (arguments ->> 'lastval')::boolean;
+  wanted.watch := rowbell.call_texts(arguments, 'watch');
+  wanted.include := nullif(rowbell.call_texts(arguments, 'include'), '{}');
+  wanted.context := coalesce((arguments ->> 'context')::boolean, false);
+  wanted.key := rowbell.call_texts(arguments, 'key');
+  wanted.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
+  if wanted.key is null then
+    wanted.key := rowbell.primary_key(wanted.relation);
   end if;
-  p.attnums := coalesce((select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
-                          where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)), '{}');
-  p.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
-  p.tenant := case when arguments -> 'schema_scope' = 'true' then p.relation_schema end;
-  p.relation_name := class.relname;
-  p.relation_oid := class.oid;
-  p.parts := rowbell.published_parts(class.oid);
-  return p;
+  wanted.attnums := coalesce(
+    (select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
+      where a.attrelid = wanted.relation
+        and a.attname = any (wanted.key || wanted.scope || wanted.subscope || wanted.soft_delete
+                             || wanted.watch || wanted.include)),
+    '{}');
+  wanted.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
+  wanted.tenant := case when arguments -> 'schema_scope' = 'true' then wanted.relation_schema end;
+  wanted.relation_name := class.relname;
+  wanted.relation_oid := class.oid;
+  wanted.parts := rowbell.published_parts(class.oid);
+  return wanted;
 end $$;
 
+-- Checks that a relation can be published: it is a table, and is not temporary, a system table or a partition.
 create or replace function rowbell.publish_check_table(class pg_class) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -81,8 +88,11 @@ begin
     raise exception 'rowbell.publish: % is not a table', class.oid::regclass
       using errcode = 'wrong_object_type', hint = 'Publish the tables that it is made of.';
   end if;
-  if class.relpersistence = 't' or class.relnamespace in ('pg_catalog'::regnamespace, 'rowbell'::regnamespace, 'information_schema'::regnamespace) then
-    raise exception 'rowbell.publish: % is a temporary or a system table', class.oid::regclass using errcode = 'wrong_object_type';
+  if class.relpersistence = 't'
+     or class.relnamespace in ('pg_catalog'::regnamespace, 'rowbell'::regnamespace,
+                               'information_schema'::regnamespace) then
+    raise exception 'rowbell.publish: % is a temporary or a system table', class.oid::regclass
+      using errcode = 'wrong_object_type';
   end if;
   if class.relispartition then
     raise exception 'rowbell.publish: % is a partition', class.oid::regclass
@@ -90,18 +100,24 @@ begin
   end if;
 end $$;
 
+-- Checks the options that need no catalog: name, capture, include and the kinds of scope. Warns of options that have no
+-- effect, and of a subscope without a scope.
 create or replace function rowbell.publish_check_options(p rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
-  if p.name = '' or p.name ~ '[\s*]' or octet_length(p.name) > 190 or p.name = 'rowbell' or starts_with(p.name, 'rowbell.') then
-    raise exception 'rowbell.publish: % cannot be a name: 1 to 190 bytes, no white space, no *, not rowbell', quote_literal(p.name)
+  if p.name = '' or p.name ~ '[\s*]' or octet_length(p.name) > 190
+     or p.name = 'rowbell' or starts_with(p.name, 'rowbell.') then
+    raise exception 'rowbell.publish: % cannot be a name: 1 to 190 bytes, no white space, no *, not rowbell',
+      quote_literal(p.name)
       using errcode = 'invalid_parameter_value', hint = 'Pass name => ''...''.';
   end if;
   if p.capture not in ('rows', 'collection') then
-    raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture) using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture)
+      using errcode = 'invalid_parameter_value';
   end if;
   if p.capture = 'collection' and (p.watch is not null or p.soft_delete is not null) then
-    raise warning 'rowbell.publish: table % is captured as a collection, so watch and soft_delete have no effect on its events', p.relation;
+    raise warning 'rowbell.publish: table % is captured as a collection, '
+                  'so watch and soft_delete have no effect on its events', p.relation;
   end if;
   if '*' = any (p.include) or array_position(p.include, null) is not null or cardinality(p.include) > 100 then
     raise exception 'rowbell.publish: include names 1 to 100 columns. There is no *, so that a later column cannot leak'
@@ -113,9 +129,11 @@ begin
       using hint = 'Values need a key, and capture rows.';
   end if;
   if p.tenant is not null and (p.scope is not null or p.subscope is not null) then
-    raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', p.relation using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', p.relation
+      using errcode = 'invalid_parameter_value';
   elsif p.tenant = '*' then
-    raise exception 'rowbell.publish: the schema of table % cannot be a scope: * means every tenant', p.relation using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.publish: the schema of table % cannot be a scope: * means every tenant', p.relation
+      using errcode = 'invalid_parameter_value';
   end if;
   if cardinality(p.subscope) > 3 then
     raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
@@ -125,12 +143,15 @@ begin
   end if;
 end $$;
 
+-- Checks that the columns that the options name exist and are not virtual, that the soft-delete column does not mark
+-- every row as deleted, and that no column of the table has a reserved name.
 create or replace function rowbell.publish_check_columns(p rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   column_name name;
 begin
-  foreach column_name in array p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') || p.include loop
+  foreach column_name in array
+      p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') || p.include loop
     continue when column_name is null;
     if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
@@ -142,17 +163,21 @@ begin
           'Give each name as the table has it, without quotes.');
     end if;
   end loop;
-  -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if a stored column
-  -- changes.
+  -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if
+  -- a stored column changes.
   select a.attname into column_name from pg_attribute a
-   where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)
+   where a.attrelid = p.relation
+     and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)
      and a.attgenerated not in ('', 's') limit 1;
   if found then
-    raise exception 'rowbell.publish: column % of table % is a virtual generated column', quote_ident(column_name), p.relation
-      using errcode = 'feature_not_supported', hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
+    raise exception 'rowbell.publish: column % of table % is a virtual generated column',
+      quote_ident(column_name), p.relation
+      using errcode = 'feature_not_supported',
+            hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
   end if;
   if rowbell.capture_all_gone(p) then
-    raise exception 'rowbell.publish: column % of table % is NOT NULL and not a boolean, so every row would count as deleted',
+    raise exception 'rowbell.publish: column % of table % is NOT NULL and not a boolean, '
+                    'so every row would count as deleted',
       quote_ident(p.soft_delete), p.relation
       using errcode = 'invalid_parameter_value', hint = 'A soft-delete column is NULL or false while the row is alive.';
   end if;
@@ -162,20 +187,24 @@ begin
   end if;
 end $$;
 
+-- Checks that the key, if there is one, has a unique index on exactly its columns, and that they are NOT NULL.
 create or replace function rowbell.publish_check_key(p rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if cardinality(p.key) > 0 and not exists (
       select from pg_index i
-       where i.indrelid = p.relation and i.indisunique and i.indimmediate and i.indisvalid and i.indpred is null and i.indexprs is null
+       where i.indrelid = p.relation and i.indisunique and i.indimmediate and i.indisvalid
+         and i.indpred is null and i.indexprs is null
          and (select array_agg(a.attname order by a.attname)
                 from unnest(i.indkey::int2[]) with ordinality as c(attnum, n)
                 join pg_attribute a on a.attrelid = i.indrelid and a.attnum = c.attnum where c.n <= i.indnkeyatts)
            = (select array_agg(k order by k) from unnest(p.key) as k)) then
     raise exception 'rowbell.publish: (%) of table % is not unique', array_to_string(p.key, ', '), p.relation
-      using errcode = 'invalid_column_reference', hint = 'A key needs a unique constraint on exactly these columns, not deferrable.';
+      using errcode = 'invalid_column_reference',
+            hint = 'A key needs a unique constraint on exactly these columns, not deferrable.';
   end if;
-  if exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = any (p.key) and not a.attnotnull) then
+  if exists (select from pg_attribute a
+              where a.attrelid = p.relation and a.attname = any (p.key) and not a.attnotnull) then
     raise exception 'rowbell.publish: a key column of table % may be NULL', p.relation
       using errcode = 'not_null_violation', hint = 'Set the key columns NOT NULL.';
   end if;

@@ -1,21 +1,24 @@
--- Publishing a table that is published already. publish replaces all options, but access widens only if the caller says so, and what
--- it drops is named. set_published changes some options and keeps the rest.
+-- Publishes a table that is published already. publish replaces all options, but it widens access only if the caller
+-- says so, and it warns of the options that it drops. set_published changes some options and keeps the rest.
 
--- The publication of this name, if it has lost its table, as that of the table that takes the name. The id is NULL if there is none.
+-- Returns the publication of this name that has lost its table. Its `relation` is set to `heir`, the table that takes
+-- over the name. Its id is NULL if there is no such publication.
 create or replace function rowbell.published_abandoned(name text, heir oid) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  ids constant int[] := rowbell.published_rivals(name, (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = heir));
-  p   rowbell.published;
+  ids       constant int[] := rowbell.published_rivals(
+    name, (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = heir));
+  abandoned rowbell.published;
 begin
-  select t.* into p from rowbell.published_tables() t where t.id = any (ids) and t.relation is null;
-  p.relation := heir;
-  return p;
+  select t.* into abandoned from rowbell.published_tables() t where t.id = any (ids) and t.relation is null;
+  abandoned.relation := heir;
+  return abandoned;
 end $$;
 
--- The arguments of publish, with the limits on access that they leave out: scope, subscope, schema_scope and a ban on webhooks. The
--- scope * asks for none.
-create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb, warns boolean) returns jsonb
+-- Returns the arguments of publish, and adds the table's present limits on access where the arguments leave them out:
+-- scope, subscope, schema_scope and a ban on webhooks. The scope * asks for no scope.
+create or replace function rowbell.publish_keep_access(was rowbell.published, arguments jsonb, warns boolean)
+returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   by_column constant boolean := arguments -> 'schema_scope' is distinct from 'true';
@@ -30,25 +33,29 @@ begin
     kept := '{"schema_scope": true}';
   elsif arguments ->> 'scope' is null and was.scope is not null and by_column then
     if options ->> 'scope' is null and not rowbell.is_following() then
-      raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope) using errcode = 'undefined_column',
-        hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
+      raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope)
+        using errcode = 'undefined_column',
+              hint = 'Name another. To let every subscriber see its changes, give * as the scope.';
     end if;
     kept := jsonb_strip_nulls(jsonb_build_object('scope', options -> 'scope'));
   end if;
-  if arguments ->> 'subscope' is null and was.subscope is not null and arguments ->> 'scope' is distinct from '*' and by_column then
+  if arguments ->> 'subscope' is null and was.subscope is not null
+     and arguments ->> 'scope' is distinct from '*' and by_column then
     kept := kept || jsonb_build_object('subscope', options -> 'subscope');
   end if;
   if arguments ->> 'webhook' is null and not was.webhook and rowbell.webhook_default() then
     kept := kept || jsonb_build_object('webhook', false);
   end if;
   if kept <> '{}' and warns then
-    raise warning 'rowbell.publish: table % keeps %, because access widens only on request: see rowbell published set, or rowbell.set_published',
+    raise warning 'rowbell.publish: table % keeps %, because access widens only on request: '
+                  'see rowbell published set, or rowbell.set_published',
       was.relation, kept;
   end if;
   return arguments || kept;
 end $$;
 
--- The subscriptions that get events of a publication. One with a scope gets none from a table that has no scope.
+-- Returns the ids of the subscriptions that get events of a publication. A subscription with a scope gets no events
+-- from a table that has no scope.
 create or replace function rowbell.published_subscribers(p rowbell.published) returns int[]
 language sql stable
 return array(select distinct r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
@@ -57,8 +64,10 @@ return array(select distinct r.subscription_id from rowbell.event_types t join r
 
 -- Warns of the options that a new publication has dropped, and of the subscribers that it has lost.
 -- Other owners' subscriptions are only counted.
-create or replace function rowbell.publish_tell_losses(caller name, was rowbell.published, p rowbell.published, arguments jsonb, subscribers int[])
-returns void language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.publish_tell_losses(
+  caller name, was rowbell.published, p rowbell.published, arguments jsonb, subscribers int[])
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   before   constant jsonb := rowbell.published_settings(was);
   after    constant jsonb := rowbell.published_settings(p);
@@ -67,12 +76,15 @@ declare
 begin
   -- capture has a default of its own, so its absence cannot be seen.
   select string_agg(format('%s %s', o.name, before -> o.name), ', ' order by o.name) into dropped
-    from unnest('{capture,context,include,key,lastval,name,schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
-   where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope') or o.name = 'capture' and p.capture = 'rows')
+    from unnest('{capture,context,include,key,lastval,name,'
+                'schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
+   where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope')
+          or o.name = 'capture' and p.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
-    raise warning 'rowbell.publish: table % no longer has %. Only rowbell published set and rowbell.set_published keep the options '
-                  'that you leave out', p.relation, dropped;
+    raise warning 'rowbell.publish: table % no longer has %. '
+                  'Only rowbell published set and rowbell.set_published keep the options that you leave out',
+      p.relation, dropped;
   end if;
 
   select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
@@ -87,15 +99,18 @@ begin
     select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                      nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
       into silenced from rowbell.subscriptions s
-     where s.id = any (subscribers) and rowbell.values_columns(s) && array(select unnest(was.include::text[]) except select unnest(p.include::text[]));
+     where s.id = any (subscribers)
+       and rowbell.values_columns(s) && array(select unnest(was.include::text[])
+                                              except select unnest(p.include::text[]));
     if silenced <> '' then
-      raise warning 'rowbell.publish: these subscriptions receive or filter by a column that table % no longer includes: %', p.relation, silenced;
+      raise warning 'rowbell.publish: these subscriptions receive or filter by a column '
+                    'that table % no longer includes: %', p.relation, silenced;
     end if;
   end if;
 end $$;
 
--- A table that is made again continues its publication, and the rights on it decide who gets the stored values. If another role has made
--- it, nobody gets those values.
+-- Detaches the stored values from a publication if another role has made its table again, so that nobody gets them. A
+-- table that is made again continues its publication, and the rights on the new table would decide who gets the values.
 create or replace function rowbell.publish_keep_values(caller name, was rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -106,18 +121,21 @@ begin
   end if;
 end $$;
 
--- True if no event would tell an index of the table's rows: the table is new to it, its rows have other addresses now, or columns are
--- watched whose updates were ignored.
+-- True if indexes must walk the table, because no event would tell them of its rows: the table is new to them, its rows
+-- have other addresses now, or columns are watched whose updates were ignored.
 create or replace function rowbell.publish_needs_walk(was rowbell.published, p rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost,include,context}'::text[];
 begin
-  return was.relation_oid is distinct from p.relation_oid or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
+  return was.relation_oid is distinct from p.relation_oid
+     or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
      or rowbell.published_settings(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
-     or was.watch is not null and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch));
+     or was.watch is not null
+        and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch));
 end $$;
 
+-- Queues walks for the indexes that hold or join the table, if the change from `was` to p needs them.
 create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -136,11 +154,14 @@ declare
   present jsonb;
 begin
   perform rowbell.publish_check_json('rowbell.set_published', changes);
-  perform rowbell.lock_gently('{}', 'share row exclusive');   -- only the publication lock: else we could undo a concurrent change
-  select n into present from rowbell.published_now_json(array[relation::oid]) n where (n ->> 'relation')::oid = relation;
+  -- Take only the publication lock. Without it, we could undo a concurrent change.
+  perform rowbell.lock_gently('{}', 'share row exclusive');
+  select n into present from rowbell.published_now_json(array[relation::oid]) n
+   where (n ->> 'relation')::oid = relation;
   if not found then
-    raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user) using errcode = 'undefined_object',
-      hint = 'Only its owner may change it. If it is not published, or its triggers are gone, call rowbell.publish.';
+    raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
+      using errcode = 'undefined_object',
+        hint = 'Only its owner may change it. If it is not published, or its triggers are gone, call rowbell.publish.';
   end if;
   -- One kind of scope replaces the other. Each default is spelled out where publish would keep what is left out.
   if changes -> 'scope' = 'null' or changes -> 'schema_scope' = 'true' and not changes ? 'scope' then
@@ -148,9 +169,12 @@ begin
   elsif changes ? 'scope' then
     changes := '{"schema_scope": null}' || changes;
   end if;
-  perform rowbell.publish_table(relation, jsonb_build_object('webhook', rowbell.webhook_default(), 'subscope', '[]'::jsonb, 'schema_scope', false)
-                                          || jsonb_strip_nulls(present - '{relation,lost,gone}'::text[] || changes));
+  perform rowbell.publish_table(
+    relation,
+    jsonb_build_object('webhook', rowbell.webhook_default(), 'subscope', '[]'::jsonb, 'schema_scope', false)
+      || jsonb_strip_nulls(present - '{relation,lost,gone}'::text[] || changes));
   if present ->> 'lost' is not null then
-    raise warning 'rowbell: table % is now captured without its column %', relation, array_to_string(rowbell.call_texts(present, 'lost'), ', ');
+    raise warning 'rowbell: table % is now captured without its column %',
+      relation, array_to_string(rowbell.call_texts(present, 'lost'), ', ');
   end if;
 end $$;

@@ -1,9 +1,11 @@
--- What a framework's schema file must carry. A dump without data (structure.sql) has no rows, but it has comments: the capture functions
--- name their table's options (capture.sql), and the comment of structure_note has the event types. seed.sql reads it.
+-- What a framework's schema file must carry. A dump without data (a framework's structure.sql) has no rows, but it has
+-- comments. The comments of the capture functions name their table's options (capture/capture.sql). The comment of
+-- structure_note has the event types, and seed.sql reads it.
 
--- The types that belong to the application's structure: those of tables, and those of roles that may publish. Every login can read a
--- comment, so the types that other roles declare stay out.
-create or replace function rowbell.structure_types() returns table (id int, type text, description text, webhook boolean, of_table boolean)
+-- Returns the event types that belong to the application's structure: the types of tables, and the types whose owners
+-- may publish. Every login can read a comment, so the types that other roles declare stay out.
+create or replace function rowbell.structure_types()
+returns table (id int, type text, description text, webhook boolean, of_table boolean)
 language sql stable
 begin atomic
   select t.id, t.type, t.description, t.webhook, true from rowbell.event_types t where t.published_id is not null
@@ -15,15 +17,17 @@ begin atomic
                                  and has_function_privilege(r.oid, f.oid, 'execute')));
 end;
 
--- JSON with one line for each type. It has their ids, because capture functions contain them. It has no owners, because they differ
--- between developers.
+-- Returns the comment for structure_note: JSON with the default of webhook, and one line for each type. It has the
+-- types' ids, because capture functions contain them. It has no owners, because they differ between developers.
 create or replace function rowbell.structure_text() returns text
 language sql stable
-return (select format(e'{"webhook_default": %s, "types": [\n%s\n]}', coalesce((select d.webhook::text from rowbell.publish_defaults d), 'null'),
+return (select format(e'{"webhook_default": %s, "types": [\n%s\n]}',
+                      coalesce((select d.webhook::text from rowbell.publish_defaults d), 'null'),
                       string_agg(to_jsonb(t)::text, e',\n' order by t.id))
           from rowbell.structure_types() t);
 
--- Brings its own comment up to date. Whoever adds a type has the publication lock already, so this adds no wait.
+-- Stores structure_text as the comment of this function. A transaction that adds a type has the publication lock
+-- already, so this adds no wait.
 create or replace function rowbell.structure_note() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
@@ -35,6 +39,7 @@ begin
   execute format('comment on function rowbell.structure_note() is %L', rowbell.structure_text());
 end $$;
 
+-- The trigger function that updates the comment of structure_note when types are deleted or the defaults change.
 create or replace function rowbell.structure_changed() returns trigger
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -42,7 +47,8 @@ begin
   return null;
 end $$;
 
--- The same for new or changed types. Writing the whole text for each new table would take quadratic time, so a table's types are appended.
+-- The trigger function that updates the comment of structure_note when types are added or changed. Writing the whole
+-- text for each new table would take quadratic time, so a table's types are appended.
 create or replace function rowbell.structure_types_changed() returns trigger
 language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -53,7 +59,8 @@ begin
     return null;
   end if;
   if tg_op = 'INSERT' and not exists (select from changed t where t.published_id is null or t.published_id = -1)
-     and (select count(*) from rowbell.event_types t where t.id >= (select min(c.id) from changed c)) = (select count(*) from changed) then
+     and (select count(*) from rowbell.event_types t where t.id >= (select min(c.id) from changed c))
+         = (select count(*) from changed) then
     perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
     note := obj_description('rowbell.structure_note()'::regprocedure, 'pg_proc');
     select string_agg(to_jsonb(t)::text, e',\n' order by t.id) into added
@@ -76,32 +83,41 @@ create or replace trigger structure_changed after delete on rowbell.event_types
 create or replace trigger structure_changed after insert or update or delete on rowbell.publish_defaults
   for each statement execute function rowbell.structure_changed();
 
--- The id that a table's publication had where the dump without data was made, or NULL. If publish takes it again, it replaces the loaded
--- functions, and the next dump equals the loaded one. A detached partition has the same triggers, so the comment must name this table.
+-- Returns the id that a table's publication had in the database from which a dump without data was made, or NULL. If
+-- publish takes this id again, it replaces the loaded functions, and the next dump equals the loaded one. A detached
+-- partition has the same triggers, so the capture function's comment must name this table.
 create or replace function rowbell.structure_published_id(relation regclass) returns int
 language sql stable set search_path = pg_catalog, pg_temp
 return (select n.id
           from pg_trigger g join pg_proc f on f.oid = g.tgfoid
          cross join lateral (select substring(f.proname, '^capture_([0-9]{1,9})_truncate$')::int as id) n
-         where g.tgrelid = structure_published_id.relation and g.tgname = '~rowbell_truncate' and f.pronamespace = 'rowbell'::regnamespace
-           and starts_with(regexp_replace(obj_description(f.oid, 'pg_proc'), '^[^(]*', ''), format('(%L,', structure_published_id.relation))
+         where g.tgrelid = structure_published_id.relation and g.tgname = '~rowbell_truncate'
+           and f.pronamespace = 'rowbell'::regnamespace
+           and starts_with(regexp_replace(obj_description(f.oid, 'pg_proc'), '^[^(]*', ''),
+                           format('(%L,', structure_published_id.relation))
            and not exists (select from rowbell.published p where p.id = n.id)
            and not exists (select from rowbell.event_types t where t.published_id = n.id));
 
 -- PUBLIC
--- The statements that declare this database's types and publish its tables in a new installation, for a schema file without triggers
--- (schema.rb of Rails). A table whose triggers are missing is included. It needs the rights of the schema's owner.
+-- Returns the statements that declare this database's types and publish its tables in a new installation, for a schema
+-- file without triggers (schema.rb of Rails). A table whose triggers are missing is included. It needs the rights of
+-- the schema's owner.
 create or replace function rowbell.structure() returns setof text
-language plpgsql stable set search_path = pg_catalog, pg_temp set quote_all_identifiers = off set row_security = off set jit = off as $$
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set quote_all_identifiers = off set row_security = off set jit = off as $$
 begin
   return query select format('select rowbell.set_webhook_default(%s)', d.webhook::text) from rowbell.publish_defaults d;
   return query
     select format('select rowbell.declare_type(%L, %L, webhook => %s)', t.type, t.description, t.webhook::text)
-      from rowbell.structure_types() t where not t.of_table and not starts_with(t.type, 'rowbell.') order by t.type collate "C";
+      from rowbell.structure_types() t
+     where not t.of_table and not starts_with(t.type, 'rowbell.')
+     order by t.type collate "C";
   return query
     select s.command
       from rowbell.published_tables() p
-     cross join lateral (select c.relation from rowbell.published_candidates(p) c order by c.proven desc, c.known desc limit 1) c
-     cross join rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint))) as s (command)
+     cross join lateral (select c.relation from rowbell.published_candidates(p) c
+                          order by c.proven desc, c.known desc limit 1) c
+     cross join rowbell.publish_command(jsonb_populate_record(p, jsonb_build_object('relation', c.relation::bigint)))
+       as s (command)
      order by s.command collate "C";
 end $$;

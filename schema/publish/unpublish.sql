@@ -29,8 +29,8 @@ begin
 end $$;
 
 -- PUBLIC
--- Stops capturing. Events captured so far are still delivered. False: it was not published. Readers and writers wait for 0.1 s at a time
--- (rowbell.lock_gently).
+-- Stops capturing a table. Events captured so far are still delivered. Returns false if the table was not published.
+-- Readers and writers wait for 0.1 s at a time (rowbell.lock_gently).
 create or replace function rowbell.unpublish(relation regclass) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -44,15 +44,16 @@ begin
     raise exception 'rowbell.unpublish: relation is NULL' using errcode = 'null_value_not_allowed';
   end if;
   found_id := rowbell.unpublish_find_as(relation);
-  -- All triggers of this publication, also on former partitions and children, and all capture triggers on this table, also those from a
-  -- restored dump of another installation.
+  -- Find all triggers of this publication, also on former partitions and children. Find all capture triggers on this
+  -- table too, even if they come from a restored dump of another installation.
   select coalesce(array_agg(distinct g.tgrelid), '{}'),
          coalesce(array_agg(format('drop trigger if exists %I on %s', g.tgname, g.tgrelid::regclass)), '{}')
     into targets, drops
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where not g.tgisinternal and f.pronamespace = 'rowbell'::regnamespace
      and (f.proname ~ format('^capture_%s(_|$)', found_id)
-          or f.proname ~ '^capture_[0-9]+(_|$)' and g.tgrelid in (select r from rowbell.publish_relations(relation) as r));
+          or f.proname ~ '^capture_[0-9]+(_|$)'
+             and g.tgrelid in (select r from rowbell.publish_relations(relation) as r));
   -- Dropping a trigger stops readers, too.
   perform rowbell.lock_gently(targets, 'access exclusive');
   perform set_config('lock_timeout', '1s', true);
