@@ -38,7 +38,7 @@ return exists (select from pg_roles r cross join pg_namespace n
                 where r.oid = role and n.nspname = 'rowbell'
                   and (r.rolsuper or r.rolname = current_user or pg_has_role(r.oid, n.nspowner, 'member')));
 
--- A table with its partitions and children.
+-- Returns a table with its partitions and children.
 create or replace function rowbell.index_tree(relation oid) returns setof oid
 language sql stable
 begin atomic
@@ -47,7 +47,7 @@ begin atomic
   select b.oid from below b;
 end;
 
--- The objects that could make PostgreSQL run code when this table is read, with their owners.
+-- Returns the objects that could make PostgreSQL run code when this table is read, with their owners.
 create or replace function rowbell.index_code(relation oid) returns table (what text, owner oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
