@@ -1,12 +1,17 @@
--- The checks of rowbell.doctor for a logical subscriber. It either copies Rowbell's tables too, to take over later, or only the
--- application's.
+-- The checks of rowbell.doctor for a logical subscriber. A subscriber copies either only the application's tables, or
+-- Rowbell's tables too, to take over later.
 
 -- True if this database copies Rowbell's tables from another. Its events then arrive with the rows.
 create or replace function rowbell.is_logical_copy() returns boolean
 language sql stable
-return exists (select from pg_subscription_rel r join pg_class c on c.oid = r.srrelid where c.relnamespace = 'rowbell'::regnamespace);
+return exists (select from pg_subscription_rel r join pg_class c on c.oid = r.srrelid
+                where c.relnamespace = 'rowbell'::regnamespace);
 
-create or replace function rowbell.doctor_replication() returns table (problem text, subject text, detail text, remedy text)
+-- Returns doctor's findings about logical replication. For a copy of Rowbell's tables, it reports the copy itself,
+-- tables that are not fully copied, and running relays and dispatchers. For another subscriber, it reports published
+-- tables whose replicated changes are not captured.
+create or replace function rowbell.doctor_replication()
+returns table (problem text, subject text, detail text, remedy text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with copied as (
@@ -15,8 +20,9 @@ begin atomic
      where c.relkind = 'r' and c.relpersistence = 'p' and rowbell.is_logical_copy()
        and (c.relnamespace = 'rowbell'::regnamespace or r.srrelid is not null))
   select 'half copied', 'logical replication',
-         concat_ws('; ', 'in no subscription: ' || string_agg(c.name, ', ' order by c.name) filter (where c.state is null),
-                         'still being copied: ' || string_agg(c.name, ', ' order by c.name) filter (where c.state <> 'r')),
+         concat_ws('; ',
+                   'in no subscription: ' || string_agg(c.name, ', ' order by c.name) filter (where c.state is null),
+                   'still being copied: ' || string_agg(c.name, ', ' order by c.name) filter (where c.state <> 'r')),
          'select srrelid::regclass, srsubstate from pg_subscription_rel order by 1'
     from copied c where c.state is distinct from 'r' having count(*) > 0
   union all
@@ -25,10 +31,12 @@ begin atomic
    where rowbell.is_logical_copy()
   union all
   select 'process on a subscriber', format('%s %s on %s', p.program, p.pid, p.host),
-         'it delivers what the original delivers, and its writes can stop replication', format('sudo systemctl stop ''%s@*''', p.program)
+         'it delivers what the original delivers, and its writes can stop replication',
+         format('sudo systemctl stop ''%s@*''', p.program)
     from rowbell.processes p where p.program in ('rowbell-relay', 'rowbell-dispatcher') and rowbell.is_logical_copy()
   union all
-  select 'applied without triggers', p.relation::text, 'logical replication fires no triggers: its changes are not captured',
+  select 'applied without triggers', p.relation::text,
+         'logical replication fires no triggers: its changes are not captured',
          format('select rowbell.unpublish(%L)', p.relation)
     from rowbell.published_tables() p
    where not rowbell.is_logical_copy() and exists (select from pg_subscription_rel)
