@@ -1,26 +1,32 @@
 -- How attempts are stored and read. docs/decisions/0002 has the reasons.
 --
--- A row of attempts_stored is one attempt, or a batch: successes that differ only in their events and durations. The events of a batch
--- are in one block of seqs, and the row's event_seq is the start of that block. So two probes of attempts_event find all of an event.
+-- A row of attempts_stored is one attempt, or a batch: successes that differ only in their events and durations. The
+-- events of a batch are in one block of seqs, and the row's event_seq is the start of that block. So two probes of the
+-- index attempts_event find all attempts of an event.
 
--- A condition on event_seq cannot use the index for batches, but one on stored_seq can. All other conditions reach the table.
+-- Shows one row for each attempt. A condition on event_seq cannot use the index for batches, but a condition on
+-- stored_seq can. All other conditions reach the table.
 create or replace view rowbell.attempts as
-  select a.subscription_id, a.event_seq, a.attempt, a.manual, a.started_at, a.dns_ms, a.connect_ms, a.tls_ms, a.first_byte_ms, a.total_ms,
+  select a.subscription_id, a.event_seq, a.attempt, a.manual, a.started_at,
+         a.dns_ms, a.connect_ms, a.tls_ms, a.first_byte_ms, a.total_ms,
          a.status, a.class, a.peer, a.response_head, a.alone, a.error, a.code, a.event_seq as stored_seq
     from rowbell.attempts_stored a
    where a.batch_offsets is null
   union all
-  select a.subscription_id, a.event_seq + b.distance, a.attempt, a.manual, a.started_at, a.dns_ms, a.connect_ms, a.tls_ms, b.first_byte_ms,
-         b.total_ms, a.status, 'delivered', a.peer, a.response_head, false, null, null, a.event_seq
-    from rowbell.attempts_stored a, unnest(a.batch_offsets, a.batch_first_byte_ms, a.batch_total_ms) as b (distance, first_byte_ms, total_ms)
+  select a.subscription_id, a.event_seq + b.distance, a.attempt, a.manual, a.started_at,
+         a.dns_ms, a.connect_ms, a.tls_ms, b.first_byte_ms, b.total_ms,
+         a.status, 'delivered', a.peer, a.response_head, false, null, null, a.event_seq
+    from rowbell.attempts_stored a,
+         unnest(a.batch_offsets, a.batch_first_byte_ms, a.batch_total_ms) as b (distance, first_byte_ms, total_ms)
    where a.batch_offsets is not null;
 
 -- PUBLIC
--- The attempts of one event, by the index.
+-- Returns the attempts of one event. It finds them through the index.
 create or replace function rowbell.attempts_of(seq bigint) returns setof rowbell.attempts
 language sql stable parallel safe
 begin atomic
-  select * from rowbell.attempts a where a.stored_seq = any (array[seq, seq - seq % :ATTEMPT_BLOCK]) and a.event_seq = seq;
+  select * from rowbell.attempts a
+   where a.stored_seq = any (array[seq, seq - seq % :ATTEMPT_BLOCK]) and a.event_seq = seq;
 end;
 
 -- Lets the view be written like a table. Dispatchers of schema 24 insert into it.
@@ -31,7 +37,8 @@ declare
 begin
   if tg_op <> 'INSERT' then
     select a.ctid, p.place, cardinality(a.batch_offsets) as size into stored
-      from rowbell.attempts_stored a, array_position(a.batch_offsets, (old.event_seq - old.stored_seq)::smallint) as p (place)
+      from rowbell.attempts_stored a,
+           array_position(a.batch_offsets, (old.event_seq - old.stored_seq)::smallint) as p (place)
      where (a.event_seq, a.subscription_id, a.attempt, a.started_at, a.class)
            = (old.stored_seq, old.subscription_id, old.attempt, old.started_at, old.class)
        and (p.place is not null or a.batch_offsets is null and a.event_seq = old.event_seq)
@@ -51,11 +58,13 @@ begin
   if tg_op = 'DELETE' then
     return old;
   end if;
-  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, dns_ms, connect_ms, tls_ms, first_byte_ms,
-                                       total_ms, status, class, peer, response_head, alone, error, code)
-    values (new.subscription_id, new.event_seq, new.attempt, coalesce(new.manual, false), new.started_at, new.dns_ms, new.connect_ms,
-            new.tls_ms, new.first_byte_ms, new.total_ms, new.status, new.class, new.peer, new.response_head, coalesce(new.alone, false),
-            new.error, new.code);
+  insert into rowbell.attempts_stored (
+      subscription_id, event_seq, attempt, manual, started_at,
+      dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms,
+      status, class, peer, response_head, alone, error, code)
+    values (new.subscription_id, new.event_seq, new.attempt, coalesce(new.manual, false), new.started_at,
+            new.dns_ms, new.connect_ms, new.tls_ms, new.first_byte_ms, new.total_ms,
+            new.status, new.class, new.peer, new.response_head, coalesce(new.alone, false), new.error, new.code);
   return new;
 end $$;
 

@@ -1,8 +1,8 @@
 -- Cancels jobs and poisoned events.
 
 -- PUBLIC
--- Cancels a job. It stays visible until it is requeued or its event is pruned. Jobs that it blocked in an ordered subscription
--- continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
+-- Cancels a job. It stays visible until it is requeued or its event is pruned. Jobs that it blocked in an ordered
+-- subscription continue. Returns false if the job does not exist. A job that is being sent cannot be cancelled.
 create or replace function rowbell.cancel_job(subscription text, seq bigint) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -22,15 +22,18 @@ begin
   -- Never lock a job that is being sent: the dispatcher finishes jobs in batches, and the whole batch would wait.
   perform from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
   perform from rowbell.jobs j
-    where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now()) for update;
+    where j.subscription_id = target.id and j.event_seq = seq and (j.lease_until is null or j.lease_until < now())
+    for update;
   if not found and exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
-    raise exception 'rowbell.cancel_job: it is being sent at this moment' using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
+    raise exception 'rowbell.cancel_job: it is being sent at this moment'
+      using errcode = 'object_in_use', hint = 'Try again when the attempt has ended.';
   end if;
   return rowbell.cancel_seqs(target, array[seq]) > 0;
 end $$;
 
 -- PUBLIC
--- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the number cancelled.
+-- Cancels the jobs of these events, as cancel_job does. Skips jobs that are being sent or are locked. Returns the
+-- number cancelled.
 create or replace function rowbell.cancel_jobs(subscription text, ids bigint[]) returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -48,19 +51,24 @@ begin
   return rowbell.cancel_seqs(rowbell.subscription_require(caller, subscription), ids);
 end $$;
 
+-- Cancels a subscription's jobs for these events, and unblocks the jobs behind them. Skips jobs that are being sent or
+-- are locked. Returns the number of cancelled jobs.
 create or replace function rowbell.cancel_seqs(target rowbell.subscriptions, seqs bigint[]) returns bigint
-language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+language plpgsql set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
   subjects text[];   -- one for each cancelled job
 begin
   if target.kind = 'sse' then
-    raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled' using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.cancel_job: jobs of the stream cannot be cancelled'
+      using errcode = 'invalid_parameter_value';
   end if;
   select array_agg(m.subject) into subjects
     from rowbell.jobs_set_aside(array(
            select l.at from unnest(seqs) as seq, lateral (
              select k.ctid as at from rowbell.jobs k
-              where k.subscription_id = target.id and k.event_seq = seq and (k.lease_until is null or k.lease_until < now())
+              where k.subscription_id = target.id and k.event_seq = seq
+                and (k.lease_until is null or k.lease_until < now())
               limit 1 for update skip locked) l), 'cancelled') m;
   with changed as (
     update rowbell.jobs_waiting w set state = 'cancelled', run_at = null, blocked = false
@@ -80,9 +88,9 @@ begin
 end $$;
 
 -- PUBLIC
--- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still gets it, because
--- the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can still deliver it. Returns false
--- if the event does not exist or is not poisoned.
+-- Cancels a poisoned event. Webhooks and indexes do not get it, and jobs that it blocked continue. The stream still
+-- gets it, because the stream must be complete (G5). The event stays visible until it is pruned, and rowbell.replay can
+-- still deliver it. Returns false if the event does not exist or is not poisoned.
 create or replace function rowbell.cancel_event(seq bigint) returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
@@ -92,9 +100,11 @@ declare
 begin
   update rowbell.events e
      set fanned_out_at = now(),
-         fanout = array(select r.subscription_id from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
+         fanout = array(select r.subscription_id
+                          from rowbell.routes r join rowbell.subscriptions s on s.id = r.subscription_id
                          where s.kind = 'sse' and r.type_id = e.type_id
-                           and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1) or e.scope = '*'))
+                           and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1)
+                                or e.scope = '*'))
    where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null
   returning e.subject, e.fanout into of_subject, streams;
   if not found then

@@ -3,13 +3,15 @@
 --   jobs           ready and running jobs, which claims read
 --   jobs_waiting   waiting, held, poisoned and cancelled jobs, which claims never read
 --
--- A caller finds and locks the rows, and passes their ctids. A job is in one table; should a move find it in the other too, it stays one
--- job. The functions run with the caller's rights.
+-- A caller finds and locks the rows, and passes their ctids. A job is in only one table. If a move finds the job in the
+-- other table too, the two rows become one job. The functions run with the caller's rights.
 --
--- Three statements of the dispatcher make a move as a part of themselves, because it shares their snapshot and their result:
--- job_finish.sql (an attempt has failed), job_claim_ordered.sql (a job follows another) and stream_fault.sql.
+-- Three statements of the dispatcher move jobs without these functions, because the move shares the statement's
+-- snapshot and result: job_finish.sql (an attempt has failed), job_claim_ordered.sql (a job follows another) and
+-- stream_fault.sql.
 
--- Makes these rows of jobs_waiting ready. by_hand: the next attempt counts as manual, and the retry schedule starts again.
+-- Makes these rows of jobs_waiting ready, and returns their keys.
+-- by_hand: the next attempt counts as manual, and the retry schedule starts again.
 create or replace function rowbell.jobs_make_ready(locked tid[], by_hand boolean default false)
 returns table (subscription_id int, event_seq bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -20,18 +22,21 @@ begin
   end if;
   return query
   with moved as (
-    delete from rowbell.jobs_waiting w where w.ctid = any (locked) returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
+    delete from rowbell.jobs_waiting w where w.ctid = any (locked)
+    returning w.subscription_id, w.event_seq, w.attempts, w.uncounted),
   ready as (
     insert into rowbell.jobs (subscription_id, event_seq, attempts, uncounted)
-    select m.subscription_id, m.event_seq, m.attempts, case when by_hand then m.attempts + 1 else m.uncounted end from moved m
+    select m.subscription_id, m.event_seq, m.attempts, case when by_hand then m.attempts + 1 else m.uncounted end
+      from moved m
      -- ON CONFLICT would wait for a transaction that has changed the existing job.
-     where (select true from rowbell.jobs j where j.subscription_id = m.subscription_id and j.event_seq = m.event_seq) is null
+     where (select true from rowbell.jobs j
+             where j.subscription_id = m.subscription_id and j.event_seq = m.event_seq) is null
     on conflict do nothing)
   select m.subscription_id, m.event_seq from moved m;
 end $$;
 
--- Moves these rows of jobs to jobs_waiting, as held or cancelled. behind: they are held until an earlier job of their subject has ended.
--- The subject is kept only for ordered subscriptions.
+-- Moves these rows of jobs to jobs_waiting, as held or cancelled. The subject is kept only for ordered subscriptions.
+-- behind: the jobs are held until an earlier job of their subject has ended.
 create or replace function rowbell.jobs_set_aside(locked tid[], new_state text, behind boolean default false)
 returns table (event_seq bigint, subject text)
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
@@ -42,17 +47,20 @@ begin
   end if;
   return query
   with moved as (
-    delete from rowbell.jobs j where j.ctid = any (locked) returning j.subscription_id, j.event_seq, j.attempts, j.uncounted)
+    delete from rowbell.jobs j where j.ctid = any (locked)
+    returning j.subscription_id, j.event_seq, j.attempts, j.uncounted)
   insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, attempts, uncounted, subject, blocked)
   select m.subscription_id, m.event_seq, new_state, m.attempts, m.uncounted,
          case when behind or (select s.ordered from rowbell.subscriptions s where s.id = m.subscription_id)
               then (select e.subject from rowbell.events e where e.seq = m.event_seq) end, behind
     from moved m
-  on conflict (subscription_id, event_seq) do update set state = excluded.state, run_at = null, blocked = excluded.blocked
+  on conflict (subscription_id, event_seq) do update
+    set state = excluded.state, run_at = null, blocked = excluded.blocked
   returning w.event_seq, w.subject;
 end $$;
 
--- Moves a locked job whose attempt has failed to jobs_waiting, until run_at. If that is NULL, the job is poisoned. Returns its state.
+-- Moves a locked job whose attempt has failed to jobs_waiting, where it waits until run_at. If run_at is NULL, the job
+-- is poisoned. Returns the job's new state.
 create or replace function rowbell.job_fail(job rowbell.jobs, class text, run_at timestamptz, subject text) returns text
 language plpgsql as $$
 declare
@@ -73,6 +81,7 @@ begin
     select h.at
       from (select distinct unnest(subjects) as subject) s
      cross join lateral (
+       -- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/decisions/0006).
        select k.ctid as at, k.blocked from rowbell.jobs_waiting k
         where k.subscription_id = target and k.subject between s.subject and s.subject and k.state <> 'cancelled'
         order by k.subject, k.event_seq limit 1 for update skip locked) h

@@ -1,15 +1,18 @@
--- The stored start of a subscription's queue: a seq below which it has no open job and no event waits. It skips the finished rows that
--- vacuum cannot remove yet. docs/decisions/0003 explains why it misses nothing.
+-- The stored start of a subscription's queue is a seq below which it has no open job and no event waits. It lets claims
+-- skip the finished rows that vacuum cannot remove yet. docs/decisions/0003 explains why they miss nothing.
 --
--- Ordered webhooks and indexes always have one, because each claim must see every open job. All others have one while vacuum is behind.
+-- Ordered webhooks and indexes always have a stored start, because each claim must see every open job. All other
+-- subscriptions have one while vacuum is behind.
 
--- A busy queue reaches this between two runs of autovacuum too. That costs only a few writes.
+-- Returns true if rowbell.jobs has many dead rows. A busy queue also reaches the limit between two normal runs of
+-- autovacuum, which costs only a few writes.
 create or replace function rowbell.vacuum_is_behind() returns boolean
 language sql stable
 return pg_stat_get_dead_tuples('rowbell.jobs'::regclass) > 50000;
 
--- The top, unless work may have appeared below it: a writer has ended, or a parked seq has moved on. The function is STABLE, so it
--- decides in the snapshot in which its caller reads the jobs and events.
+-- Returns the seq at which a subscription's claims start. That is order_top, unless work may have appeared below it: a
+-- writer has ended, or a parked seq has moved on. The function is STABLE, so it decides in the snapshot in which its
+-- caller reads the jobs and events.
 create or replace function rowbell.order_start(h rowbell.subscription_state) returns bigint
 language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
 begin
@@ -23,26 +26,31 @@ begin
       where w.xact <> all (array(select pg_snapshot_xip(pg_current_snapshot())))),
     (select seq from unnest(h.order_parked) seq
       where coalesce((select true from rowbell.jobs_waiting w   -- the array and the order force the primary key
-                       where w.subscription_id = any (array[h.subscription_id]) and w.event_seq = seq order by w.subscription_id limit 1),
+                       where w.subscription_id = any (array[h.subscription_id]) and w.event_seq = seq
+                       order by w.subscription_id limit 1),
                      (select true from rowbell.events_set_aside a where a.event_seq = seq)) is null
       limit 1));
 end $$;
 
--- 0 if the subscription has no start.
+-- Returns the stored start of a subscription, or 0 if it has none.
 create or replace function rowbell.queue_start(subscription int) returns bigint
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
 begin
-  return coalesce((select rowbell.order_start(h) from rowbell.subscription_state h where h.subscription_id = subscription and h.order_top > 0), 0);
+  return coalesce((select rowbell.order_start(h) from rowbell.subscription_state h
+                    where h.subscription_id = subscription and h.order_top > 0), 0);
 end $$;
 
--- No event waits for its first pass below this seq. Every start has that property, and the stream is the subscription that always exists.
+-- Returns a seq below which no event waits for its first pass. Every stored start is such a seq. The stream's start is
+-- used, because the stream is the subscription that always exists.
 create or replace function rowbell.events_start() returns bigint
 language sql stable security definer set search_path = pg_catalog, pg_temp
 return coalesce((select rowbell.queue_start(t.subscription_id) from rowbell.streams t where t.id = 1), 0);
 
--- Returns the state with a new top, at most `highest`, and with the parked seqs and writers below it. order_mark is below all of these:
--- dispatchers built for version 23 start there. The function is STABLE, so it sees work that moves between the tables in one of them.
-create or replace function rowbell.order_raised(h rowbell.subscription_state, highest bigint) returns rowbell.subscription_state
+-- Returns a subscription's state with a new top, at most `highest`, and with the parked seqs and writers below that
+-- top. order_mark is the lowest of all these seqs, because dispatchers built for version 23 start there. The function
+-- is STABLE, so work that moves between the tables is seen in one of them.
+create or replace function rowbell.order_raised(h rowbell.subscription_state, highest bigint)
+returns rowbell.subscription_state
 language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
 declare
   most_parked constant int    := 50;     -- each claim looks them up,
@@ -62,11 +70,14 @@ begin
   highest := least(highest, parked[most_parked + 1]);
   highest := least(highest,
     (select j.event_seq from rowbell.jobs j
-      where j.subscription_id = h.subscription_id and j.event_seq between lowest and highest order by j.event_seq limit 1));
-  lowest_event := greatest(lowest, rowbell.events_start());   -- or every subscription would read the same finished events
+      where j.subscription_id = h.subscription_id and j.event_seq between lowest and highest
+      order by j.event_seq limit 1));
+  -- Without the stream's start, every subscription would read the same finished events.
+  lowest_event := greatest(lowest, rowbell.events_start());
   highest := least(highest,
     (select e.seq from rowbell.events e
-      where e.seq between lowest_event and highest and e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
+      where e.seq between lowest_event and highest
+        and e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null
       order by e.seq limit 1));
   if highest - parked[1] < least_gain then
     highest := least(highest, parked[1]);
@@ -82,8 +93,8 @@ begin
   return h;
 end $$;
 
--- Prepares the starts that exist only while vacuum is behind, or removes them. The stream's is the first to come and the last to go,
--- so that one look tells whether any is left.
+-- Prepares the starts that exist only while vacuum is behind, or removes them. The stream's start is created first and
+-- removed last, so its row alone tells whether any such start is left.
 create or replace function rowbell.queue_starts_follow(behind boolean) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -96,24 +107,31 @@ begin
   elsif not behind and sample > 0 then
     others := array(select h.subscription_id from rowbell.subscription_state h
                      where h.order_sample > 0 and h.subscription_id <> stream
-                       and (select not s.ordered or s.kind = 'worker' from rowbell.subscriptions s where s.id = h.subscription_id));
+                       and (select not s.ordered or s.kind = 'worker' from rowbell.subscriptions s
+                             where s.id = h.subscription_id));
     update rowbell.subscription_state h
-       set order_mark = 0, order_top = 0, order_sample = 0, order_parked = '{}', order_writers = '{}', order_floors = '{}'
+       set order_mark = 0, order_top = 0, order_sample = 0,
+           order_parked = '{}', order_writers = '{}', order_floors = '{}'
      where h.ctid = any (array(select k.ctid from rowbell.subscription_state k
-                                where k.subscription_id = any (coalesce(nullif(others, '{}'), array[stream])) for no key update skip locked));
+                                where k.subscription_id = any (coalesce(nullif(others, '{}'), array[stream]))
+                                  for no key update skip locked));
   end if;
 end $$;
 
--- Raises the marks of at most `most` subscriptions after after_id, and takes their next samples. Returns the last id examined
--- (NULL at the end). It needs READ COMMITTED: the update must see what the previous holder of the lock committed.
+-- Raises the marks of at most `most` subscriptions after after_id, and takes their next samples. Returns the last id
+-- examined (NULL at the end). It needs READ COMMITTED: the update must see what the previous holder of the lock
+-- committed.
 create or replace function rowbell.raise_order_marks(after_id int default 0, most int default 100) returns int
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 declare
-  least_gain constant int    := 1000;   -- a smaller one is not worth a write
+  least_gain constant int    := 1000;   -- a smaller gain is not worth a write
   behind     constant boolean := rowbell.vacuum_is_behind();
   ids        constant int[]  := array(select s.id from rowbell.subscriptions s
-                                       where s.id > after_id and (behind or s.ordered and s.kind <> 'worker') order by s.id limit most);
-  newest     constant bigint := (select e.seq from rowbell.events e order by e.seq desc limit 1);   -- before this transaction has an id
+                                       where s.id > after_id and (behind or s.ordered and s.kind <> 'worker')
+                                       order by s.id limit most);
+  -- The newest seq is read before this transaction has an id.
+  newest     constant bigint := (select e.seq from rowbell.events e order by e.seq desc limit 1);
   deadline   constant timestamptz := clock_timestamp() + interval '1 s';
   target     int;
 begin
@@ -123,7 +141,8 @@ begin
   foreach target in array ids loop
     perform from rowbell.subscription_state h
       where h.subscription_id = target and abs(newest - rowbell.order_start(h)) >= least_gain
-        and (h.order_sample_xact = pg_current_xact_id_if_assigned()) is not true   -- a snapshot lists only ids below one that has ended
+        -- A snapshot lists only the ids below a transaction that has ended.
+        and (h.order_sample_xact = pg_current_xact_id_if_assigned()) is not true
         for no key update skip locked;
     continue when not found;
     update rowbell.subscription_state h
@@ -139,8 +158,8 @@ begin
   return ids[most];
 end $$;
 
--- Call this in every transaction that creates a job for an event that was fanned out before. The row lock keeps the mark down until
--- the job is visible.
+-- Lowers a subscription's stored start to `seq`. Call this in every transaction that creates a job for an event that
+-- was fanned out before. The row lock keeps the mark down until the job is visible.
 create or replace function rowbell.lower_order_mark(target rowbell.subscriptions, seq bigint) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin

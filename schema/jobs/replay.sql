@@ -1,15 +1,18 @@
 -- Creates jobs for past events.
 
 -- PUBLIC
--- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to 10,000) after
--- after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass it to the next call; NULL at
--- the end), and the number examined. Each call may be its own transaction: no event gets a second job.
--- again: also events that were delivered; not those that still have a job, even a poisoned or cancelled one. types: only events that match
--- one of these patterns. rate: the jobs become due at this many per second, from start_at (default: now). For the next call, add
--- queued / rate seconds to start_at.
-create or replace function rowbell.replay(subscription text, since timestamptz, until timestamptz default null, after_seq bigint default 0,
-                                         most int default 1000, dry_run boolean default false, again boolean default false,
-                                         types text[] default null, rate float8 default null, start_at timestamptz default null)
+-- Creates jobs for past events that match a subscription but never went to it. Examines at most `most` events (1 to
+-- 10,000) after after_seq (0 at first). Returns the number of jobs (dry_run only counts), the last seq examined (pass
+-- it to the next call; NULL at the end), and the number examined. Each call may be its own transaction: no event gets a
+-- second job.
+-- again: also replays delivered events, but no event that still has a job, even a poisoned or cancelled job.
+-- types: only events that match one of these patterns.
+-- rate: the jobs become due at this many per second, from start_at (default: now). For the next call, add queued / rate
+-- seconds to start_at.
+create or replace function rowbell.replay(
+  subscription text, since timestamptz, until timestamptz default null, after_seq bigint default 0,
+  most int default 1000, dry_run boolean default false, again boolean default false, types text[] default null,
+  rate float8 default null, start_at timestamptz default null)
 returns table (queued bigint, last_seq bigint, looked_at bigint)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -41,14 +44,17 @@ declare
   wanted    bigint[];
 begin
   if target.kind = 'sse' then
-    raise exception 'rowbell.replay: the stream has its own replay' using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
+    raise exception 'rowbell.replay: the stream has its own replay'
+      using errcode = 'invalid_parameter_value', hint = 'Clients send Last-Event-ID.';
   end if;
   if since is null or coalesce(most, 0) < 1 then
     raise exception 'rowbell.replay: since and most must be given' using errcode = 'invalid_parameter_value';
   end if;
   if rate is not null and target.state <> 'active' then
-    raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace', quote_literal(target.name), target.state
-      using errcode = 'object_not_in_prerequisite_state', hint = 'Replay without a rate, then run rowbell subscription resume --rate.';
+    raise exception 'rowbell.replay: % is %, so its jobs would be held and lose their pace',
+      quote_literal(target.name), target.state
+      using errcode = 'object_not_in_prerequisite_state',
+            hint = 'Replay without a rate, then run rowbell subscription resume --rate.';
   end if;
   if rate not between 0.0001 and 100000 then
     raise exception 'rowbell.replay: rate must be 0.0001 to 100000' using errcode = 'invalid_parameter_value';
@@ -70,17 +76,23 @@ begin
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
              and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
              and (l.op is null or l.data is null)   -- the repair of a document is no change of its row
-             and l.type_id not in (select t.id from rowbell.event_types t where t.type in ('rowbell.backfill.read', 'rowbell.backfill.done'))
-             and (types is null or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p where rowbell.type_matches(p, t.type)))
+             and l.type_id not in (select t.id from rowbell.event_types t
+                                    where t.type in ('rowbell.backfill.read', 'rowbell.backfill.done'))
+             and (types is null
+                  or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
+                                    where rowbell.type_matches(p, t.type)))
              -- The relay's rule (relay/sql/fan_out.sql).
              and exists (select from rowbell.routes r
                           where r.type_id = l.type_id and r.subscription_id = target.id
-                            and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1) or l.scope = '*'))
+                            and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1)
+                                 or l.scope = '*'))
              and case when target.condition is null then true
                       when on_values then rowbell.condition_on_values(target.id, l.seq) is not distinct from 'true'
                       else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
-                             'table', (select left(t.type, -1 - length(l.op)) from rowbell.event_types t where t.id = l.type_id),
-                             'key', coalesce(l.key, ''), 'op', l.op)), target.condition) is not distinct from 'true' end)
+                             'table', (select left(t.type, -1 - length(l.op)) from rowbell.event_types t
+                                        where t.id = l.type_id),
+                             'key', coalesce(l.key, ''), 'op', l.op)),
+                             target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);
   if queued > 0 and dry_run is not true then
@@ -89,25 +101,31 @@ begin
   return next;
 end $$;
 
--- Creates the jobs of a replay, for seqs in ascending order. Returns their number. As with retry_job, a repeated delivery counts as manual,
--- and attempt numbers continue.
-create or replace function rowbell.replay_seqs(target rowbell.subscriptions, seqs bigint[], again boolean, rate float8, start_at timestamptz)
-returns bigint language plpgsql set search_path = pg_catalog, pg_temp as $$
+-- Creates the jobs of a replay, for seqs in ascending order. Returns their number. As with retry_job, a repeated
+-- delivery counts as manual, and attempt numbers continue.
+create or replace function rowbell.replay_seqs(
+  target rowbell.subscriptions, seqs bigint[], again boolean, rate float8, start_at timestamptz)
+returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   queued bigint;
 begin
   perform rowbell.lower_order_mark(target, seqs[1]);
-  -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second one (G3).
+  -- Lock the events first. The next statement then sees the jobs of a concurrent replay or retry, and makes no second
+  -- job for an event (G3).
   perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
   with chosen as materialized (
-    select e.seq, e.subject, a.attempts, case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
+    select e.seq, e.subject, a.attempts,
+           case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
            start_at + (row_number() over (order by e.seq) - 1) / rate * interval '1 second' as run_at
       from unnest(seqs) as s (seq)
      cross join lateral (select * from rowbell.events v where v.seq = s.seq limit 1) e
      cross join lateral (
-       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts_of(e.seq) t where t.subscription_id = target.id) a
+       select coalesce(max(t.attempt), 0) as attempts from rowbell.attempts_of(e.seq) t
+        where t.subscription_id = target.id) a
      where not target.id = any (e.fanout) or again and not rowbell.job_exists(target.id, e.seq)),
-  -- Unchanged rows are written too. A REPEATABLE READ transaction that cannot see our jobs then fails when it locks their events.
+  -- Unchanged rows are written too. A REPEATABLE READ transaction that cannot see our jobs then fails when it locks
+  -- their events.
   marked as (
     update rowbell.events e set fanout = array_remove(e.fanout, target.id) || target.id where e.seq = any (seqs)),
   ready as (

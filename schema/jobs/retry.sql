@@ -1,9 +1,10 @@
--- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.c, and for workers by
--- rowbell.worker_retry_delay.
+-- Sends one job again by hand. The delays between automatic retries are decided in dispatcher/lane/retry_schedule.c,
+-- and for workers by rowbell.worker_retry_delay.
 
 -- PUBLIC
--- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting, held, poisoned,
--- cancelled, delivered, or open (already queued). Returns NULL if the event never went to this subscription.
+-- Sends one event to one subscription now, even if it was delivered before. Returns the job's previous state: waiting,
+-- held, poisoned, cancelled, delivered, or open (already queued). Returns NULL if the event never went to this
+-- subscription.
 create or replace function rowbell.retry_job(subscription text, seq bigint) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -46,7 +47,8 @@ begin
   end if;
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted)
     select target.id, seq, 'waiting', now(), a.attempts, a.attempts + 1
-      from (select coalesce(max(a.attempt), 0) as attempts from rowbell.attempts_of(seq) a where a.subscription_id = target.id) as a
+      from (select coalesce(max(a.attempt), 0) as attempts
+              from rowbell.attempts_of(seq) a where a.subscription_id = target.id) as a
      where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
     on conflict do nothing;
   get diagnostics made = row_count;
