@@ -1,17 +1,20 @@
 -- Reads cron expressions and zones, and computes their times. These functions read no table.
 
+-- Raises the error for an invalid cron expression.
 create or replace function rowbell.cron_refuse(cron text, problem text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   raise exception 'rowbell: the cron expression % is not valid: %', quote_nullable(left(cron, 100)), problem
-    using errcode = 'invalid_parameter_value', hint = 'Give minute, hour, day of month, month and day of week, as in ''30 2 * * mon-fri''.';
+    using errcode = 'invalid_parameter_value',
+          hint = 'Give minute, hour, day of month, month and day of week, as in ''30 2 * * mon-fri''.';
 end $$;
 
--- The five fields, in lower case.
+-- Returns the five fields of a cron expression in lower case, or raises an error. It expands names such as @daily.
 create or replace function rowbell.cron_fields(cron text) returns text[]
 language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  named constant jsonb := '{"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
+  named constant jsonb :=
+    '{"@hourly": "0 * * * *", "@daily": "0 0 * * *", "@midnight": "0 0 * * *", "@weekly": "0 0 * * 0",
                             "@monthly": "0 0 1 * *", "@yearly": "0 0 1 1 *", "@annually": "0 0 1 1 *"}'::jsonb;
   plain  text;
   fields text[];
@@ -25,13 +28,14 @@ begin
     perform rowbell.cron_refuse(cron, case
       when starts_with(plain, '@') then 'the names are @hourly, @daily, @weekly, @monthly and @yearly'
       when plain ~ '^(cron_)?tz=' then 'give the zone separately'
-      when cardinality(fields) > 5 then format('it has %s fields instead of 5: leave out seconds, years and commands', cardinality(fields))
+      when cardinality(fields) > 5 then
+        format('it has %s fields instead of 5: leave out seconds, years and commands', cardinality(fields))
       else format('it has %s of 5 fields', cardinality(fields)) end);
   end if;
   return fields;
 end $$;
 
--- The values of the field at `place`, in order. Sunday is 0.
+-- Returns the values that a field selects, in ascending order. `place` is the field's position, 1 to 5. Sunday is 0.
 create or replace function rowbell.cron_values(cron text, place int, field text) returns int[]
 language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -50,8 +54,9 @@ begin
   foreach item in array string_to_array(field, ',') loop
     parts := regexp_match(item, '^(?:[*?]|([0-9]{1,4}|[a-z]{3,9})(?:-([0-9]{1,4}|[a-z]{3,9}))?)(?:/([0-9]{1,4}))?$');
     if parts is null then
-      perform rowbell.cron_refuse(cron, format('the %s %L is not *, a value, a range or a step%s', what, left(item, 20),
-                                               case when item ~ '^[0-9]*(l|w|lw)$|#' then ': L, W and # are not supported' end));
+      perform rowbell.cron_refuse(cron, format(
+        'the %s %L is not *, a value, a range or a step%s', what, left(item, 20),
+        case when item ~ '^[0-9]*(l|w|lw)$|#' then ': L, W and # are not supported' end));
     end if;
     -- The week has seven days, although Sunday has two numbers.
     bounds := array[lowest, case when place = 5 then 6 else highest end];
@@ -60,7 +65,8 @@ begin
       if parts[side] ~ '^[0-9]' then
         bounds[side] := parts[side]::int;
       else
-        bounds[side] := (select n.i + lowest - 1 from unnest(names) with ordinality as n (name, i) where starts_with(n.name, parts[side]));
+        bounds[side] := (select n.i + lowest - 1 from unnest(names) with ordinality as n (name, i)
+                          where starts_with(n.name, parts[side]));
       end if;
       if (bounds[side] between lowest and highest) is not true then
         perform rowbell.cron_refuse(cron, format('the %s %L is not %s to %s%s', what, parts[side], lowest, highest,
@@ -74,7 +80,8 @@ begin
     end if;
     step := coalesce(parts[3]::int, 1);
     if bounds[1] > bounds[2] then
-      perform rowbell.cron_refuse(cron, format('the range %L runs backwards: write it as two ranges with a comma', item));
+      perform rowbell.cron_refuse(
+        cron, format('the range %L runs backwards: write it as two ranges with a comma', item));
     elsif step not between 1 and highest + 1 - lowest then
       perform rowbell.cron_refuse(cron, format('the step of the %s is not 1 to %s', what, highest + 1 - lowest));
     end if;
@@ -88,8 +95,8 @@ begin
   return array(select distinct v from unnest(chosen) v order by v);
 end $$;
 
--- Returns the zone without blanks, or raises an error. PostgreSQL alone would accept CET as a fixed offset, and UTC+3 as three hours west.
--- pg_timezone_names is not asked, because it reads every zone's file.
+-- Returns the zone without blanks, or raises an error. PostgreSQL alone would accept CET as a fixed offset, and UTC+3
+-- as three hours west. The function avoids pg_timezone_names, because that view reads every zone's file.
 create or replace function rowbell.cron_zone(zone text) returns text
 language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
@@ -104,11 +111,14 @@ begin
     end;
   end if;
   raise exception 'rowbell: there is no time zone %', quote_nullable(plain) using errcode = 'invalid_parameter_value',
-    hint = 'Give UTC or a place from pg_timezone_names, such as Europe/Berlin. Abbreviations and offsets do not follow daylight saving.';
+    hint = 'Give UTC or a place from pg_timezone_names, such as Europe/Berlin. '
+           'Abbreviations and offsets do not follow daylight saving.';
 end $$;
 
--- The `most` times nearest to `start`, the nearest first: after it if `way` is 1, before it if `way` is -1.
-create or replace function rowbell.cron_search(cron text, zone text, start timestamptz, way int, most int) returns timestamptz[]
+-- Returns the `most` times of a cron expression that are nearest to `start`, the nearest first. They are after `start`
+-- if `way` is 1, and before it if `way` is -1.
+create or replace function rowbell.cron_search(cron text, zone text, start timestamptz, way int, most int)
+returns timestamptz[]
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 declare
   fields   constant text[] := rowbell.cron_fields(cron);
@@ -120,7 +130,8 @@ declare
   -- As in Vixie cron: one of the two day fields is enough, unless one of them begins with a star.
   either_day    constant boolean := fields[3] !~ '^[*?]' and fields[5] !~ '^[*?]';
   follows_clock constant boolean := fields[2] ~ '^[*?]' or cardinality(hours) = 24;
-  -- All arithmetic is on timestamps without a zone, so the session's zone does not matter. `origin` and `times` are in UTC.
+  -- All arithmetic is on timestamps without a zone, so the session's zone does not matter.
+  -- `origin` and `times` are in UTC.
   origin   constant timestamp := start at time zone 'UTC';
   times    timestamp[] := '{}'::timestamp[];
   day      timestamp := date_trunc('day', start at time zone zone) - way * interval '1 day';
@@ -130,7 +141,9 @@ declare
   lowest   timestamp;  -- the hour lies between these two
   highest  timestamp;
 begin
-  if not either_day and not exists (select from unnest(months) m where days[1] <= ('{31,29,31,30,31,30,31,31,30,31,30,31}'::int[])[m]) then
+  if not either_day
+     and not exists (select from unnest(months) m
+                      where days[1] <= ('{31,29,31,30,31,30,31,31,30,31,30,31}'::int[])[m]) then
     perform rowbell.cron_refuse(cron, format('it would never fire, because none of its months has %s days', days[1]));
   end if;
   <<search>>
@@ -139,7 +152,9 @@ begin
       day := date_trunc('month', day) + case when way = 1 then interval '1 month' else interval '-1 day' end;
       continue;
     end if;
-    if (date_part('day', day)::int = any (days))::int + (date_part('dow', day)::int = any (weekdays))::int + either_day::int >= 2 then
+    if (date_part('day', day)::int = any (days))::int
+       + (date_part('dow', day)::int = any (weekdays))::int
+       + either_day::int >= 2 then
       earlier := ((day - interval '1 day') at time zone 'UTC' at time zone zone) - (day - interval '1 day');
       later := ((day + interval '2 days') at time zone 'UTC' at time zone zone) - (day + interval '2 days');
       for i in 1 .. cardinality(hours) loop
@@ -153,12 +168,15 @@ begin
           select n.at
             from (select unnest(times)
                   union
-                  select unnest(case when follows_clock then array[r.one, r.other] else array[coalesce(r.one, r.other, l.at - earlier)] end)
+                  select unnest(case when follows_clock then array[r.one, r.other]
+                                     else array[coalesce(r.one, r.other, l.at - earlier)] end)
                     from unnest(minutes) m
                    cross join lateral (select hour + m * interval '1 minute') as l (at)
                    cross join lateral (
-                     select case when earlier = later or (l.at - earlier) at time zone 'UTC' at time zone zone = l.at then l.at - earlier end,
-                            case when earlier <> later and (l.at - later) at time zone 'UTC' at time zone zone = l.at then l.at - later end
+                     select case when earlier = later or (l.at - earlier) at time zone 'UTC' at time zone zone = l.at
+                                 then l.at - earlier end,
+                            case when earlier <> later and (l.at - later) at time zone 'UTC' at time zone zone = l.at
+                                 then l.at - later end
                    ) as r (one, other)) as n (at)
            where (n.at - origin) * way > interval '0' order by (n.at - origin) * way limit most);
       end loop;
@@ -170,10 +188,12 @@ begin
 end $$;
 
 -- PUBLIC
--- The next times of a cron expression in a zone, as a schedule would fire (docs/timers.md). It stores nothing.
+-- Returns the next times of a cron expression in a zone, as a schedule would fire (docs/timers.md). It stores nothing.
 -- most: how many, 1 to 1,000.
-create or replace function rowbell.cron_times(cron text, zone text default 'UTC', after timestamptz default now(), most int default 3)
-returns setof timestamptz language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.cron_times(
+  cron text, zone text default 'UTC', after timestamptz default now(), most int default 3)
+returns setof timestamptz
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
   if (most between 1 and 1000) is not true then
     raise exception 'rowbell.cron_times: most must be 1 to 1000' using errcode = 'invalid_parameter_value';

@@ -1,11 +1,12 @@
--- How relays fire timers. One transaction locks a timer, removes or advances it, and records its event, so it fires exactly once.
+-- How relays fire timers. One transaction locks a timer, removes or advances it, and records its event, so it fires
+-- exactly once.
 --
--- Due timers are fired in rounds. A round visits each second that has due timers, and each owner in that second. Such a visit gives equal
--- parts to the owner's scopes, or to some of them by chance if they are many. So no backlog stands in front of another owner or scope,
--- and timers of later seconds are never read.
+-- Due timers are fired in rounds. A round visits each second that has due timers, and each owner in that second. A
+-- visit gives equal shares to the owner's scopes, or to a random choice of them if there are many. So no backlog stands
+-- in front of another owner or scope, and timers of later seconds are never read.
 
--- Records the event of a timer, if its owner still may. Returns the event's id. The caller has locked the timer, so its transaction
--- has an id before it takes a seq, as the low-water mark requires.
+-- Records the event of a timer, if its owner still has the right to. Returns the event's id. The caller has locked the
+-- timer, so its transaction has an id before it takes a seq, as the low-water mark requires.
 create or replace function rowbell.timer_record(called text, timer rowbell.timers) returns uuid
 language plpgsql as $$
 declare
@@ -15,11 +16,13 @@ begin
   insert into rowbell.events (type_id, scope, subject, data) values (declared, timer.scope, timer.subject, timer.data)
     returning rowbell.event_id(occurred_at, seq) into recorded;
   if timer.context is not null or timer.traceparent is not null then
-    insert into rowbell.event_values (event_seq, context, traceparent) values (rowbell.event_seq(recorded), timer.context, timer.traceparent);
+    insert into rowbell.event_values (event_seq, context, traceparent)
+      values (rowbell.event_seq(recorded), timer.context, timer.traceparent);
   end if;
   return recorded;
 end $$;
 
+-- Fires a locked timer: deletes it, or advances it if it is a schedule, and records its event.
 create or replace function rowbell.timer_fire(timer rowbell.timers) returns void
 language plpgsql as $$
 begin
@@ -31,7 +34,8 @@ begin
   perform rowbell.timer_record('rowbell', timer);
 end $$;
 
--- At most `most` scopes that have a due timer of this owner in this second. The search starts at a random turn and wraps around.
+-- Returns the turns (rowbell.timers.turn) of at most `most` scopes that have a due timer of this owner in this second.
+-- The search starts at a random turn and wraps around.
 create or replace function rowbell.timer_turns(of_second timestamptz, of_owner name, most int) returns bigint[]
 language plpgsql as $$
 declare
@@ -43,7 +47,8 @@ begin
   foreach bounds slice 1 in array array[[origin, 9223372036854775807], [-9223372036854775807 - 1, origin]] loop
     while cardinality(turns) < most loop
       select t.turn into one from rowbell.timers t
-       where t.due_second = of_second and t.owner = of_owner and t.turn between bounds[1] and bounds[2] and t.due_at <= now()
+       where t.due_second = of_second and t.owner = of_owner
+         and t.turn between bounds[1] and bounds[2] and t.due_at <= now()
        order by t.turn, t.due_at limit 1;
       exit when not found;
       turns := turns || one;
@@ -54,8 +59,10 @@ begin
   return turns;
 end $$;
 
--- Locks and returns about `most` due timers for these visits. Whichever second a scope was found in, its oldest timers go first.
-create or replace function rowbell.timers_claim(seconds timestamptz[], owners name[], since timestamptz, most int) returns setof rowbell.timers
+-- Locks and returns about `most` due timers. Each pair of seconds[i] and owners[i] is one visit. The oldest timers of a
+-- scope go first, even if the scope was found in a later second.
+create or replace function rowbell.timers_claim(seconds timestamptz[], owners name[], since timestamptz, most int)
+returns setof rowbell.timers
 language plpgsql as $$
 declare
   taken uuid[] := '{}'::uuid[];
@@ -69,7 +76,8 @@ begin
     for i in 1 .. cardinality(turns) loop
       for timer in
           select * from rowbell.timers t
-           where t.turn = turns[i] and t.owner = owners[visit] and t.due_at between since and now() and t.id <> all (taken)
+           where t.turn = turns[i] and t.owner = owners[visit]
+             and t.due_at between since and now() and t.id <> all (taken)
            order by t.due_at limit (upto - cardinality(taken)) / (cardinality(turns) - i + 1)
              for update skip locked loop
         taken := taken || timer.id;
@@ -79,19 +87,20 @@ begin
   end loop;
 end $$;
 
--- One step of a round, which fires about `most` timers (relay/timers.c).
---   since    NULL, or a second before which the round does not look, because fired timers lie there
---   resume   NULL to begin a round, otherwise the last step's resume_at
---   failed   timers that could not fire. They keep the error and are tried again: after as long as they are late, 10 s to an hour
+-- Runs one step of a round, which fires about `most` timers (relay/timers.c).
+--   since       NULL, or a second before which the round does not look, because fired timers lie there
+--   resume      NULL to begin a round, otherwise the last step's resume_at
+--   failed      how many timers could not fire. Each keeps its error and is tried again. The delay equals the time by
+--               which the timer is late, but is at least 10 s and at most an hour
 --   resume_at   NULL at the end of the round
 --   settled     before this second the step saw no timer, and only a long transaction can add one
 --   seek_ms     how long it took to find the first timer
 --   wait_ms     until the next second that has timers; NULL if there is none
-create or replace function rowbell.fire_timers(since timestamptz, resume timestamptz, most int,
-                                               out fired int, out failed int, out error text, out resume_at timestamptz,
-                                               out settled timestamptz, out seek_ms float8, out wait_ms float8)
-language plpgsql security definer
-set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+create or replace function rowbell.fire_timers(
+  since timestamptz, resume timestamptz, most int, out fired int, out failed int, out error text,
+  out resume_at timestamptz, out settled timestamptz, out seek_ms float8, out wait_ms float8)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
 set plan_cache_mode = force_generic_plan as $$
 declare
   began   constant timestamptz := clock_timestamp();
@@ -103,7 +112,8 @@ begin
   fired := 0;
   failed := 0;
   since := coalesce(since, '-infinity');
-  select t.due_second, t.owner into visit from rowbell.timers t where t.due_second >= coalesce(resume, since) order by t.due_second, t.owner limit 1;
+  select t.due_second, t.owner into visit from rowbell.timers t
+   where t.due_second >= coalesce(resume, since) order by t.due_second, t.owner limit 1;
   seek_ms := date_part('epoch', clock_timestamp() - began) * 1000;
   settled := least(visit.due_second, date_trunc('second', now()) - interval '2 seconds');
   wait_ms := date_part('epoch', visit.due_second - now()) * 1000;
@@ -130,7 +140,8 @@ begin
   exception when others then
     fired := 0;
   end;
-  -- One by one, so that a bad timer stops no other. More than 64 subtransactions would slow down every session's snapshots.
+  -- The batch has failed. Fire the timers one by one, so that a bad timer stops no other. More than 64 subtransactions
+  -- would slow down every session's snapshots.
   for timer in select * from rowbell.timers_claim(seconds, owners, since, least(most, 50)) loop
     begin
       perform rowbell.timer_fire(timer);
@@ -143,26 +154,31 @@ begin
         error := left(regexp_replace(sqlerrm, '^rowbell: ', ''), 500);
         update rowbell.timers t
            set error = fire_timers.error,
-               due_at = now() + least(greatest(now() - greatest(t.planned_at, t.created_at), interval '10 seconds'), interval '1 hour')
+               due_at = now() + least(greatest(now() - greatest(t.planned_at, t.created_at), interval '10 seconds'),
+                                      interval '1 hour')
          where t.id = timer.id;
     end;
   end loop;
 end $$;
 
--- For gauges, status and doctor. Each count stops at `most`. since: as for rowbell.fire_timers.
-create or replace function rowbell.timer_backlog(most int, since timestamptz default null,
-                                                 out due bigint, out oldest_due_seconds bigint, out failing bigint)
-language plpgsql stable security definer
-set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+-- Counts the due and the failing timers, and returns how late the oldest due timer is, for gauges, status and doctor.
+-- Each count stops at `most`. since: as for rowbell.fire_timers.
+create or replace function rowbell.timer_backlog(
+  most int, since timestamptz default null, out due bigint, out oldest_due_seconds bigint, out failing bigint)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
 begin
   select count(*), coalesce(floor(date_part('epoch', now() - min(d.due_at))), 0) into due, oldest_due_seconds
     from (select t.due_at from rowbell.timers t
-           where t.due_second between coalesce(since, '-infinity') and now() and t.due_at <= now() order by t.due_second limit most) d;
-  select count(*) into failing from (select from rowbell.timers t where t.error is not null order by t.planned_at limit most) f;
+           where t.due_second between coalesce(since, '-infinity') and now() and t.due_at <= now()
+           order by t.due_second limit most) d;
+  select count(*) into failing
+    from (select from rowbell.timers t where t.error is not null order by t.planned_at limit most) f;
 end $$;
 
--- The checks of rowbell.doctor for timers.
-create or replace function rowbell.doctor_timers() returns table (problem text, subject text, detail text, remedy text, advice text)
+-- Returns the findings of rowbell.doctor about timers.
+create or replace function rowbell.doctor_timers()
+returns table (problem text, subject text, detail text, remedy text, advice text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with backlog as materialized (select * from rowbell.timer_backlog(100000))
@@ -171,7 +187,9 @@ begin atomic
     from backlog b where b.oldest_due_seconds > 60
   union all
   select 'timers cannot fire', 'timers',
-         b.failing || ', the first because ' || (select t.error from rowbell.timers t where t.error is not null order by t.planned_at limit 1),
-         'rowbell timer list --failing', 'Fix the cause, or cancel them. They are tried again within an hour: see docs/timers.md.'
+         b.failing || ', the first because '
+           || (select t.error from rowbell.timers t where t.error is not null order by t.planned_at limit 1),
+         'rowbell timer list --failing',
+         'Fix the cause, or cancel them. They are tried again within an hour: see docs/timers.md.'
     from backlog b where b.failing > 0;
 end;

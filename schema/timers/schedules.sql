@@ -1,84 +1,102 @@
 -- A schedule is a timer that sets itself again. Its name is its key.
 
--- The data of one run.
-create or replace function rowbell.schedule_data(data jsonb, planned_at timestamptz, skipped_since timestamptz) returns jsonb
+-- Returns the event data of one run: the schedule's data with planned_at, and with skipped_since unless that is NULL.
+create or replace function rowbell.schedule_data(data jsonb, planned_at timestamptz, skipped_since timestamptz)
+returns jsonb
 language plpgsql stable as $$
 declare
   form constant text := 'YYYY-MM-DD"T"HH24:MI:SS"Z"';
 begin
-  return data || jsonb_strip_nulls(jsonb_build_object('planned_at', to_char(planned_at at time zone 'UTC', form),
-                                                      'skipped_since', to_char(skipped_since at time zone 'UTC', form)));
+  return data || jsonb_strip_nulls(jsonb_build_object(
+    'planned_at', to_char(planned_at at time zone 'UTC', form),
+    'skipped_since', to_char(skipped_since at time zone 'UTC', form)));
 end $$;
 
 -- Returns a schedule in its stored form with its first time, or raises an error. It does not check the event.
-create or replace function rowbell.schedule_read(name text, cron text, type text, zone text, data jsonb, scope text, subject text, catch_up int)
-returns rowbell.timers language plpgsql set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.schedule_read(
+  name text, cron text, type text, zone text, data jsonb, scope text, subject text, catch_up int)
+returns rowbell.timers
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  s rowbell.timers;
+  schedule rowbell.timers;
 begin
-  s.key := name;
-  s.type := type;
-  s.subject := coalesce(subject, name);
-  s.data := coalesce(data, '{}');
-  s.catch_up := coalesce(catch_up, 1);
+  schedule.key := name;
+  schedule.type := type;
+  schedule.subject := coalesce(subject, name);
+  schedule.data := coalesce(data, '{}');
+  schedule.catch_up := coalesce(catch_up, 1);
   if (name ~ '^[A-Za-z0-9][A-Za-z0-9._:/-]*$' and length(name) <= 200) is not true then
-    raise exception 'rowbell.add_schedule: % is not a name: 1 to 200 letters, digits and . _ : / -, beginning with a letter or digit',
+    raise exception 'rowbell.add_schedule: % is not a name: '
+                    '1 to 200 letters, digits and . _ : / -, beginning with a letter or digit',
       quote_nullable(left(name, 220)) using errcode = 'invalid_parameter_value';
-  elsif s.catch_up not between 1 and 100 then
-    raise exception 'rowbell.add_schedule: catch_up is % instead of 1 to 100', catch_up using errcode = 'invalid_parameter_value';
-  elsif jsonb_typeof(s.data) <> 'object' or s.data ?| '{planned_at,skipped_since}'::text[] then
-    raise exception 'rowbell.add_schedule: the data must be a JSON object without planned_at and skipped_since, which a run adds'
+  elsif schedule.catch_up not between 1 and 100 then
+    raise exception 'rowbell.add_schedule: catch_up is % instead of 1 to 100', catch_up
+      using errcode = 'invalid_parameter_value';
+  elsif jsonb_typeof(schedule.data) <> 'object' or schedule.data ?| '{planned_at,skipped_since}'::text[] then
+    raise exception 'rowbell.add_schedule: the data must be a JSON object '
+                    'without planned_at and skipped_since, which a run adds'
       using errcode = 'invalid_parameter_value';
   end if;
-  s.scope := rowbell.scope_named(scope);
-  s.zone := rowbell.cron_zone(zone);
-  s.planned_at := (rowbell.cron_search(cron, s.zone, clock_timestamp(), 1, 1))[1];
-  s.cron := regexp_replace(rowbell.trimmed(cron), '[[:space:]]+', ' ', 'g');
-  return s;
+  schedule.scope := rowbell.scope_named(scope);
+  schedule.zone := rowbell.cron_zone(zone);
+  schedule.planned_at := (rowbell.cron_search(cron, schedule.zone, clock_timestamp(), 1, 1))[1];
+  schedule.cron := regexp_replace(rowbell.trimmed(cron), '[[:space:]]+', ' ', 'g');
+  return schedule;
 end $$;
 
 -- PUBLIC
--- Records an event at each time of a cron expression (docs/timers.md), and returns the next three times. It replaces the owner's schedule
--- of this name and scope. If cron and zone stay the same, so does its next run, even one that is overdue.
+-- Records an event at each time of a cron expression (docs/timers.md), and returns the next three times. It replaces
+-- the owner's schedule of this name and scope. If cron and zone stay the same, so does its next run, even one that is
+-- overdue.
 -- data: a JSON object; each run adds planned_at. subject: the default is the name.
 -- catch_up: how many of the latest missed runs fire after an outage, 1 to 100.
 -- owner: one of the caller's roles; the default is the caller. It needs the right to call rowbell.record.
-create or replace function rowbell.add_schedule(name text, cron text, type text, zone text default 'UTC', data jsonb default '{}',
-                                                scope text default null, subject text default null, catch_up int default 1,
-                                                owner name default null, ticket text default rowbell.caller_ticket())
-returns timestamptz[] language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+create or replace function rowbell.add_schedule(
+  name text, cron text, type text, zone text default 'UTC', data jsonb default '{}', scope text default null,
+  subject text default null, catch_up int default 1, owner name default null,
+  ticket text default rowbell.caller_ticket())
+returns timestamptz[]
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 #variable_conflict use_column
 declare
   caller constant name := rowbell.caller_of(ticket);
   most   constant int := (select i.most_per_owner from rowbell.installation i);
-  s      rowbell.timers := rowbell.schedule_read(name, cron, type, zone, data, scope, subject, catch_up);
+  wanted rowbell.timers := rowbell.schedule_read(name, cron, type, zone, data, scope, subject, catch_up);
   stored rowbell.timers;
 begin
-  s.id := gen_random_uuid();
-  s.owner := coalesce(owner, caller);
-  perform rowbell.acts_as_check('rowbell.add_schedule', caller, s.owner, 'the schedule will fire');
-  perform rowbell.timer_check('rowbell.add_schedule', s.owner, s.type, s.subject, rowbell.schedule_data(s.data, now(), now()));
+  wanted.id := gen_random_uuid();
+  wanted.owner := coalesce(owner, caller);
+  perform rowbell.acts_as_check('rowbell.add_schedule', caller, wanted.owner, 'the schedule will fire');
+  perform rowbell.timer_check('rowbell.add_schedule', wanted.owner, wanted.type, wanted.subject,
+                              rowbell.schedule_data(wanted.data, now(), now()));
   insert into rowbell.timers as t (id, planned_at, due_at, owner, scope, key, type, subject, data, cron, zone, catch_up)
-    values (s.id, s.planned_at, s.planned_at, s.owner, s.scope, s.key, s.type, s.subject, s.data, s.cron, s.zone, s.catch_up)
+    values (wanted.id, wanted.planned_at, wanted.planned_at, wanted.owner, wanted.scope, wanted.key,
+            wanted.type, wanted.subject, wanted.data, wanted.cron, wanted.zone, wanted.catch_up)
     on conflict (key, coalesce(scope, ''), owner) where key is not null do update
-      set planned_at = case when (t.cron, t.zone) = (s.cron, s.zone) then t.planned_at else s.planned_at end,
-          due_at = case when (t.cron, t.zone) <> (s.cron, s.zone) then s.planned_at when t.error is null then t.due_at else clock_timestamp() end,
-          type = s.type, subject = s.subject, data = s.data, cron = s.cron, zone = s.zone, catch_up = s.catch_up, error = null
+      set planned_at = case when (t.cron, t.zone) = (wanted.cron, wanted.zone) then t.planned_at
+                            else wanted.planned_at end,
+          due_at = case when (t.cron, t.zone) <> (wanted.cron, wanted.zone) then wanted.planned_at
+                        when t.error is null then t.due_at
+                        else clock_timestamp() end,
+          type = wanted.type, subject = wanted.subject, data = wanted.data,
+          cron = wanted.cron, zone = wanted.zone, catch_up = wanted.catch_up, error = null
       where t.cron is not null
     returning t.* into stored;
   if stored.id is null then
-    raise exception 'rowbell.add_schedule: % is the key of a timer', quote_literal(name) using errcode = 'duplicate_object',
-      hint = 'Choose another name.';
-  elsif stored.id = s.id and not rowbell.is_operator(s.owner)
-        and (select count(*) from (select from rowbell.timers t where t.cron is not null and t.owner = s.owner limit most + 1::bigint) few) > most then
-    raise exception 'rowbell.add_schedule: role % has % schedules, which is the limit', quote_ident(s.owner), most
+    raise exception 'rowbell.add_schedule: % is the key of a timer', quote_literal(name)
+      using errcode = 'duplicate_object', hint = 'Choose another name.';
+  elsif stored.id = wanted.id and not rowbell.is_operator(wanted.owner)
+        and (select count(*)
+               from (select from rowbell.timers t
+                      where t.cron is not null and t.owner = wanted.owner limit most + 1::bigint) few) > most then
+    raise exception 'rowbell.add_schedule: role % has % schedules, which is the limit', quote_ident(wanted.owner), most
       using errcode = 'configuration_limit_exceeded', hint = 'The limit is rowbell.installation.most_per_owner.';
   end if;
-  return rowbell.cron_search(s.cron, s.zone, clock_timestamp(), 1, 3);
+  return rowbell.cron_search(wanted.cron, wanted.zone, clock_timestamp(), 1, 3);
 end $$;
 
--- Moves a schedule that is due and locked to its next time. Returns the data of the run that fires now. If more runs are due than
--- catch_up allows, the oldest are skipped.
+-- Moves a schedule that is due and locked to its next time. Returns the data of the run that fires now. If more runs
+-- are due than catch_up allows, the oldest are skipped.
 create or replace function rowbell.schedule_advance(s rowbell.timers) returns jsonb
 language plpgsql as $$
 declare
@@ -86,7 +104,8 @@ declare
   next_at timestamptz := (rowbell.cron_search(s.cron, s.zone, run, 1, 1))[1];
 begin
   if next_at <= now() then
-    run := greatest(run, (rowbell.cron_search(s.cron, s.zone, now() + interval '1 microsecond', -1, s.catch_up))[s.catch_up]);
+    run := greatest(
+      run, (rowbell.cron_search(s.cron, s.zone, now() + interval '1 microsecond', -1, s.catch_up))[s.catch_up]);
     next_at := (rowbell.cron_search(s.cron, s.zone, run, 1, 1))[1];
   end if;
   update rowbell.timers t set planned_at = next_at, due_at = greatest(next_at, now()), error = null where t.id = s.id;

@@ -1,14 +1,17 @@
--- A timer is an event for later. These functions set, find and cancel timers in the caller's transaction. They send no NOTIFY, because
--- relays poll, and they lock only the timer that they name (G8).
+-- A timer is an event for later. These functions set, find and cancel timers in the caller's transaction. They send no
+-- NOTIFY, because relays poll, and they lock only the timer that they name (G8).
 
+-- Raises an error unless the time is in the years 1970 to 9998.
 create or replace function rowbell.timer_check_time(called text, at timestamptz) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if (at >= timestamptz '1970-01-01 00:00+00' and at < timestamptz '9999-01-01 00:00+00') is not true then
-    raise exception '%: the time % is not in the years 1970 to 9998', called, quote_nullable(at) using errcode = 'invalid_parameter_value';
+    raise exception '%: the time % is not in the years 1970 to 9998', called, quote_nullable(at)
+      using errcode = 'invalid_parameter_value';
   end if;
 end $$;
 
+-- Raises an error unless the owner of a timer exists and may record events.
 create or replace function rowbell.timer_check_owner(called text, owner name) returns void
 language plpgsql stable as $$
 declare
@@ -16,9 +19,11 @@ declare
 begin
   if role is null then
     raise exception '%: role % does not exist', called, quote_ident(owner) using errcode = 'undefined_object';
-  elsif not has_function_privilege(role, 'rowbell.record(text, text, jsonb, text, bigint)'::regprocedure, 'execute') then
-    raise exception '%: role % may not record events', called, quote_ident(owner) using errcode = 'insufficient_privilege',
-      hint = 'It needs the group rowbell_record, or EXECUTE on rowbell.record.';
+  elsif not has_function_privilege(role, 'rowbell.record(text, text, jsonb, text, bigint)'::regprocedure,
+                                   'execute') then
+    raise exception '%: role % may not record events', called, quote_ident(owner)
+      using errcode = 'insufficient_privilege',
+            hint = 'It needs the group rowbell_record, or EXECUTE on rowbell.record.';
   end if;
 end $$;
 
@@ -31,29 +36,34 @@ begin
 end $$;
 
 -- PUBLIC
--- Sets a timer in the caller's transaction: at the time `at`, a relay records the event (docs/timers.md). Returns the timer's id, which
--- is not the event's. The other arguments, the rights and the limits are those of rowbell.record. A time in the past means now.
+-- Sets a timer in the caller's transaction: at the time `at`, a relay records the event (docs/timers.md). Returns the
+-- timer's id, which is not the event's. The other arguments, the rights and the limits are those of rowbell.record. A
+-- time in the past means now.
 -- key: 1 to 512 bytes. If the caller has a timer with this key and scope, it is replaced and keeps its id.
 -- keep_time: a timer that is replaced keeps its time.
 -- ticket: internal; its default names the caller.
-create or replace function rowbell.record_at(at timestamptz, type text, subject text, data jsonb default '{}', scope text default null,
-                                             key text default null, keep_time boolean default false, ticket text default rowbell.caller_ticket())
-returns uuid language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.record_at(
+  at timestamptz, type text, subject text, data jsonb default '{}', scope text default null, key text default null,
+  keep_time boolean default false, ticket text default rowbell.caller_ticket())
+returns uuid
+language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
   caller constant name := rowbell.caller_of(ticket);
   timer  uuid;
 begin
-  perform rowbell.timer_check_time('rowbell.record_at', at), rowbell.timer_check('rowbell.record_at', caller, type, subject, data);
+  perform rowbell.timer_check_time('rowbell.record_at', at),
+          rowbell.timer_check('rowbell.record_at', caller, type, subject, data);
   if octet_length(key) not between 1 and 512 then
-    raise exception 'rowbell.record_at: the key has % bytes instead of 1 to 512', octet_length(key) using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.record_at: the key has % bytes instead of 1 to 512', octet_length(key)
+      using errcode = 'invalid_parameter_value';
   elsif keep_time and key is null then
     raise exception 'rowbell.record_at: keep_time needs a key' using errcode = 'invalid_parameter_value';
   end if;
   -- A time in the past gains no place in the queue.
   insert into rowbell.timers as t (planned_at, due_at, owner, scope, key, type, subject, data, context, traceparent)
-    values (at, greatest(at, clock_timestamp()), caller, rowbell.scope_named(scope), key, type, subject, coalesce(data, '{}'),
-            rowbell.context_now(), rowbell.traceparent_now())
+    values (at, greatest(at, clock_timestamp()), caller, rowbell.scope_named(scope), key, type, subject,
+            coalesce(data, '{}'), rowbell.context_now(), rowbell.traceparent_now())
     on conflict (key, coalesce(scope, ''), owner) where key is not null do update
       set planned_at = case when keep_time then t.planned_at else excluded.planned_at end,
           due_at = case when keep_time and t.error is null then t.due_at
@@ -63,13 +73,14 @@ begin
       where t.cron is null
     returning t.id into timer;
   if timer is null then
-    raise exception 'rowbell.record_at: % is the name of a schedule', quote_literal(key) using errcode = 'duplicate_object',
-      hint = 'Choose another key.';
+    raise exception 'rowbell.record_at: % is the name of a schedule', quote_literal(key)
+      using errcode = 'duplicate_object', hint = 'Choose another key.';
   end if;
   return timer;
 end $$;
 
--- The id of the timer that a caller names, or NULL. An id names a timer that it may manage, and a key one of its own.
+-- Returns the id of the timer that a caller names, or NULL. An id can name any timer that the caller may manage. A key
+-- names only one of the caller's own timers.
 create or replace function rowbell.timer_named(called text, caller name, id uuid, key text, scope text) returns uuid
 language plpgsql stable as $$
 #variable_conflict use_variable
@@ -79,19 +90,23 @@ begin
   if num_nonnulls(id, key) <> 1 then
     raise exception '%: give an id or a key', called using errcode = 'invalid_parameter_value';
   elsif id is not null then
-    return (select t.id from rowbell.timers t where t.id = id and (stored is null or t.scope = stored) and rowbell.may_manage(caller, t.owner));
+    return (select t.id from rowbell.timers t
+             where t.id = id and (stored is null or t.scope = stored) and rowbell.may_manage(caller, t.owner));
   end if;
-  return (select t.id from rowbell.timers t where t.key = key and coalesce(t.scope, '') = coalesce(stored, '') and t.owner || '' = caller);
+  -- `|| ''` keeps the planner from choosing an index by the owner instead of the key (docs/decisions/0006).
+  return (select t.id from rowbell.timers t
+           where t.key = key and coalesce(t.scope, '') = coalesce(stored, '') and t.owner || '' = caller);
 end $$;
 
 -- PUBLIC
--- Cancels a timer, or removes a schedule. Returns true if that came in time: once this commits, it does not fire. Returns false if it has
--- fired, or if there is none.
+-- Cancels a timer, or removes a schedule. Returns true if the call came in time: once it commits, the timer does not
+-- fire. Returns false if the timer has fired, or does not exist.
 -- id: a timer of one of the caller's roles; operators may name any. With `scope`, only if it has that scope.
 -- key: the caller's own timer with this key and `scope`, or its schedule of this name.
-create or replace function rowbell.cancel_timer(id uuid default null, key text default null, scope text default null,
-                                                ticket text default rowbell.caller_ticket())
-returns boolean language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+create or replace function rowbell.cancel_timer(
+  id uuid default null, key text default null, scope text default null, ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
   caller constant name := rowbell.caller_of(ticket);
   named  uuid;
@@ -106,23 +121,29 @@ begin
 end $$;
 
 -- PUBLIC
--- The timer or schedule that rowbell.cancel_timer would cancel, or no row. error: why it could not fire.
-create or replace function rowbell.find_timer(id uuid default null, key text default null, scope text default null,
-                                              ticket text default rowbell.caller_ticket())
-returns table (timer_id uuid, planned_at timestamptz, type text, subject text, data jsonb, cron text, zone text, error text)
-language plpgsql stable security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+-- Returns the timer or schedule that rowbell.cancel_timer would cancel, or no row. error: why it could not fire.
+create or replace function rowbell.find_timer(
+  id uuid default null, key text default null, scope text default null, ticket text default rowbell.caller_ticket())
+returns table (
+  timer_id uuid, planned_at timestamptz, type text, subject text, data jsonb, cron text, zone text, error text)
+language plpgsql stable security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set jit = off as $$
 declare
   named constant uuid := rowbell.timer_named('rowbell.find_timer', rowbell.caller_of(ticket), id, key, scope);
 begin
-  return query select t.id, t.planned_at, t.type, t.subject, t.data, t.cron, t.zone, t.error from rowbell.timers t where t.id = named;
+  return query select t.id, t.planned_at, t.type, t.subject, t.data, t.cron, t.zone, t.error
+                 from rowbell.timers t where t.id = named;
 end $$;
 
 -- PUBLIC
--- Fires a timer now, in the caller's transaction and with the rights of its owner. A schedule gets one more run, and keeps its times.
--- Returns the id of the event, or NULL if there is no such timer. It is named as in rowbell.cancel_timer.
-create or replace function rowbell.run_timer(id uuid default null, key text default null, scope text default null,
-                                             ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
-returns uuid language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+-- Fires a timer now, in the caller's transaction and with the rights of its owner. A schedule gets one more run, and
+-- keeps its times. Returns the id of the event, or NULL if there is no such timer. The arguments name the timer as in
+-- rowbell.cancel_timer.
+create or replace function rowbell.run_timer(
+  id uuid default null, key text default null, scope text default null, ticket text default rowbell.caller_ticket(),
+  kept bigint default rowbell.lastval_kept())
+returns uuid
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
   named    constant uuid := rowbell.timer_named('rowbell.run_timer', rowbell.caller_of(ticket), id, key, scope);
   timer    rowbell.timers;
