@@ -1,10 +1,12 @@
--- Gives a subscription its share of rowbell.event_values (docs/row-values.md). No role is granted that table. Relays, dispatchers and
--- workers call the functions here, which check the owner's rights each time. No message of this file quotes a value.
+-- Gives a subscription its share of rowbell.event_values (docs/row-values.md). No role is granted that table. Relays,
+-- dispatchers and workers call the functions here, which check the owner's rights each time. No message of this file
+-- quotes a value.
 
 -- ---- what a subscription reads
 
--- The values that a condition reads: the side (old, new or changed) and the column. The column is NULL where the condition reads a side
--- as a whole. The last alternatives skip tests for a side's presence, and texts.
+-- Returns the values that a condition reads: the side (old, new or changed) and the column. The column is NULL where
+-- the condition reads a side as a whole. The last two alternatives of the pattern skip string literals, and tests for
+-- whether a side is present.
 create or replace function rowbell.condition_reads(condition jsonpath) returns table (side text, name text)
 language sql immutable strict
 begin atomic
@@ -15,7 +17,7 @@ begin atomic
    where coalesce(m[1], m[3], m[5], m[6]) is not null;
 end;
 
--- The columns that a subscription receives or filters by.
+-- Returns the columns that a subscription receives or filters by.
 create or replace function rowbell.values_columns(s rowbell.subscriptions) returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -23,47 +25,53 @@ begin
                union select r.name from rowbell.condition_reads(s.condition) r where r.name is not null);
 end $$;
 
--- The subscriptions that have such columns.
+-- Returns the subscriptions that receive columns or filter by them.
 create or replace function rowbell.values_readers() returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query select s.* from rowbell.subscriptions s
-                where case when s.settings ? 'include' or s.condition is not null then rowbell.values_columns(s) <> '{}' end;
+                where case when s.settings ? 'include' or s.condition is not null
+                           then rowbell.values_columns(s) <> '{}' end;
 end $$;
 
--- The publications whose events a subscription gets.
+-- Returns the publications whose events a subscription gets.
 create or replace function rowbell.values_tables(s rowbell.subscriptions) returns setof rowbell.published
 language sql stable
 begin atomic
   select p.* from rowbell.published p
    where (p.tenant is null or (s).scope is null or rowbell.scope_of(p.tenant::text) = (s).scope)
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
+     and exists (select from rowbell.event_types t
+                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
                   where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
 end;
 
--- The table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
+-- Returns the table of a publication, or NULL if it is gone. As in capture_covers, the stored OID is tried first.
 create or replace function rowbell.values_relation(published_id int) returns oid
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   relation oid;
 begin
   select g.tgrelid into relation
-    from rowbell.published p join pg_trigger g on g.tgrelid = p.relation_oid and g.tgname = '~rowbell_truncate' join pg_proc f on f.oid = g.tgfoid
-   where p.id = published_id and f.proname = 'capture_' || published_id || '_truncate' and f.pronamespace = 'rowbell'::regnamespace;
+    from rowbell.published p
+    join pg_trigger g on g.tgrelid = p.relation_oid and g.tgname = '~rowbell_truncate'
+    join pg_proc f on f.oid = g.tgfoid
+   where p.id = published_id and f.proname = 'capture_' || published_id || '_truncate'
+     and f.pronamespace = 'rowbell'::regnamespace;
   if not found then
     select t.relation into relation from rowbell.published_tables() t where t.id = published_id;
   end if;
   return relation;
 end $$;
 
--- Returns why a role may not receive these columns of a table, or NULL if it may. It is the rule of indexes, without the key and the scope.
+-- Returns why a role may not receive these columns of a table, or NULL if it may. It applies the rule for indexes, but
+-- asks for no rights on the key and the scope.
 create or replace function rowbell.values_denied(reader name, relation oid, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  p rowbell.published;
+  publication rowbell.published;
 begin
-  p.relation := relation;
-  return rowbell.index_denied(reader, p, columns);
+  publication.relation := relation;
+  return rowbell.index_denied(reader, publication, columns);
 end $$;
 
 -- ---- checks when a subscription is added or changed
@@ -82,68 +90,84 @@ begin
            where r.relation is not null and d.problem is not null limit 1);
 end $$;
 
--- The columns of a subscription that none of its tables includes.
+-- Returns the columns of a subscription that none of its tables includes.
 create or replace function rowbell.values_unknown(s rowbell.subscriptions) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array(select unnest(rowbell.values_columns(s)) except select unnest(p.include::text[]) from rowbell.values_tables(s) p order by 1);
+  return array(select unnest(rowbell.values_columns(s))
+               except select unnest(p.include::text[]) from rowbell.values_tables(s) p order by 1);
 end $$;
 
--- Checks a subscription that was just stored. `was` is its row before that, or NULL.
-create or replace function rowbell.values_check(caller name, was rowbell.subscriptions, subscription_id int) returns void
+-- Checks the columns that a subscription reads, just after it was stored. `was` is its previous row, or NULL.
+create or replace function rowbell.values_check(caller name, was rowbell.subscriptions, subscription_id int)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  tuning  constant text[] := rowbell.option_keys('tuning');
-  s       rowbell.subscriptions;
-  problem text;
-  unknown text[];
+  tuning       constant text[] := rowbell.option_keys('tuning');
+  subscription rowbell.subscriptions;
+  problem      text;
+  unknown      text[];
 begin
-  select * into s from rowbell.subscriptions x where x.id = subscription_id;
-  if s.condition::text is distinct from was.condition::text and not s.settings ? 'include'
-     and exists (select from rowbell.condition_reads(s.condition) r where r.name is null and r.side <> 'any')
-     and exists (select from rowbell.values_tables(s) p where p.include is not null) then
-    raise warning 'rowbell: the condition of % sees only the columns that it names as in $.new.COLUMN, or that the subscription includes', s.name;
+  select * into subscription from rowbell.subscriptions x where x.id = subscription_id;
+  if subscription.condition::text is distinct from was.condition::text and not subscription.settings ? 'include'
+     and exists (select from rowbell.condition_reads(subscription.condition) r where r.name is null and r.side <> 'any')
+     and exists (select from rowbell.values_tables(subscription) p where p.include is not null) then
+    raise warning 'rowbell: the condition of % sees only the columns that it names as in $.new.COLUMN, '
+                  'or that the subscription includes', subscription.name;
   end if;
-  if rowbell.values_columns(s) = '{}' or not s.settings ? 'include' and not exists (select from rowbell.values_tables(s))
-     or (s.owner, s.types, s.scope, s.condition::text, s.settings - tuning)
+  if rowbell.values_columns(subscription) = '{}'
+     or not subscription.settings ? 'include' and not exists (select from rowbell.values_tables(subscription))
+     or (subscription.owner, subscription.types, subscription.scope, subscription.condition::text,
+         subscription.settings - tuning)
         is not distinct from (was.owner, was.types, was.scope, was.condition::text, was.settings - tuning) then
     return;
   end if;
-  perform rowbell.acts_as_check('rowbell', caller, s.owner, format('subscription %s reads row values', s.name));
-  problem := rowbell.values_problem(s);
+  perform rowbell.acts_as_check('rowbell', caller, subscription.owner,
+                                format('subscription %s reads row values', subscription.name));
+  problem := rowbell.values_problem(subscription);
   if problem is not null then
     raise exception 'rowbell: %', problem using errcode = 'insufficient_privilege';
   end if;
-  unknown := array(select c from unnest(rowbell.values_unknown(s)) c
-                    where s.settings -> 'include' ? c and (was.settings -> 'include' ? c) is not true);
-  if unknown <> '{}' and exists (select from rowbell.values_tables(s)) then
-    raise exception 'rowbell: no table of subscription % includes the column %', s.name, array_to_string(unknown, ', ')
-      using errcode = 'invalid_parameter_value', hint = 'Its owner adds it first: rowbell published set TABLE --include COLUMN,...';
+  unknown := array(select c from unnest(rowbell.values_unknown(subscription)) c
+                    where subscription.settings -> 'include' ? c and (was.settings -> 'include' ? c) is not true);
+  if unknown <> '{}' and exists (select from rowbell.values_tables(subscription)) then
+    raise exception 'rowbell: no table of subscription % includes the column %',
+      subscription.name, array_to_string(unknown, ', ')
+      using errcode = 'invalid_parameter_value',
+            hint = 'Its owner adds it first: rowbell published set TABLE --include COLUMN,...';
   end if;
-  if s.condition::text is distinct from was.condition::text and rowbell.values_unknown(s) <> '{}'
-     and exists (select from rowbell.values_tables(s) p where p.include is not null) then
-    raise warning 'rowbell: no table of % includes the column %, so a condition that needs it poisons its jobs', s.name,
-      array_to_string(rowbell.values_unknown(s), ', ');
+  if subscription.condition::text is distinct from was.condition::text
+     and rowbell.values_unknown(subscription) <> '{}'
+     and exists (select from rowbell.values_tables(subscription) p where p.include is not null) then
+    raise warning 'rowbell: no table of % includes the column %, so a condition that needs it poisons its jobs',
+      subscription.name, array_to_string(rowbell.values_unknown(subscription), ', ');
   end if;
-  -- Such a relay would skip the events that the condition wants, and such a dispatcher would send only their addresses.
+  -- A relay of version 0.1 would skip the events that the condition wants, and a dispatcher of that version would send
+  -- only their addresses.
   if exists (select from rowbell.processes h where h.program <> 'rowbell-gateway' and starts_with(h.version, '0.1.'))
-     and (s.settings ? 'include' or rowbell.values_unknown(s) <> rowbell.values_columns(s)) then
+     and (subscription.settings ? 'include'
+          or rowbell.values_unknown(subscription) <> rowbell.values_columns(subscription)) then
     raise exception 'rowbell: a relay or dispatcher of version 0.1 is running, which cannot read row values'
-      using errcode = 'object_not_in_prerequisite_state', hint = 'Upgrade it first. rowbell status lists the processes.';
+      using errcode = 'object_not_in_prerequisite_state',
+            hint = 'Upgrade it first. rowbell status lists the processes.';
   end if;
 end $$;
 
 -- ---- reading
 
--- The operation of an event about a table; NULL for a domain event. The row of a backfill has only a key (backfill/backfill_step.sql).
+-- Returns the operation of an event about a table, or NULL for a domain event. An event of a backfill stores a key but
+-- no operation (backfill/backfill_step.sql), and counts as 'read'.
 create or replace function rowbell.event_op(e rowbell.events) returns text
 language sql immutable
 return coalesce((e).op, case when (e).key is not null then 'read' end);
 
--- The version of an event. A writer can change the setting that holds the mark, but cannot raise it above its own event.
+-- Returns the row version of an event. A writer can change the setting that holds the mark, but cannot raise the mark
+-- above its own event.
 create or replace function rowbell.values_version(seq bigint, v rowbell.event_values) returns text
 language sql immutable
-return rowbell.row_version(greatest(least((v).mark, seq - 1), 0), greatest(coalesce((v).place, 1), 0), coalesce((v).turn, 0));
+return rowbell.row_version(greatest(least((v).mark, seq - 1), 0),
+                           greatest(coalesce((v).place, 1), 0),
+                           coalesce((v).turn, 0));
 
 -- Parses JSON. Returns NULL if it is invalid, or if jsonb cannot hold it.
 create or replace function rowbell.json_or_null(source text) returns jsonb
@@ -154,85 +178,97 @@ exception when data_exception or program_limit_exceeded or feature_not_supported
   return null;
 end $$;
 
--- An event's context and traceparent, as members of its data. A context that is no small JSON object is null. The second test keeps a short
--- number from becoming a long one.
+-- Returns an event's context and traceparent, as members of its data. The context is null unless it is a small JSON
+-- object. The second pattern refuses large exponents, because jsonb would print such a short number as a long one.
 create or replace function rowbell.values_context(v rowbell.event_values) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return case when v.context is null then '{}'
-              else jsonb_build_object('context', case when v.context ~ '^[[:space:]]*[{]' and v.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
-                                                      then rowbell.json_or_null(v.context) end) end
+              else jsonb_build_object(
+                'context', case when v.context ~ '^[[:space:]]*[{]'
+                                 and v.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
+                                then rowbell.json_or_null(v.context) end) end
       || case when v.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
               then jsonb_build_object('traceparent', v.traceparent) else '{}' end;
 end $$;
 
--- The data of an event for a subscription, with these of its columns.
---   unknown   those for which the event cannot tell whether they changed
---   denied    why the owner may not have it; data is NULL then
--- A column that the event lacks is named in `omitted`, unless it belongs to other tables of the subscription. The rights on a column that
--- is gone cannot be checked, so it is kept only for an owner who may read the whole table.
+-- Returns the data of an event for a subscription, with the values of `columns`.
+--   unknown   the columns for which the event cannot tell whether they changed
+--   denied    why the subscription's owner may not have the values; data is NULL then
+-- A column that the event lacks is named in `omitted`, unless it belongs to other tables of the subscription. The
+-- rights on a column that is gone cannot be checked, so it is kept only for an owner who may read the whole table.
 create or replace function rowbell.values_read(s rowbell.subscriptions, seq bigint, columns text[],
                                                out data jsonb, out unknown text[], out denied text, out relation oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 #variable_conflict use_variable
 declare
-  e        rowbell.events;
-  v        rowbell.event_values;
+  event    rowbell.events;
+  stored   rowbell.event_values;
   readable text[] := '{}'::text[];
   has_old  boolean;
   has_new  boolean;
   sides    record;
 begin
-  select * into e from rowbell.events x where x.seq = seq;
-  select * into v from rowbell.event_values x where x.event_seq = seq and x.subscription_id = any (array[0, s.id]) order by x.subscription_id desc limit 1;
-  data := rowbell.condition_data(e);
-  e.op := rowbell.event_op(e);
+  select * into event from rowbell.events x where x.seq = seq;
+  select * into stored from rowbell.event_values x
+   where x.event_seq = seq and x.subscription_id = any (array[0, s.id]) order by x.subscription_id desc limit 1;
+  data := rowbell.condition_data(event);
+  event.op := rowbell.event_op(event);
   if s.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
-    data := rowbell.values_context(v) || data;
+    data := rowbell.values_context(stored) || data;
   end if;
-  if e.op is null or columns = '{}' then
+  if event.op is null or columns = '{}' then
     return;
   end if;
 
-  if v.columns && columns then
-    relation := rowbell.values_relation(v.published_id);
+  if stored.columns && columns then
+    relation := rowbell.values_relation(stored.published_id);
   end if;
   if relation is not null then
-    denied := case when s.scope is not null and s.scope is distinct from split_part(e.scope, chr(31), 1)
+    denied := case when s.scope is not null and s.scope is distinct from split_part(event.scope, chr(31), 1)
                    then 'the event is from before the subscription''s scope was changed'
-                   else rowbell.values_denied(s.owner, relation, array(select unnest(v.columns) intersect select unnest(columns))) end;
+                   else rowbell.values_denied(
+                     s.owner, relation, array(select unnest(stored.columns) intersect select unnest(columns))) end;
     if denied is not null then
       data := null;
       return;
     end if;
-    readable := case when has_table_privilege(s.owner, relation, 'select') then v.columns
-                     else array(select a.attname::text from pg_attribute a where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
+    readable := case when has_table_privilege(s.owner, relation, 'select') then stored.columns
+                     else array(select a.attname::text from pg_attribute a
+                                 where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
   end if;
-  if not columns <@ coalesce(v.columns, '{}') then
+  if not columns <@ coalesce(stored.columns, '{}') then
     columns := array(
       select c from unnest(columns) c
-       where c = any (v.columns) or exists (select from rowbell.published p where p.name = data ->> 'table' and c = any (p.include))
+       where c = any (stored.columns)
+          or exists (select from rowbell.published p where p.name = data ->> 'table' and c = any (p.include))
           or not exists (select from rowbell.values_tables(s) p where c = any (p.include)));
   end if;
 
   -- Coalescing can leave other sides than the operation has.
-  has_old := case when v.subscription_id > 0 then v.old is not null else e.op in ('update', 'delete') end;
-  has_new := case when v.subscription_id > 0 then v.new is not null else e.op <> 'delete' end;
+  has_old := case when stored.subscription_id > 0 then stored.old is not null
+                  else event.op in ('update', 'delete') end;
+  has_new := case when stored.subscription_id > 0 then stored.new is not null else event.op <> 'delete' end;
   select coalesce(jsonb_object_agg(w.name, c.old) filter (where c.old is not null), '{}') as old,
          coalesce(jsonb_object_agg(w.name, c.new) filter (where c.new is not null), '{}') as new,
          coalesce(jsonb_agg(w.name order by w.name collate "C") filter (
-           where c.name is not null and coalesce(c.old::text <> c.new::text, (c.name = any (v.unchanged)) is not true)), '[]') as changed,
-         jsonb_agg(w.name order by w.name collate "C") filter (where has_old and c.old is null or has_new and c.new is null) as omitted,
+           where c.name is not null
+             and coalesce(c.old::text <> c.new::text, (c.name = any (stored.unchanged)) is not true)), '[]') as changed,
+         jsonb_agg(w.name order by w.name collate "C") filter (
+           where has_old and c.old is null or has_new and c.new is null) as omitted,
          array_agg(w.name) filter (where c.name is null) as unknown
     into sides
     from unnest(columns) as w (name)
-    left join unnest(v.columns, v.old, v.new) as c (name, old, new) on c.name = w.name and c.name = any (readable);
+    left join unnest(stored.columns, stored.old, stored.new) as c (name, old, new)
+      on c.name = w.name and c.name = any (readable);
   unknown := case when has_old and has_new then sides.unknown end;
-  data := data || (jsonb_build_object('op', case when not has_new then 'delete' when e.op = 'delete' then 'create' else e.op end,
-                                      'old', sides.old, 'new', sides.new, 'changed', sides.changed, 'omitted', sides.omitted,
-                                      'version', rowbell.values_version(seq, v))
+  data := data || (jsonb_build_object(
+                      'op', case when not has_new then 'delete' when event.op = 'delete' then 'create'
+                                 else event.op end,
+                      'old', sides.old, 'new', sides.new, 'changed', sides.changed, 'omitted', sides.omitted,
+                      'version', rowbell.values_version(seq, stored))
                    - array[case when not has_old then 'old' end, case when not has_new then 'new' end,
-                           case when not (has_old and has_new) or v.columns is null then 'changed' end,
+                           case when not (has_old and has_new) or stored.columns is null then 'changed' end,
                            case when sides.omitted is null then 'omitted' end]);
 end $$;
 
@@ -243,10 +279,11 @@ create or replace function rowbell.condition_may_read_values(condition jsonpath)
 language sql immutable
 return condition::text ~ '[.]"(old|new|changed|omitted|version|context|traceparent)"|[.][*]';
 
--- What a subscription's condition sees of an event. If it cannot be evaluated, data is NULL and problem says why.
--- A subscription that includes nothing sees only the address if the table includes nothing either: its condition may be meant for domain
--- events that have a member `new`.
-create or replace function rowbell.condition_input(s rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
+-- Returns what a subscription's condition sees of an event. If the condition cannot be evaluated, data is NULL and
+-- problem says why. If neither the subscription nor the table includes columns, the condition sees only the row's
+-- address, because it may be meant for domain events that have a member `new`.
+create or replace function rowbell.condition_input(
+  s rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
@@ -256,8 +293,10 @@ begin
   got := rowbell.values_read(s, seq, columns);
   data := got.data;
   problem := got.denied;
-  if (data ? 'omitted' or got.unknown is not null) and exists (select from rowbell.events e where e.seq = seq and rowbell.event_op(e) is not null) then
-    if not s.settings ? 'include' and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
+  if (data ? 'omitted' or got.unknown is not null)
+     and exists (select from rowbell.events e where e.seq = seq and rowbell.event_op(e) is not null) then
+    if not s.settings ? 'include'
+       and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
        and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
       data := (rowbell.values_read(s, seq, '{}')).data;
       return;
@@ -265,38 +304,46 @@ begin
     select format('the event lacks the value of %s, which the condition needs', o.name) into problem
       from rowbell.condition_reads(s.condition) r
       join jsonb_array_elements_text(data -> 'omitted') as o (name) on o.name = coalesce(r.name, o.name)
-     where case r.side when 'any' then true when 'changed' then o.name = any (got.unknown) else not data -> r.side ? o.name end limit 1;
+     where case r.side when 'any' then true
+                       when 'changed' then o.name = any (got.unknown)
+                       else not data -> r.side ? o.name end
+     limit 1;
   end if;
   if problem is not null then
     data := null;
   end if;
 end $$;
 
--- The result of a subscription's condition for an event, as rowbell.condition_alone gives it. The relay learns nothing else of the values.
+-- Returns the result of a subscription's condition for an event, as rowbell.condition_alone gives it. The relay learns
+-- nothing else about the values.
 create or replace function rowbell.condition_on_values(subscription_id int, seq bigint) returns jsonb
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
 declare
-  s       rowbell.subscriptions;
-  verdict jsonb;
+  subscription rowbell.subscriptions;
+  verdict      jsonb;
 begin
-  select * into s from rowbell.subscriptions x where x.id = subscription_id;
-  verdict := rowbell.condition_alone((rowbell.condition_input(s, seq)).data, s.condition);
+  select * into subscription from rowbell.subscriptions x where x.id = subscription_id;
+  verdict := rowbell.condition_alone((rowbell.condition_input(subscription, seq)).data, subscription.condition);
   return case when verdict in ('true', 'false', 'null') then verdict end;   -- a path alone would return a value
 end $$;
 
--- Why a subscription's condition has no result for an event, as far as row values are the cause. It names only columns and roles.
+-- Returns why a subscription's condition has no result for an event, if row values are the cause. The reason names only
+-- columns and roles.
 create or replace function rowbell.condition_lacks(subscription_id int, seq bigint) returns text
 language sql stable security definer set search_path = pg_catalog, pg_temp
 return (select (rowbell.condition_input(s, seq)).problem from rowbell.subscriptions s
          where s.id = subscription_id and rowbell.condition_may_read_values(s.condition)
-           and exists (select from rowbell.jobs_waiting w where w.subscription_id = s.id and w.event_seq = seq and w.last_class = 'condition'));
+           and exists (select from rowbell.jobs_waiting w
+                        where w.subscription_id = s.id and w.event_seq = seq and w.last_class = 'condition'));
 
 -- ---- coalescing
 
--- Notes that the jobs `latest` stand for the events `covered`; the arrays are of equal length. For a subscription with values, the job gets
--- a row of its own, with the first old and the last new values by version. It is a copy, because the covered events can be pruned first.
-create or replace function rowbell.values_coalesce(subscription_ids int[], latest bigint[], covered bigint[]) returns bigint
+-- Notes that the jobs `latest` stand for the events `covered`; the arrays are of equal length. For a subscription with
+-- values, the job gets its own row in event_values, with the first old and the last new values by version. The values
+-- are copied, because the covered events can be pruned first. Returns the number of new rows.
+create or replace function rowbell.values_coalesce(subscription_ids int[], latest bigint[], covered bigint[])
+returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 declare
   merged bigint;
@@ -304,21 +351,29 @@ begin
   with pairs as materialized (
     select u.* from unnest(subscription_ids, latest, covered) as u (subscription_id, latest, seq)
      where (select s.settings ? 'include' from rowbell.subscriptions s where s.id = u.subscription_id)),
+  -- `offset 0` keeps each lateral subquery a lookup by key, so that the planner cannot join whole tables.
   members as materialized (
     select m.subscription_id, m.latest, e.op, v.stored, rowbell.values_version(m.seq, v.stored) as version
-      from (select p.subscription_id, p.latest, p.seq from pairs p union select p.subscription_id, p.latest, p.latest from pairs p) m
+      from (select p.subscription_id, p.latest, p.seq from pairs p
+            union select p.subscription_id, p.latest, p.latest from pairs p) m
      cross join lateral (select x.op, x.subject, x.scope from rowbell.events x where x.seq = m.seq offset 0) e
-      left join lateral (select x as stored from rowbell.event_values x where x.event_seq = m.seq and x.subscription_id = 0 offset 0) v on true
+      left join lateral (select x as stored from rowbell.event_values x
+                          where x.event_seq = m.seq and x.subscription_id = 0 offset 0) v on true
      where e.op is not null
-       and (select (x.subject, x.scope) is not distinct from (e.subject, e.scope) from rowbell.events x where x.seq = m.latest)),
+       and (select (x.subject, x.scope) is not distinct from (e.subject, e.scope)
+              from rowbell.events x where x.seq = m.latest)),
   ends as (
     select m.subscription_id, m.latest, (array_agg(m.op order by m.version collate "C"))[1] as first_op,
-           (array_agg(m.stored order by m.version collate "C"))[1] as first, (array_agg(m.stored order by m.version collate "C" desc))[1] as last
+           (array_agg(m.stored order by m.version collate "C"))[1] as first,
+           (array_agg(m.stored order by m.version collate "C" desc))[1] as last
       from members m group by m.subscription_id, m.latest)
-  insert into rowbell.event_values (event_seq, subscription_id, published_id, mark, turn, place, columns, old, new, context, traceparent)
-  select g.latest, g.subscription_id, (g.last).published_id, (g.last).mark, (g.last).turn, (g.last).place, (g.last).columns,
+  insert into rowbell.event_values (
+    event_seq, subscription_id, published_id, mark, turn, place, columns, old, new, context, traceparent)
+  select g.latest, g.subscription_id, (g.last).published_id, (g.last).mark, (g.last).turn, (g.last).place,
+         (g.last).columns,
          case when g.first_op in ('update', 'delete') then   -- the table may have included other columns then
-           array(select case when (g.first).published_id = (g.last).published_id then (g.first).old[array_position((g.first).columns, c.name)] end
+           array(select case when (g.first).published_id = (g.last).published_id
+                             then (g.first).old[array_position((g.first).columns, c.name)] end
                    from unnest((g.last).columns) with ordinality as c (name, i) order by c.i) end,
          (g.last).new, (g.last).context, (g.last).traceparent
     from ends g where (g.last).columns is not null
@@ -329,14 +384,17 @@ end $$;
 
 -- ---- delivery
 
--- JSON with each number replaced by a string of its digits.
+-- Returns the JSON value with each number replaced by a string of its digits.
 create or replace function rowbell.numbers_as_strings(value jsonb) returns jsonb
 language sql immutable strict
-return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' || t.token[1] || '"' else t.token[1] end, '' order by t.i)::jsonb
-          from regexp_matches(value::text, $re$"(?:[^"\\]|\\.)*"|[-0-9.]+|[^-0-9"]+$re$, 'g') with ordinality as t (token, i));
+return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' || t.token[1] || '"'
+                               else t.token[1] end, '' order by t.i)::jsonb
+          from regexp_matches(value::text, $re$"(?:[^"\\]|\\.)*"|[-0-9.]+|[^-0-9"]+$re$, 'g')
+               with ordinality as t (token, i));
 
--- What a job delivers as the event's data. If that is not possible, data is NULL and denied says why.
-create or replace function rowbell.values_of_job(s rowbell.subscriptions, seq bigint, out data jsonb, out denied text, out relation oid)
+-- Returns what a job delivers as the event's data. If it cannot be delivered, data is NULL and denied says why.
+create or replace function rowbell.values_of_job(
+  s rowbell.subscriptions, seq bigint, out data jsonb, out denied text, out relation oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   got record;
@@ -358,37 +416,43 @@ begin
   end if;
 end $$;
 
--- What a webhook or a broker sends for a job. is_body: `data` is the whole body (formats.sql).
+-- Returns what a webhook or a broker sends for a job. is_body: `data` is the whole body (formats.sql).
 create or replace function rowbell.values_to_send(subscription_id int, seq bigint, attempt int)
 returns table (data text, is_body boolean, traceparent text, denied text)
 language plpgsql stable security definer rows 1 set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  s    rowbell.subscriptions;
-  e    rowbell.events;
-  got  record;
+  subscription rowbell.subscriptions;
+  event        rowbell.events;
+  got          record;
 begin
-  select * into s from rowbell.subscriptions x where x.id = subscription_id and rowbell.kind_events(x.kind) = 'exported';
-  select * into e from rowbell.events x where x.seq = seq and s.id = any (x.fanout);
+  select * into subscription from rowbell.subscriptions x
+   where x.id = subscription_id and rowbell.kind_events(x.kind) = 'exported';
+  select * into event from rowbell.events x where x.seq = seq and subscription.id = any (x.fanout);
   if not found then
     return query select null, false, null, 'the event was not fanned out to this webhook';
     return;
   end if;
-  got := rowbell.values_of_job(s, seq);
-  is_body := rowbell.event_op(e) is not null and (s.settings ->> 'format' in ('supabase', 'hasura')) is true;
-  data := case when is_body then rowbell.format_body(s, e, got.data, got.relation, attempt) else got.data end;
+  got := rowbell.values_of_job(subscription, seq);
+  is_body := rowbell.event_op(event) is not null
+             and (subscription.settings ->> 'format' in ('supabase', 'hasura')) is true;
+  data := case when is_body then rowbell.format_body(subscription, event, got.data, got.relation, attempt)
+               else got.data end;
   denied := got.denied;
-  if s.settings -> 'context' = 'true' then
+  if subscription.settings -> 'context' = 'true' then
     select rowbell.values_context(v) ->> 'traceparent' into traceparent
-      from rowbell.event_values v where v.event_seq = seq and v.subscription_id = any (array[0, s.id]) order by v.subscription_id desc limit 1;
+      from rowbell.event_values v
+     where v.event_seq = seq and v.subscription_id = any (array[0, subscription.id])
+     order by v.subscription_id desc limit 1;
   end if;
   return next;
 end $$;
 
--- The stored size of an event's values, for the budget of a claim.
+-- Returns the stored size of an event's values, for the budget of a claim.
 create or replace function rowbell.values_bytes(seq bigint) returns int
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  return coalesce((select max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0)) from rowbell.event_values v
+  return coalesce((select max(coalesce(pg_column_size(v.old), 0) + coalesce(pg_column_size(v.new), 0))
+                     from rowbell.event_values v
                     where v.event_seq = seq), 0);
 end $$;

@@ -10,7 +10,9 @@ return case
   when signature <> 'standard' then null
   -- Only the canonical form, as in common/webhook/webhook_signature.c: padded, and with no bits left over.
   when not exists (
-    select from regexp_match(secret, '^plain:(whsec|whsk)_((?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?)$') as part,
+    select from regexp_match(secret, '^plain:(whsec|whsk)_'
+                                     '((?:[A-Za-z0-9+/]{4})*'
+                                     '(?:[A-Za-z0-9+/][AQgw]==|[A-Za-z0-9+/]{2}[AEIMQUYcgkosw048]=)?)$') as part,
                 length(decode(part[2], 'base64')) as bytes
      where bytes in (32, 64) or (part[1] = 'whsec' and bytes between 24 and 64)) then
     'a secret of the standard signature is whsec_ and the base64 of 24 to 64 bytes, or whsk_ and that of an Ed25519 key'
@@ -32,10 +34,12 @@ return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_r
                                  || uuid_send(gen_random_uuid())), 'base64');
 
 -- PUBLIC
--- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new secret, which is
--- never shown again, or NULL if the caller supplied it (whsec_..., plain:..., or sealed:2:... for this subscription). For an index or a broker,
--- the caller supplies the authorization or password, which replaces the old one at once.
-create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null) returns text
+-- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new
+-- secret, which is never shown again, or NULL if the caller supplied it (whsec_..., plain:..., or sealed:2:... for this
+-- subscription). For an index or a broker, the caller supplies the authorization or password, which replaces the old
+-- one at once.
+create or replace function rowbell.rotate_secret(name text, grace interval default '24 hours', secret text default null)
+returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   return rowbell.rotate_secret_as(name, grace, secret);
@@ -60,14 +64,17 @@ begin
   end if;
   new_end_s := ceil(extract(epoch from clock_timestamp()) + grace_s);
   found_row := rowbell.subscription_find(caller, name, true);
-  if found_row.id is null or rowbell.kind_secret(found_row.kind) is null or found_row.settings ->> 'target' = 'postgres' then
-    raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %', coalesce(quote_literal(name), 'NULL')
-      using errcode = 'undefined_object';
+  if found_row.id is null or rowbell.kind_secret(found_row.kind) is null
+     or found_row.settings ->> 'target' = 'postgres' then
+    raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %',
+      coalesce(quote_literal(name), 'NULL') using errcode = 'undefined_object';
   end if;
   if rowbell.kind_secret(found_row.kind) = 'authorization' then
     if secret is null then
-      raise exception 'rowbell.rotate_secret: %', case found_row.kind when 'index' then 'an index needs the authorization itself'
-                                                                         else 'a broker needs the password itself' end using errcode = 'invalid_parameter_value';
+      raise exception 'rowbell.rotate_secret: %',
+        case found_row.kind when 'index' then 'an index needs the authorization itself'
+                            else 'a broker needs the password itself' end
+        using errcode = 'invalid_parameter_value';
     end if;
     grace_s := 0;
   end if;
@@ -77,29 +84,34 @@ begin
   perform rowbell.refuse('rowbell.rotate_secret', rowbell.given_secret_problem(found_row, secret));
   -- A second rotation never extends a secret's expiry.
   select array_agg(format('until=%s;%s', least(new_end_s, o.end_s), o.form) order by o.place) into kept
-    from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form, (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
+    from (select u.place, regexp_replace(u.stored, '^until=[0-9]+;', '') as form,
+                 (substring(u.stored from '^until=([0-9]+);'))::bigint as end_s
             from unnest(found_row.secrets) with ordinality as u (stored, place)) as o
    where grace_s > 0 and (o.end_s is null or o.end_s > extract(epoch from clock_timestamp()));
   if cardinality(kept) > 7 then
     raise exception 'rowbell.rotate_secret: % has 8 secrets that still sign', quote_literal(name)
-      using errcode = 'object_not_in_prerequisite_state', hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
+      using errcode = 'object_not_in_prerequisite_state',
+            hint = 'Wait for the end of their grace, or rotate with a grace of 0.';
   end if;
   update rowbell.subscriptions s set secrets = coalesce(secret, 'plain:' || new_secret) || coalesce(kept, '{}')
    where s.id = found_row.id;
   return new_secret;
 end $$;
 
--- One stored secret, taken apart.
+-- Splits a stored secret into its expiry, the id of the key that sealed it, and its form (plain:... or sealed:...).
 create or replace function rowbell.secret_parts(stored text) returns table (ends_at timestamptz, key_id text, form text)
 language sql immutable
 begin atomic
-  select to_timestamp((substring(stored from '^until=([0-9]+);'))::bigint), substring(o.form from '^sealed:[12]:([0-9a-f]{16}):'), o.form
+  select to_timestamp((substring(stored from '^until=([0-9]+);'))::bigint),
+         substring(o.form from '^sealed:[12]:([0-9a-f]{16}):'), o.form
     from regexp_replace(stored, '^until=[0-9]+;', '') as o (form);
 end;
 
--- The secrets of a webhook, newest first, for roles that cannot read the column. `form` is NULL unless the secret is sealed; a sealed
--- form is useless without ROWBELL_SECRET_KEY. All callers get the same result, so the caller is not identified.
-create or replace function rowbell.subscription_sealed_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
+-- Returns the secrets of a webhook, newest first, for roles that cannot read the column. `form` is NULL unless the
+-- secret is sealed; a sealed form is useless without ROWBELL_SECRET_KEY. All callers get the same result, so the caller
+-- is not identified.
+create or replace function rowbell.subscription_sealed_secrets(name text)
+returns table (ends_at timestamptz, key_id text, form text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
   select o.ends_at, o.key_id, case when o.form like 'sealed:%' then o.form end
@@ -110,10 +122,11 @@ begin atomic
    order by u.place;
 end;
 
--- The stored secrets of a webhook, newest first. A role that cannot read the column gets only the sealed ones. The function runs with
--- the caller's rights, so PostgreSQL checks current_user. Checking session_user would be unsafe: another role's definer function could
--- then read the secrets whenever a superuser called it.
-create or replace function rowbell.subscription_secrets(name text) returns table (ends_at timestamptz, key_id text, form text)
+-- Returns the stored secrets of a webhook, newest first. A role that cannot read the column gets only the sealed
+-- secrets. The function runs with the caller's rights, so PostgreSQL checks current_user. Checking session_user would
+-- be unsafe: another role's definer function could then read the secrets whenever a superuser called it.
+create or replace function rowbell.subscription_secrets(name text)
+returns table (ends_at timestamptz, key_id text, form text)
 language plpgsql stable security invoker set search_path = pg_catalog, pg_temp as $$
 begin
   if has_column_privilege('rowbell.subscriptions', 'secrets', 'select') then
