@@ -1,26 +1,31 @@
 -- The comments of tables and columns. psql's \d+ shows them, and dev/generate copies them to schema/tables.sql.
 --
--- COMMENT takes the same lock as vacuum and index builds, which may run for hours. So only comments that differ are set, and a table that
--- is busy is skipped. It gets its comments when the schema files are next applied.
+-- COMMENT takes the same lock as vacuum and index builds, which may run for hours. So only comments that differ are
+-- set, and a table that is busy is skipped. It gets its comments when the schema files are next applied.
 do $$
 declare
   wanted record;
 begin
   for wanted in
     select c.oid::regclass as relation,
-           string_agg(case when v.column_name is null then format('comment on table %s is %L', c.oid::regclass, v.comment)
-                           else format('comment on column %s.%I is %L', c.oid::regclass, v.column_name, v.comment) end, ';') as commands
+           string_agg(case when v.column_name is null
+                           then format('comment on table %s is %L', c.oid::regclass, v.comment)
+                           else format('comment on column %s.%I is %L', c.oid::regclass, v.column_name, v.comment) end,
+                      ';') as commands
     from (values
       ('installation', null, 'One row: settings and identity of this installation.'),
-      ('installation', 'id', 'The source of its events; also names its Redis channel. Give a copy of the database a new one.'),
+      ('installation', 'id',
+       'The source of its events; also names its Redis channel. Give a copy of the database a new one.'),
       ('installation', 'wake', 'How relays learn of events. A transaction that sent NOTIFY cannot be prepared.'),
       ('installation', 'receipt_key', 'Signs receipts.'),
       ('installation', 'singleton', 'Allows only one row.'),
       ('installation', 'timeline', 'The WAL timeline that external indexes follow. A change means a failover.'),
       ('installation', 'system_identifier', 'The cluster that external indexes follow. A change means a restore.'),
       ('installation', 'event_bytes', 'The largest data that rowbell.record accepts.'),
-      ('installation', 'most_per_owner', 'How many subscriptions, and how many types, a role other than an operator may own.'),
-      ('installation', 'batch_attempts', 'Whether successful attempts share rows. An upgrade from schema 24 or older leaves it off.'),
+      ('installation', 'most_per_owner',
+       'How many subscriptions, and how many types, a role other than an operator may own.'),
+      ('installation', 'batch_attempts',
+       'Whether successful attempts share rows. An upgrade from schema 24 or older leaves it off.'),
 
       ('managed', null, 'The tables and subscriptions that a rowbell.yaml manages, and may prune.'),
       ('managed', 'file', 'The key `name` of that file.'),
@@ -36,7 +41,9 @@ begin
       ('event_types', 'description', 'For people.'),
       ('event_types', 'webhook', 'Whether its events may be sent to webhooks.'),
       ('event_types', 'owner', 'The role that declared it, or the owner of its table.'),
-      ('event_types', 'published_id', 'The table of a row change; 0 if tables share its name; -1 if it came from a dump without data; NULL for a domain event.'),
+      ('event_types', 'published_id',
+       'The table of a row change; 0 if tables share its name; -1 if it came from a dump without data; '
+       'NULL for a domain event.'),
 
       ('published', null, 'The published tables and their options, from which the capture functions are generated. '
        'Read it through rowbell.published_tables().'),
@@ -52,41 +59,55 @@ begin
       ('published', 'relation_schema', 'The schema of the table. A dump keeps names, but not numbers.'),
       ('published', 'relation_name', 'The name of the table; NULL if no table is known.'),
       ('published', 'relation_oid', 'The OID of the table, to follow renames.'),
-      ('published', 'function_oid', 'The OID of capture_<id>_insert. If it differs, the stored numbers are from another database.'),
-      ('published', 'parts', 'Number and name of the partitions and children that subscribers know; NULL if not noted yet.'),
+      ('published', 'function_oid',
+       'The OID of capture_<id>_insert. If it differs, the stored numbers are from another database.'),
+      ('published', 'parts',
+       'Number and name of the partitions and children that subscribers know; NULL if not noted yet.'),
       ('published', 'capture', 'One event for each row, or events that name the whole table.'),
       ('published', 'lastval', 'Whether capture preserves lastval(). NULL: if a column uses a sequence.'),
       ('published', 'include', 'The columns whose old and new values are captured; NULL for none.'),
       ('published', 'context', 'Whether the writer''s context is captured.'),
       ('published', 'shape', 'The columns and storage of the table at the last look, to notice a rewrite.'),
-      ('published', 'former_names', 'The names that the table has had since its owner last published it, to notice a swap.'),
-      ('published', 'scope_lost', 'Whether follow_ddl captures the table without its dropped scope column, for no tenant.'),
-      ('published', 'tenant', 'With schema_scope, the scope: the schema in which it was published. Such tables can share a name.'),
+      ('published', 'former_names',
+       'The names that the table has had since its owner last published it, to notice a swap.'),
+      ('published', 'scope_lost',
+       'Whether follow_ddl captures the table without its dropped scope column, for no tenant.'),
+      ('published', 'tenant',
+       'With schema_scope, the scope: the schema in which it was published. Such tables can share a name.'),
       ('published', 'subscope', 'The columns of the scope after the first. A NULL element is a dropped column.'),
 
-      ('events', null, 'The outbox. Capture and rowbell.record insert into it in the application''s transaction; relays mark the rows.'),
+      ('events', null,
+       'The outbox. '
+       'Capture and rowbell.record insert into it in the application''s transaction; relays mark the rows.'),
       ('events', 'seq', 'Assigned before the commit, so events do not appear in this order.'),
       ('events', 'occurred_at', 'When it was inserted. With seq, it makes the event''s id.'),
       ('events', 'xact', 'The transaction that wrote it, for receipts.'),
       ('events', 'type_id', 'See event_types.'),
-      ('events', 'scope', 'The tenant, as rowbell.scope_of stores it; chr(31) joins parts. ''*'': all tenants. NULL: none.'),
+      ('events', 'scope',
+       'The tenant, as rowbell.scope_of stores it; chr(31) joins parts. ''*'': all tenants. NULL: none.'),
       ('events', 'key', 'The key of the changed row. NULL: the whole table, or a domain event.'),
-      ('events', 'op', 'create, update or delete; NULL for a domain event and in a backfill. A CHECK would slow every write.'),
+      ('events', 'op',
+       'create, update or delete; NULL for a domain event and in a backfill. A CHECK would slow every write.'),
       ('events', 'subject', 'What it is about: table/key for a row. Order and coalescing are by subject.'),
       ('events', 'data', 'The payload of a domain event; NULL for a row change, unless it repairs an index.'),
       ('events', 'fanned_out_at', 'When its jobs were created; NULL until then. With poisoned_at: it was cancelled.'),
       ('events', 'fanout', 'The subscriptions that got a job.'),
       ('events', 'fanout_via', 'The later events whose jobs stand for it in coalescing subscriptions.'),
       ('events', 'fanout_attempts', 'How often its fan-out has failed.'),
-      ('events', 'retry_at', 'Set while it is in events_set_aside: when its fan-out is tried again, unless it is poisoned.'),
+      ('events', 'retry_at',
+       'Set while it is in events_set_aside: when its fan-out is tried again, unless it is poisoned.'),
       ('events', 'poisoned_at', 'When the relay gave it up.'),
       ('events', 'last_error', 'Why its fan-out failed last.'),
 
-      ('event_values', null, 'The row values and the context of events. No role is granted access: functions give each subscription its share.'),
+      ('event_values', null,
+       'The row values and the context of events. '
+       'No role is granted access: functions give each subscription its share.'),
       ('event_values', 'event_seq', 'See events.'),
-      ('event_values', 'subscription_id', '0: as captured. Otherwise the values of several events, for this coalescing subscription.'),
+      ('event_values', 'subscription_id',
+       '0: as captured. Otherwise the values of several events, for this coalescing subscription.'),
       ('event_values', 'published_id', 'The table whose rights apply; NULL for a domain event.'),
-      ('event_values', 'mark', 'The first part of the version: the newest seq when the statement had changed its rows.'),
+      ('event_values', 'mark',
+       'The first part of the version: the newest seq when the statement had changed its rows.'),
       ('event_values', 'turn', 'The third part: the order of changes within the statement.'),
       ('event_values', 'place', 'The second part: the order of statements with the same mark.'),
       ('event_values', 'columns', 'The columns that the table included; NULL if the event has no values.'),
@@ -113,20 +134,23 @@ begin
       ('subscriptions', 'coalesce', 'Whether the last event of a subject in a batch stands for the earlier ones.'),
       ('subscriptions', 'ordered', 'Whether the jobs of a subject are delivered one at a time, in order.'),
       ('subscriptions', 'settings', 'The options of its kind. They may contain credentials.'),
-      ('subscriptions', 'secrets', 'Newest first: plain:... or sealed:..., after until=<time>; if it is being replaced.'),
+      ('subscriptions', 'secrets',
+       'Newest first: plain:... or sealed:..., after until=<time>; if it is being replaced.'),
       ('subscriptions', 'created_at', 'When it was added.'),
       ('subscriptions', 'condition_aside', 'The condition was too slow or is not allowed, and is no longer evaluated.'),
       ('subscriptions', 'seal_id', 'Sealed secrets open only with this id. It never changes.'),
       ('subscriptions', 'owner', 'Members of this role may change it. A name, because a restore changes OIDs.'),
       ('subscriptions', 'chosen_by', 'The role that chose a worker''s types and scope; NULL for an operator.'),
 
-      ('routes', null, 'Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.'),
+      ('routes', null,
+       'Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.'),
       ('routes', 'type_id', 'A type that matches the subscription''s patterns.'),
       ('routes', 'subscription_id', 'The subscription.'),
       ('routes', 'scope', 'A copy of its scope; NULL for all.'),
       ('routes', 'joined', 'The type is of a table that an index joins, and whose rows are no documents of it.'),
 
-      ('subscription_state', null, 'What changes often about a subscription: its health, and where its ordered claims start.'),
+      ('subscription_state', null,
+       'What changes often about a subscription: its health, and where its ordered claims start.'),
       ('subscription_state', 'subscription_id', 'The subscription.'),
       ('subscription_state', 'not_before', 'The receiver has asked for a pause until then (Retry-After).'),
       ('subscription_state', 'failing_since', 'When the current outage began; NULL after a success.'),
@@ -136,14 +160,17 @@ begin
       ('subscription_state', 'alerted_at', 'The last alert about its poisoned jobs.'),
       ('subscription_state', 'order_mark', 'No job below this seq is open, or will be.'),
       ('subscription_state', 'order_sample', 'The newest seq at the last sample: the limit for the next top.'),
-      ('subscription_state', 'order_sample_xact', 'Only transactions before this one can add an event below order_sample.'),
-      ('subscription_state', 'order_top', 'No job below this seq is ready or running, until a parked seq moves or a writer ends.'),
+      ('subscription_state', 'order_sample_xact',
+       'Only transactions before this one can add an event below order_sample.'),
+      ('subscription_state', 'order_top',
+       'No job below this seq is ready or running, until a parked seq moves or a writer ends.'),
       ('subscription_state', 'order_parked', 'The seqs below the top that wait or are set aside, ascending.'),
       ('subscription_state', 'order_writers', 'The running transactions that can add an event below the top.'),
       ('subscription_state', 'order_floors', 'For each of these writers, the lowest seq that it may have taken.'),
 
       ('jobs', null, 'Ready and running jobs. '
-       'A delivered job is deleted. It has only a primary key, so that a claim is a HOT update (docs/decisions/0002-jobs.md).'),
+       'A delivered job is deleted. '
+       'It has only a primary key, so that a claim is a HOT update (docs/decisions/0002-jobs.md).'),
       ('jobs', 'subscription_id', 'The subscription to deliver to.'),
       ('jobs', 'event_seq', 'The event to deliver.'),
       ('jobs', 'lease_until', 'The job is running until then. NULL or in the past: it is ready.'),
@@ -153,7 +180,8 @@ begin
       ('jobs', 'lost', 'How many attempts in a row ended with an expired lease.'),
       ('jobs', 'lost_alone', 'How many of those were the only delivery of their process.'),
 
-      ('jobs_waiting', null, 'Jobs that cannot be claimed now. They have their own table, so that claims never read them.'),
+      ('jobs_waiting', null,
+       'Jobs that cannot be claimed now. They have their own table, so that claims never read them.'),
       ('jobs_waiting', 'subscription_id', 'The subscription to deliver to.'),
       ('jobs_waiting', 'event_seq', 'The event to deliver.'),
       ('jobs_waiting', 'state', 'Why it is here: see docs/reference/settings.md.'),
@@ -164,7 +192,9 @@ begin
       ('jobs_waiting', 'subject', 'The event''s subject, for ordered subscriptions only.'),
       ('jobs_waiting', 'blocked', 'It is held behind an earlier job of its subject.'),
 
-      ('attempts_stored', null, 'The rows behind the view attempts: an attempt to deliver a job, or a batch of successes. A key would slow every delivery.'),
+      ('attempts_stored', null,
+       'The rows behind the view attempts: an attempt to deliver a job, or a batch of successes. '
+       'A key would slow every delivery.'),
       ('attempts_stored', 'subscription_id', 'The job''s subscription.'),
       ('attempts_stored', 'event_seq', 'The job''s event. In a batch: the start of its events'' block of seqs.'),
       ('attempts_stored', 'attempt', 'Its number within the job, from 1.'),
@@ -181,13 +211,15 @@ begin
       ('attempts_stored', 'response_head', 'The beginning of the answer''s body, as text.'),
       ('attempts_stored', 'alone', 'For a lost attempt: it was the only delivery of its process.'),
       ('attempts_stored', 'error', 'One line for people; NULL after a success.'),
-      ('attempts_stored', 'code', 'The exact failure, if class and status do not tell it. Read it with rowbell.attempt_code.'),
+      ('attempts_stored', 'code',
+       'The exact failure, if class and status do not tell it. Read it with rowbell.attempt_code.'),
       ('attempts_stored', 'batch_offsets', 'In a batch: each event''s distance from event_seq. Otherwise NULL.'),
       ('attempts_stored', 'batch_first_byte_ms', 'first_byte_ms for each of them.'),
       ('attempts_stored', 'batch_total_ms', 'total_ms for each of them.'),
 
       ('worker_slots', null,
-       'A worker subscription with max_in_flight has that many slots. A slot is in use while the lease that it names is valid.'),
+       'A worker subscription with max_in_flight has that many slots. '
+       'A slot is in use while the lease that it names is valid.'),
       ('worker_slots', 'subscription_id', 'The subscription.'),
       ('worker_slots', 'slot', 'Its number within the subscription.'),
       ('worker_slots', 'event_seq', 'The job that took it last.'),
@@ -200,7 +232,8 @@ begin
       ('streams', 'timeline', 'The WAL timeline of the last append. After a change, positions jump ahead.'),
       ('streams', 'system_identifier', 'The cluster of the last append. After a change, positions jump ahead.'),
 
-      ('stream_log', null, 'The row changes in the order in which clients get them. Gateways replay from it. It is never empty.'),
+      ('stream_log', null,
+       'The row changes in the order in which clients get them. Gateways replay from it. It is never empty.'),
       ('stream_log', 'stream_id', 'See streams.'),
       ('stream_log', 'position', 'The id that clients see: rising, with gaps, and based on the clock in microseconds.'),
       ('stream_log', 'prev', 'The position of the entry before it, so that a gateway notices a missing entry.'),
@@ -211,7 +244,8 @@ begin
       ('stream_log', 'op', 'create, update or delete.'),
       ('stream_log', 'appended_at', 'When it was appended, for pruning.'),
 
-      ('stream_keys', null, 'The keys that sign messages on Redis, so that access to Redis is not enough to forge one.'),
+      ('stream_keys', null,
+       'The keys that sign messages on Redis, so that access to Redis is not enough to forge one.'),
       ('stream_keys', 'id', 'The number by which a message names its key.'),
       ('stream_keys', 'key', 'The secret.'),
       ('stream_keys', 'created_at', 'When it was added. It signs only after all processes have had time to read it.'),
@@ -226,7 +260,9 @@ begin
       ('search', 'event_seq', 'The document includes every change up to this event.'),
       ('search', 'indexed_at', 'When it was written.'),
 
-      ('index_walks', null, 'The progress of an index or a backfill through a table. Each step commits, so that another process can continue.'),
+      ('index_walks', null,
+       'The progress of an index or a backfill through a table. '
+       'Each step commits, so that another process can continue.'),
       ('index_walks', 'subscription_id', 'The subscription.'),
       ('index_walks', 'name', 'The published name of the table; for a backfill, SCHEMA.TABLE.'),
       ('index_walks', 'phase', 'Waiting for older transactions, indexing the rows, removing stale documents, or done.'),
@@ -242,11 +278,13 @@ begin
       ('index_walks', 'refused_rows', 'Key and reason of the first 20 of them.'),
       ('index_walks', 'warning', 'What is wrong with the mapping of the index in the search engine.'),
       ('index_walks', 'published_id', 'For a backfill: its table. The phase sweep then waits for the last jobs.'),
-      ('index_walks', 'version_mark', 'For a backfill: the seq that makes the version of its rows; NULL until it has begun.'),
+      ('index_walks', 'version_mark',
+       'For a backfill: the seq that makes the version of its rows; NULL until it has begun.'),
       ('index_walks', 'shape', 'For a backfill: the options that it began with. It starts again if they change.'),
       ('index_walks', 'rows_sent', 'For a backfill: how many rows got a job.'),
 
-      ('backfills', null, 'The pace of a subscription''s backfill, while one is under way. Its tables are in index_walks.'),
+      ('backfills', null,
+       'The pace of a subscription''s backfill, while one is under way. Its tables are in index_walks.'),
       ('backfills', 'subscription_id', 'The webhook or worker.'),
       ('backfills', 'paused', 'Whether it is paused.'),
       ('backfills', 'rate', 'The most rows per second; NULL for no limit.'),
@@ -285,12 +323,15 @@ begin
       ('truncating', 'xact', 'The transaction that truncates.'),
       ('truncating', 'left_to_skip', 'How many triggers of partitions and children are still to fire.'),
 
-      ('capture_made', null, 'What the capture functions were last generated from, so that an unchanged publish need not generate them again.'),
+      ('capture_made', null,
+       'What the capture functions were last generated from, '
+       'so that an unchanged publish need not generate them again.'),
       ('capture_made', 'published_id', 'See published.'),
       ('capture_made', 'fingerprint', 'A digest of the inputs, and the versions of the functions.'),
 
       ('publish_defaults', null,
-       'At most one row: defaults for rowbell.publish. Writers read installation, so adding a column there would make them wait.'),
+       'At most one row: defaults for rowbell.publish. '
+       'Writers read installation, so adding a column there would make them wait.'),
       ('publish_defaults', 'webhook', 'Whether events of newly published tables may be sent to webhooks.'),
       ('publish_defaults', 'singleton', 'Allows only one row.'),
 
@@ -298,14 +339,16 @@ begin
       ('caller_key', 'key', 'The secret.'),
       ('caller_key', 'singleton', 'Allows only one row.'),
 
-      ('housekeeping', null, 'One row for each chore of the housekeeper that fails, until it succeeds. rowbell.doctor() shows them.'),
+      ('housekeeping', null,
+       'One row for each chore of the housekeeper that fails, until it succeeds. rowbell.doctor() shows them.'),
       ('housekeeping', 'chore', 'Its name.'),
       ('housekeeping', 'failing_since', 'The first failure.'),
       ('housekeeping', 'failed_at', 'The last failure.'),
       ('housekeeping', 'failures', 'How many there were.'),
       ('housekeeping', 'error', 'The last error.'),
 
-      ('alerts_pending', null, 'Poisoned jobs that no alert has reported yet. Processes only append, so they never wait for each other.'),
+      ('alerts_pending', null,
+       'Poisoned jobs that no alert has reported yet. Processes only append, so they never wait for each other.'),
       ('alerts_pending', 'subscription_id', 'The subscription of the jobs.'),
       ('alerts_pending', 'data', 'As in the alert: jobs, class and seqs.'),
 
@@ -313,7 +356,8 @@ begin
       ('backlog_alerts', 'subject', 'The subject of the alert.'),
       ('backlog_alerts', 'alerted_at', 'When it was recorded.'),
 
-      ('heartbeats', null, 'The last heartbeat of each process. Read it through rowbell.processes. Delivery does not depend on it.'),
+      ('heartbeats', null,
+       'The last heartbeat of each process. Read it through rowbell.processes. Delivery does not depend on it.'),
       ('heartbeats', 'program', 'rowbell-relay, rowbell-dispatcher or rowbell-gateway.'),
       ('heartbeats', 'id', 'Random, because host and pid are not unique among containers.'),
       ('heartbeats', 'host', 'Its host name.'),
@@ -343,7 +387,8 @@ begin
       ('growth', 'sampled_at', 'The latest sample.'),
       ('growth', 'inserted', 'PostgreSQL''s count of inserted rows at that time.'),
       ('growth', 'rows_per_second', 'The mean of about a day.'),
-      ('growth', 'expected_bytes', 'The size that it reaches at this rate, with indexes; NULL before the second sample.'),
+      ('growth', 'expected_bytes',
+       'The size that it reaches at this rate, with indexes; NULL before the second sample.'),
 
       -- The comment of this table itself holds data: see migrations/bootstrap.sql.
       ('migrations', 'name', 'The name of the file, without its extension.'),
@@ -355,7 +400,8 @@ begin
     join pg_class c on c.relnamespace = 'rowbell'::regnamespace and c.relname = v.table_name
     left join pg_attribute a on a.attrelid = c.oid and a.attname = v.column_name
    where v.comment is distinct from
-         case when v.column_name is null then obj_description(c.oid, 'pg_class') else col_description(c.oid, a.attnum) end
+         case when v.column_name is null then obj_description(c.oid, 'pg_class')
+              else col_description(c.oid, a.attnum) end
    group by c.oid
   loop
     begin
