@@ -67,7 +67,8 @@ begin
   update rowbell.subscriptions s set name = new_name where s.id = stored.id;
 end $$;
 
--- Returns how long the old secret of a subscription also signs. Nobody knows one that this transaction has made.
+-- Returns how long the old secret of a subscription still signs after a rotation. A subscription that this transaction
+-- has added gets no grace, because no receiver knows its first secret.
 create or replace function rowbell.apply_grace_as(name text, ticket text default rowbell.caller_ticket())
 returns interval
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -117,8 +118,8 @@ begin
 end $$;
 
 -- PUBLIC
--- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/apply.md). The arguments are
--- those of rowbell.plan. A table whose triggers change stays locked until the transaction ends.
+-- Makes the database match a document, in the caller's transaction, and returns what it changed (docs/apply.md). It
+-- takes the same arguments as rowbell.plan. A table whose triggers change stays locked until the transaction ends.
 create or replace function rowbell.apply(document jsonb, prune boolean default false, adopt boolean default false,
                                          schemas name[] default current_schemas(false))
 returns table (action text, object text, name text, changes text[], effects text[])
@@ -128,7 +129,9 @@ declare
   step jsonb;
 begin
   perform pg_advisory_xact_lock(:LOCK_APPLY, 0);
-  for step in select jsonb_array_elements(rowbell.plan_checked(rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) loop
+  for step in
+      select jsonb_array_elements(
+        rowbell.plan_checked(rowbell.plan_steps(document, nullif(prune, false), adopt, schemas))) loop
     action := step ->> 'action';
     object := step ->> 'object';
     name := step ->> 'name';

@@ -1,6 +1,7 @@
 -- What the database has, in the form of a document of rowbell.apply (docs/apply.md).
 
--- An endpoint that the application added for one of its tenants. A file does not get it by accident.
+-- Returns true if a subscription is an endpoint that the application added for one of its tenants. A file must not take
+-- over such a subscription by accident.
 create or replace function rowbell.subscription_is_customers(caller name, s rowbell.subscriptions) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -9,30 +10,37 @@ begin
          and not exists (select from rowbell.managed m where m.subscription_id = (s).id);
 end $$;
 
+-- Does the work of rowbell.export.
 create or replace function rowbell.export_of(name text, ticket text) returns jsonb
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   caller constant name := rowbell.caller_of(ticket);
   files  constant text[] := array(select m.file from rowbell.managed m
-                                  union select t.file from rowbell.timers t where t.cron is not null and t.file is not null);
+                                  union
+                                  select t.file from rowbell.timers t where t.cron is not null and t.file is not null);
   wanted constant text := coalesce(name, case when cardinality(files) = 1 then files[1] end, 'default');
 begin
   return jsonb_build_object(
     'name', wanted,
-    'tables', (select coalesce(jsonb_object_agg(p.relation::text, rowbell.published_options(p)), '{}') from rowbell.published_tables() p
+    'tables', (select coalesce(jsonb_object_agg(p.relation::text, rowbell.published_options(p)), '{}')
+                 from rowbell.published_tables() p
                 where p.relation is not null and (rowbell.is_operator(caller) or rowbell.owns(caller, p.relation))
                   and not exists (select from rowbell.managed m where m.published_id = p.id and m.file <> wanted)),
     'types', (select coalesce(jsonb_object_agg(t.type, jsonb_strip_nulls(jsonb_build_object(
                        'description', nullif(t.description, ''), 'webhook', nullif(t.webhook, false)))), '{}')
                 from rowbell.event_types t
-               where t.published_id is null and not starts_with(t.type, 'rowbell.') and rowbell.may_manage(caller, t.owner)),
+               where t.published_id is null and not starts_with(t.type, 'rowbell.')
+                 and rowbell.may_manage(caller, t.owner)),
     'schedules', rowbell.export_schedules(caller, wanted),
     'subscriptions', (
-      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object('references', m.sources,
+      select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object(
+               'references', m.sources,
                'kind', case when s.kind = 'broker' then rowbell.broker_of(s.settings ->> 'url') end,
-               'owner', (select r.rolname from pg_roles r where r.rolname = s.owner and s.owner <> caller and not rowbell.is_operator(r.rolname))))
+               'owner', (select r.rolname from pg_roles r
+                          where r.rolname = s.owner and s.owner <> caller and not rowbell.is_operator(r.rolname))))
                || case when s.settings -> 'headers' <> '{}'
-                       then jsonb_build_object('headers', (select jsonb_object_agg(h, null::text) from jsonb_object_keys(s.settings -> 'headers') h))
+                       then jsonb_build_object('headers', (select jsonb_object_agg(h, null::text)
+                                                             from jsonb_object_keys(s.settings -> 'headers') h))
                        else '{}' end), '{}')
         from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
        where s.kind <> 'sse' and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
@@ -40,8 +48,9 @@ begin
 end $$;
 
 -- PUBLIC
--- Returns what the caller may manage, as a document for which rowbell.plan is empty. It leaves out secrets, the values of headers,
--- customers' endpoints, and what files other than `name` manage. The default is the only file, or else `default`.
+-- Returns what the caller may manage, as a document for which rowbell.plan is empty. It leaves out secrets, the values
+-- of headers, customers' endpoints, and what files other than `name` manage. The default is the only file, or else
+-- `default`.
 create or replace function rowbell.export(name text default null) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin

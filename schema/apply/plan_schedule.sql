@@ -1,29 +1,35 @@
 -- The schedules of a document: their declared form, their step of a plan, and how it is applied.
 
--- Without defaults, so that equal schedules have equal options.
+-- Returns the options of a schedule for a document. Defaults are left out, so that equal schedules have equal options.
 create or replace function rowbell.schedule_declared(s rowbell.timers) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return jsonb_strip_nulls(jsonb_build_object('cron', s.cron, 'zone', nullif(s.zone, 'UTC'), 'type', s.type, 'subject', nullif(s.subject, s.key),
-                                              'scope', s.scope, 'catch_up', nullif(s.catch_up, 1)))
+  return jsonb_strip_nulls(jsonb_build_object(
+           'cron', s.cron, 'zone', nullif(s.zone, 'UTC'), 'type', s.type, 'subject', nullif(s.subject, s.key),
+           'scope', s.scope, 'catch_up', nullif(s.catch_up, 1)))
          || case when s.data = '{}' then '{}' else jsonb_build_object('data', s.data) end;
 end $$;
 
--- A schedule with a scope that no file manages is a tenant's, and is left out.
+-- Returns the section `schedules` of an export. A schedule that has a scope and that no file manages belongs to a
+-- tenant, and is left out.
 create or replace function rowbell.export_schedules(caller name, file text) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 begin
   return (select coalesce(jsonb_object_agg(s.key, s.options), '{}')
             from (select distinct on (t.key) t.key,
-                         rowbell.schedule_declared(t) || jsonb_strip_nulls(jsonb_build_object('owner', nullif(t.owner, caller))) as options
+                         rowbell.schedule_declared(t)
+                           || jsonb_strip_nulls(jsonb_build_object('owner', nullif(t.owner, caller))) as options
                     from rowbell.timers t
-                   where t.cron is not null and (t.file = file or t.file is null and t.scope is null) and rowbell.may_manage(caller, t.owner)
+                   where t.cron is not null and (t.file = file or t.file is null and t.scope is null)
+                     and rowbell.may_manage(caller, t.owner)
                    order by t.key, t.file is null, t.owner <> caller, t.owner) s);
 end $$;
 
--- The step has missing_type if its problem is only that its type is not declared yet.
-create or replace function rowbell.plan_schedule(caller name, file text, name text, options jsonb, adopt boolean) returns jsonb
+-- Returns the step for a schedule, or NULL if there is nothing to do. The step has missing_type if its only problem is
+-- that the schedule's type is not declared yet.
+create or replace function rowbell.plan_schedule(caller name, file text, name text, options jsonb, adopt boolean)
+returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
@@ -32,27 +38,33 @@ declare
   changes text[];
   step    jsonb;
 begin
-  perform rowbell.plan_check_keys(options, '{"cron": "string", "type": "string", "zone": "string", "data": "object", "scope": "string",
-                                            "subject": "string", "catch_up": "number", "owner": "string", "remove": "boolean"}');
+  perform rowbell.plan_check_keys(options, '{"cron": "string", "type": "string", "zone": "string", '
+                                           '"data": "object", "scope": "string",
+                                            "subject": "string", "catch_up": "number", "owner": "string", '
+                                           '"remove": "boolean"}');
   wanted.scope := rowbell.scope_named(options ->> 'scope');
   select * into stored from rowbell.timers t
    where t.key = name
      and (t.file = file or t.scope is not distinct from wanted.scope and rowbell.may_manage(caller, t.owner)
-                           and (t.owner = coalesce(options ->> 'owner', caller) or not options ? 'owner' and t.file is not null))
+                           and (t.owner = coalesce(options ->> 'owner', caller)
+                                or not options ? 'owner' and t.file is not null))
    order by t.file = file desc nulls last, t.owner <> caller limit 1;
-  perform rowbell.plan_refuse(case when stored.id is not null and stored.cron is null then 'a timer has this key: choose another name'
-                                   when stored.id is not null and not rowbell.may_manage(caller, stored.owner) then 'another role owns it' end);
+  perform rowbell.plan_refuse(case
+    when stored.id is not null and stored.cron is null then 'a timer has this key: choose another name'
+    when stored.id is not null and not rowbell.may_manage(caller, stored.owner) then 'another role owns it' end);
   perform rowbell.plan_check_manager(stored.file, file, adopt);
   if options -> 'remove' = 'true' then
     return case when stored.id is not null then jsonb_build_object('action', 'remove', 'timer', stored.id) end;
   end if;
 
   perform rowbell.plan_refuse('a schedule needs the keys cron and type') where not options ?& '{cron,type}'::text[];
-  wanted := rowbell.schedule_read(name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
-                                  options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
+  wanted := rowbell.schedule_read(
+    name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
+    options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
   wanted.owner := coalesce(options ->> 'owner', stored.owner, caller);
   changes := rowbell.plan_changes(
-    case when stored.id is not null then rowbell.schedule_declared(stored) || jsonb_build_object('owner', stored.owner) end,
+    case when stored.id is not null
+         then rowbell.schedule_declared(stored) || jsonb_build_object('owner', stored.owner) end,
     rowbell.schedule_declared(wanted) || jsonb_build_object('owner', wanted.owner));
   step := jsonb_build_object('options', options || jsonb_build_object('owner', wanted.owner));
   if changes = '{}' then
@@ -62,19 +74,23 @@ begin
   perform rowbell.acts_as_check('rowbell.add_schedule', caller, wanted.owner, 'the schedule will fire');
   perform rowbell.timer_check_owner('rowbell', wanted.owner);
   if exists (select from rowbell.event_types t where t.type = wanted.type) then
-    perform rowbell.record_check('rowbell', wanted.type, wanted.subject, rowbell.schedule_data(wanted.data, now(), now()));
+    perform rowbell.record_check('rowbell', wanted.type, wanted.subject,
+                                 rowbell.schedule_data(wanted.data, now(), now()));
   else
-    step := step || jsonb_build_object('missing_type', true, 'problem', format('the type %L is not declared: add it to types', wanted.type));
+    step := step || jsonb_build_object(
+      'missing_type', true, 'problem', format('the type %L is not declared: add it to types', wanted.type));
   end if;
   return step || jsonb_build_object(
     'action', case when stored.id is null then 'add' else 'change' end, 'changes', changes,
     'timer', case when (stored.owner, stored.scope) is distinct from (wanted.owner, wanted.scope) then stored.id end,
-    'effects', array(select 'it fires at ' || string_agg(to_char(t at time zone wanted.zone, 'YYYY-MM-DD HH24:MI'), ', ' order by t)
+    'effects', array(select 'it fires at '
+                            || string_agg(to_char(t at time zone wanted.zone, 'YYYY-MM-DD HH24:MI'), ', ' order by t)
                             || ', ... in ' || wanted.zone
                        from unnest(rowbell.cron_search(wanted.cron, wanted.zone, now(), 1, 3)) t));
 end $$;
 
--- `timer` is a schedule that goes: it is removed, or gets another owner or scope.
+-- Carries out the step of a schedule. The step's `timer` is a stored schedule to cancel first, because it is removed or
+-- gets another owner or scope.
 create or replace function rowbell.apply_schedule(step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -84,7 +100,8 @@ begin
     perform rowbell.cancel_timer((step ->> 'timer')::uuid);
   end if;
   if step ->> 'action' in ('add', 'change') then
-    perform rowbell.add_schedule(step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
-                                 options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name);
+    perform rowbell.add_schedule(
+      step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
+      options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name);
   end if;
 end $$;

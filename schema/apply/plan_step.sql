@@ -7,15 +7,17 @@
 --   options  what rowbell.apply passes on. It has only what the caller gave: nothing that is stored
 --   stored_name, rotation, owner  a subscription's present name, the secret to rotate to, and its new owner
 
--- One line for each option that differs. The values of `hidden` are not shown.
+-- Returns one line for each option that differs. The values of the options in `hidden` are not shown.
 create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
     select format('%s: %s', k, case
-             when k = any (hidden) then case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
+             when k = any (hidden) then
+               case when before -> k is null then 'set' when after -> k is null then 'removed' else 'changed' end
              when before is null then (after -> k)::text
-             else format('%s -> %s', coalesce((before -> k)::text, 'default'), coalesce((after -> k)::text, 'default')) end)
+             else format('%s -> %s', coalesce((before -> k)::text, 'default'),
+                                     coalesce((after -> k)::text, 'default')) end)
       from unnest(rowbell.options_differing(before, after)) k);
 end $$;
 
@@ -26,7 +28,8 @@ begin
   raise exception '%', problem using errcode = 'invalid_parameter_value';
 end $$;
 
--- Refuses options that are no JSON object, or that have an unknown key or a value of another type. `types` maps keys to JSON types.
+-- Refuses options that are no JSON object, or that have an unknown key or a value of another type. `types` maps keys to
+-- JSON types.
 create or replace function rowbell.plan_check_keys(options jsonb, types jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -36,33 +39,40 @@ begin
   perform rowbell.plan_refuse(case
             when types ? o.key then format('%s must be a JSON %s', o.key, types ->> o.key)
             else format('there is no key %L: the nearest is %s', left(o.key, 60),
-                        (select k from jsonb_object_keys(types) k order by rowbell.text_similarity(k, left(o.key, 60)) desc, k limit 1)) end)
+                        (select k from jsonb_object_keys(types) k
+                          order by rowbell.text_similarity(k, left(o.key, 60)) desc, k limit 1)) end)
      from jsonb_each(options) o where jsonb_typeof(o.value) is distinct from types ->> o.key;
 end $$;
 
+-- Refuses an object that another file manages, unless `adopt` is true. `manager` is the file that manages it now.
 create or replace function rowbell.plan_check_manager(manager text, file text, adopt boolean) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.plan_refuse(case when manager <> file and not adopt
-                                   then format('the file named %L manages it: remove it there, and apply this one with adopt', manager) end);
+  perform rowbell.plan_refuse(
+    case when manager <> file and not adopt
+         then format('the file named %L manages it: remove it there, and apply this one with adopt', manager) end);
 end $$;
 
+-- Returns the step for an event type, or NULL if the type is already declared with these options.
 create or replace function rowbell.plan_type(caller name, type text, options jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  t      rowbell.event_types;
+  stored rowbell.event_types;
   before jsonb;
   after  jsonb;
 begin
   perform rowbell.plan_check_keys(options, '{"description": "string", "webhook": "boolean"}');
   after := '{"description": "", "webhook": false}' || options;
   perform rowbell.declare_type_check(type, after ->> 'description');
-  select * into t from rowbell.event_types e where e.type = plan_type.type;
-  before := case when t.id is not null then jsonb_build_object('description', t.description, 'webhook', t.webhook) end;
-  perform rowbell.plan_refuse(case when t.published_id is not null then 'it is a row change of a published table: choose another name'
-                                   when before <> after and not rowbell.may_manage(caller, t.owner) then 'another role has declared it' end);
+  select * into stored from rowbell.event_types e where e.type = plan_type.type;
+  before := case when stored.id is not null
+                 then jsonb_build_object('description', stored.description, 'webhook', stored.webhook) end;
+  perform rowbell.plan_refuse(case
+    when stored.published_id is not null then 'it is a row change of a published table: choose another name'
+    when before <> after and not rowbell.may_manage(caller, stored.owner) then 'another role has declared it' end);
   return case when before is distinct from after then jsonb_build_object(
-    'action', case when t.id is null then 'add' else 'change' end, 'options', after,
-    'changes', rowbell.plan_changes(before, case when t.id is null then options else after end),
-    'effects', array(select 'wider access: its events may be sent to webhooks' where not t.webhook and after -> 'webhook' = 'true')) end;
+    'action', case when stored.id is null then 'add' else 'change' end, 'options', after,
+    'changes', rowbell.plan_changes(before, case when stored.id is null then options else after end),
+    'effects', array(select 'wider access: its events may be sent to webhooks'
+                      where not stored.webhook and after -> 'webhook' = 'true')) end;
 end $$;

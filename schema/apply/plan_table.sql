@@ -1,6 +1,7 @@
 -- The steps (plan_step.sql) for tables.
 
--- The table that a key of the document names, as SQL would read the name, or else as it is spelt. NULL if there is none.
+-- Returns the table that a key of the document names, or NULL. The key is read first as SQL would read a name, and then
+-- exactly as it is spelt.
 create or replace function rowbell.plan_table_named(entry text, schemas name[]) returns oid
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -14,7 +15,8 @@ begin
       continue;
     end;
     select c.oid into found_oid
-      from unnest(case cardinality(parts) when 1 then schemas when 2 then array[parts[1]::name] end) with ordinality as s (name, place)
+      from unnest(case cardinality(parts) when 1 then schemas when 2 then array[parts[1]::name] end)
+           with ordinality as s (name, place)
       join pg_namespace n on n.nspname = s.name
       join pg_class c on c.relnamespace = n.oid and c.relname = parts[cardinality(parts)]::name
      order by s.place limit 1;
@@ -23,7 +25,8 @@ begin
   return found_oid;
 end $$;
 
--- The tables that the section `tables` chooses. A table's own entry wins over a pattern. An entry that names no table has a row with a problem.
+-- Returns the tables that the section `tables` chooses. by_name marks a table's own entry, which wins over a pattern.
+-- An entry that names no table has a row with a problem.
 create or replace function rowbell.plan_tables_chosen(section jsonb, schemas name[])
 returns table (entry text, relation oid, by_name boolean, problem text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -39,7 +42,8 @@ begin
     if by_name and relation is null and options <> '{"remove": true}' then
       problem := 'there is no such table: ' || coalesce(
         (select format('did you mean %s?', t) from rowbell.tables_matching('{*.*}') t
-          where rowbell.text_similarity(t::text, left(entry, 130)) >= 0.4 order by rowbell.text_similarity(t::text, left(entry, 130)) desc limit 1),
+          where rowbell.text_similarity(t::text, left(entry, 130)) >= 0.4
+          order by rowbell.text_similarity(t::text, left(entry, 130)) desc limit 1),
         'create it first, and put its schema before it if that is not on the search_path');
     end if;
     if problem is not null or relation is not null then
@@ -58,38 +62,49 @@ begin
   end loop;
 end $$;
 
+-- Returns an effect that says how many subscriptions lose a table's events when its publication changes from `was` to
+-- `p`, or an empty array if none does. `p` is NULL if the table is unpublished.
 create or replace function rowbell.plan_lost_subscribers(was rowbell.published, p rowbell.published) returns text[]
 language sql stable
-return array(select format('%s subscription%s no more of its events', count(*), case count(*) when 1 then ' gets' else 's get' end)
+return array(select format('%s subscription%s no more of its events',
+                           count(*), case count(*) when 1 then ' gets' else 's get' end)
                from rowbell.subscriptions s
               where s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
                 and s.id not in (select j.id from rowbell.join_indexes((p).name) j)
                 and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
-                                 where rowbell.type_matches(t, (p).name || op) and (s.scope is null or coalesce((p).scope, (p).tenant) is not null)
+                                 where rowbell.type_matches(t, (p).name || op)
+                                   and (s.scope is null or coalesce((p).scope, (p).tenant) is not null)
                                    and ((p).webhook or rowbell.kind_events(s.kind) <> 'exported'))
              having count(*) > 0);
 
+-- Returns one effect for each way in which the publication `p` gives wider access than the stored publication `was`.
 create or replace function rowbell.plan_table_wider(was rowbell.published, p rowbell.published) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array_remove(array[
     case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
          then 'wider access: without a scope, its changes reach subscribers of all tenants'
-         when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0) then 'wider access: its scope has fewer columns' end,
-    case when (was).id is not null and not (p).include <@ coalesce((was).include, '{}') then 'wider access: its events carry the values of more columns' end,
+         when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0)
+         then 'wider access: its scope has fewer columns' end,
+    case when (was).id is not null and not (p).include <@ coalesce((was).include, '{}')
+         then 'wider access: its events carry the values of more columns' end,
     case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
 end $$;
 
-create or replace function rowbell.plan_table(caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean) returns jsonb
+-- Returns the step for a table, or NULL if there is nothing to do. `given` has the table's options from the document.
+create or replace function rowbell.plan_table(
+  caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean)
+returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   was      constant rowbell.published := rowbell.published_of(relation);
   is_owner constant boolean := rowbell.owns(caller, relation);
-  rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller) where not is_owner);
+  rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller)
+                                     where not is_owner);
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
   noted    constant text[] := '{function_oid,shape,former_names}'::text[];
   class    pg_class;
-  p        rowbell.published;
+  wanted   rowbell.published;
   options  jsonb;
   changes  text[];
   wider    text[];
@@ -101,45 +116,57 @@ begin
   perform rowbell.plan_check_manager(manager, file, adopt);
   if given = '{"remove": true}' then
     return case when manager is not null then jsonb_build_object('action', 'remove', 'effects',
-      '{reads and writes wait while its triggers are dropped}' || rowbell.plan_lost_subscribers(was, null) || rights) end;
+      '{reads and writes wait while its triggers are dropped}'
+      || rowbell.plan_lost_subscribers(was, null) || rights) end;
   end if;
 
   perform rowbell.publish_check_json('rowbell', given);
   -- publish keeps limits on access that are left out, but a file says everything.
-  options := jsonb_build_object('scope', '*', 'subscope', '[]'::jsonb, 'schema_scope', false, 'webhook', rowbell.webhook_default()) || jsonb_strip_nulls(given);
+  options := jsonb_build_object('scope', '*', 'subscope', '[]'::jsonb, 'schema_scope', false,
+                                'webhook', rowbell.webhook_default())
+             || jsonb_strip_nulls(given);
   perform rowbell.plan_refuse('scope must be a column: leave it out for none') where given -> 'scope' = 'null';
   select c.* into class from pg_class c where c.oid = relation;
-  p := rowbell.publish_wanted(class, options);
-  p.id := was.id;
+  wanted := rowbell.publish_wanted(class, options);
+  wanted.id := was.id;
   -- A stored publication equals the wanted one, except for what publish notes beside the options.
-  changes := case when to_jsonb(was) - noted = to_jsonb(p) - noted then '{}'
-                  else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end, rowbell.published_options(p)) end;
-  locks := exists (select from rowbell.publish_triggers(was.id, relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
+  changes := case when to_jsonb(was) - noted = to_jsonb(wanted) - noted then '{}'
+                  else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end,
+                                            rowbell.published_options(wanted)) end;
+  locks := exists (select from rowbell.publish_triggers(
+                            was.id, relation, rowbell.capture_mode(wanted.capture, wanted.include), wanted.lastval) t
                     where not t.is_there);
   if was.id is not null and changes = '{}' then
-    changes := array(select case when locks then 'its triggers are missing or disabled' else 'it has changed since it was published' end
-                      where locks or (was.scope, was.tenant, was.attnums) is distinct from (p.scope, p.tenant, p.attnums)
+    changes := array(select case when locks then 'its triggers are missing or disabled'
+                                 else 'it has changed since it was published' end
+                      where locks
+                         or (was.scope, was.tenant, was.attnums)
+                            is distinct from (wanted.scope, wanted.tenant, wanted.attnums)
                          or not rowbell.capture_is_current(was));
     if changes = '{}' then
       return case when manager is distinct from file then jsonb_build_object('action', 'none') end;
     end if;
   end if;
 
-  perform rowbell.publish_check_table(class), rowbell.publish_check_options(p), rowbell.publish_check_columns(p), rowbell.publish_check_key(p);
+  perform rowbell.publish_check_table(class), rowbell.publish_check_options(wanted),
+          rowbell.publish_check_columns(wanted), rowbell.publish_check_key(wanted);
   if is_owner and prune is not true then   -- with prune, the name may be free by then
-    perform rowbell.publish_check_name(caller, was, p);
+    perform rowbell.publish_check_name(caller, was, wanted);
   end if;
-  wider := rowbell.plan_table_wider(was, p);
+  wider := rowbell.plan_table_wider(was, wanted);
   if wider <> '{}' and manager is null and not adopt then
-    perform rowbell.plan_refuse(format('it is published with %s, and the file gives %s. Declare these options, or apply with adopt',
-                                       rowbell.published_options(was), wider[1]));
+    perform rowbell.plan_refuse(format(
+      'it is published with %s, and the file gives %s. Declare these options, or apply with adopt',
+      rowbell.published_options(was), wider[1]));
   end if;
   return jsonb_build_object(
     'action', case when was.id is null then 'add' else 'change' end, 'options', options, 'changes', changes,
-    'unique_name', case when p.tenant is null then p.name end,
+    'unique_name', case when wanted.tenant is null then wanted.name end,
     'effects', array(select 'writes wait while its triggers are created' where locks) || wider
                || array(select format('rebuilds the index %s', s.name)
-                          from (select * from rowbell.published_indexes(was) union all select * from rowbell.join_indexes(was.name)) s
-                         where was.id is not null and rowbell.may_manage(caller, s.owner) and rowbell.publish_needs_walk(was, p))
-               || case when was.id is not null then rowbell.plan_lost_subscribers(was, p) end || rights);
+                          from (select * from rowbell.published_indexes(was)
+                                union all select * from rowbell.join_indexes(was.name)) s
+                         where was.id is not null and rowbell.may_manage(caller, s.owner)
+                           and rowbell.publish_needs_walk(was, wanted))
+               || case when was.id is not null then rowbell.plan_lost_subscribers(was, wanted) end || rights);
 end $$;
