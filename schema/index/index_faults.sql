@@ -1,47 +1,67 @@
--- Why an index cannot do its work. add_index, doctor and an upgrade ask.
+-- Finds the reasons why an index cannot do its work, for add_index, index verify, doctor and an upgrade.
 
--- Why the joins of an index cannot work, or cannot follow each change by its parents; NULL if they can.
+-- Returns the reason why the joins of an index cannot work, or cannot find the parents of each change. Returns NULL if
+-- the joins are usable.
 create or replace function rowbell.join_unusable(p rowbell.published, settings jsonb) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with sources as materialized (select j.* from rowbell.join_sources(p, settings) j)
   select f.fault
     from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
-   cross join lateral (select array(select unnest(n.theirs) except select unnest((j.source).key || (j.source).include)::text order by 1)) as lacks (columns)
+   cross join lateral (select array(
+     select unnest(n.theirs) except select unnest((j.source).key || (j.source).include)::text
+      order by 1)) as lacks (columns)
    cross join lateral (select coalesce(
      rowbell.join_unreadable(j.node, j.source, j.reads, settings),
      case when (j.source).scope is not null and (p).scope is null
-          then format('table %s has a scope and %s has none, so a document would mix the rows of tenants', (j.source).name, (p).name) end,
+          then format('table %s has a scope and %s has none, so a document would mix the rows of tenants',
+                      (j.source).name, (p).name) end,
      case when lacks.columns <> '{}' and (j.source).capture = 'rows'
-          then format('the events of table %s do not tell which parent a row had: run rowbell published set %s --include %s', (j.source).name,
-                      (j.source).relation, array_to_string((j.source).include::text[] || lacks.columns, ',')) end,
+          then format('the events of table %s do not tell which parent a row had: '
+                      'run rowbell published set %s --include %s',
+                      (j.source).name, (j.source).relation,
+                      array_to_string((j.source).include::text[] || lacks.columns, ',')) end,
      (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)
-        from rowbell.join_nodes(settings) m cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
-       where (j.source).watch is not null and (c = any ((j.source).watch || (j.source).key || (j.source).scope)) is not true limit 1),
-     (select format('the field %1$s is also a column of table %2$s: name the join, as in other=%1$s', m.field, (j.source).name)
-        from rowbell.join_nodes(settings) m join pg_attribute a on a.attrelid = (j.source).relation and a.attname = m.field and a.attnum > 0
-       where m.parent = j.node and coalesce(m.field = any (coalesce(n.columns, rowbell.index_columns(settings))), true) limit 1))) as f (fault)
+        from rowbell.join_nodes(settings) m
+       cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
+       where (j.source).watch is not null
+         and (c = any ((j.source).watch || (j.source).key || (j.source).scope)) is not true
+       limit 1),
+     (select format('the field %1$s is also a column of table %2$s: name the join, as in other=%1$s',
+                    m.field, (j.source).name)
+        from rowbell.join_nodes(settings) m
+        join pg_attribute a on a.attrelid = (j.source).relation and a.attname = m.field and a.attnum > 0
+       where m.parent = j.node and coalesce(m.field = any (coalesce(n.columns, rowbell.index_columns(settings))), true)
+       limit 1))) as f (fault)
    where f.fault is not null order by j.node limit 1;
 end;
 
--- Why an index with these settings can never hold a table, whatever the rights; NULL if it can.
+-- Returns the reason why an index with these settings can never hold a table, whatever the rights, or NULL if it can.
 create or replace function rowbell.index_unusable(p rowbell.published, settings jsonb) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return coalesce(
   (select format('table %s has no column %I', (p).relation, c) from unnest(rowbell.index_columns(settings)) c
-    where not exists (select from pg_attribute a where a.attrelid = (p).relation and a.attname = c and a.attnum > 0) limit 1),
-  (select format('column %I of table %s is computed when it is read, so the table is not indexed', a.attname, a.attrelid::regclass)
-     from rowbell.index_tree((p).relation) t join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's') limit 1),
-  (select format('%s does not allow the index name %L: change the option index, or publish the table with another name', settings ->> 'target', name)
+    where not exists (select from pg_attribute a where a.attrelid = (p).relation and a.attname = c and a.attnum > 0)
+    limit 1),
+  (select format('column %I of table %s is computed when it is read, so the table is not indexed',
+                 a.attname, a.attrelid::regclass)
+     from rowbell.index_tree((p).relation) t
+     join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's')
+    limit 1),
+  (select format('%s does not allow the index name %L: change the option index, or publish the table with another name',
+                 settings ->> 'target', name)
      from replace(coalesce(settings ->> 'index', '{table}'), '{table}', (p).name) as name
     where case settings ->> 'target'
             when 'postgres' then false
             when 'meilisearch' then name !~ '^[A-Za-z0-9_-]+$' or length(name) > 400
-            else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0 or octet_length(name) > 255 end),
+            else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0
+                 or octet_length(name) > 255 end),
   case when settings ? 'joined' then rowbell.join_unusable(p, settings) end);
 
--- Why indexes may not read their tables: a row for each missing right, and for each object whose owner (`untrusted`) is not trusted.
-create or replace function rowbell.index_faults() returns table (subscription text, state text, relation regclass, fault text, untrusted name)
+-- Returns the reasons why indexes may not read their tables: a row for each missing right, and for each object whose
+-- owner (`untrusted`) is not trusted.
+create or replace function rowbell.index_faults()
+returns table (subscription text, state text, relation regclass, fault text, untrusted name)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select s.name, s.state, p.relation, f.fault, f.untrusted

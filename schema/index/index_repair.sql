@@ -1,8 +1,9 @@
 -- `rowbell index verify --repair` queues ordinary jobs, so that dispatchers stay the only writers of an index.
 
--- Queues a job for each of these keys. The event of a repair looks like an update of the row, but it goes only to this index. Its data tells
--- it from a change, so that replay leaves it out. `noted` is added to the data.
-create or replace function rowbell.queue_repairs(s rowbell.subscriptions, p rowbell.published, keys text[], noted jsonb) returns void
+-- Queues a job for each of these keys. The event of a repair looks like an update of the row, but it goes only to this
+-- index. Its data has the member `repair`, so that replay can leave it out. `noted` is added to the data.
+create or replace function rowbell.queue_repairs(s rowbell.subscriptions, p rowbell.published, keys text[], noted jsonb)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   update_type constant int := rowbell.capture_type_id(p, 'update');
@@ -11,7 +12,9 @@ begin
   perform pg_current_xact_id();
   with repairs as (
     insert into rowbell.events (type_id, key, op, subject, data, fanned_out_at, fanout)
-      select update_type, k, 'update', p.name || '/' || k, noted || jsonb_build_object('repair', s.name), now(), array[s.id] from unnest(keys) as k
+      select update_type, k, 'update', p.name || '/' || k, noted || jsonb_build_object('repair', s.name),
+             now(), array[s.id]
+        from unnest(keys) as k
       returning seq),
   queued as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from repairs r)
   select min(r.seq) into lowest from repairs r;
@@ -43,7 +46,7 @@ begin
   perform rowbell.lastval_put(kept);
 end $$;
 
--- Queues a job for each of these keys of one table of an index. keys NULL: one walk of the table.
+-- Queues a job for each of these keys of one table of an index. If `keys` is NULL, it queues one walk of the table.
 create or replace function rowbell.repair_index(subscription text, table_name text, keys text[]) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin

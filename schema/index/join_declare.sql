@@ -1,9 +1,10 @@
--- Turns the option `join` of an index into the tree of join_read.sql, by the foreign keys. The tree is stored, so a later foreign key changes
--- no document.
+-- Turns the option `join` of an index into the tree of join_read.sql, by the foreign keys. The tree is stored, so a
+-- later foreign key changes no document.
 
--- The parts of a path such as actors.name, in order: its steps, and last its column, which has only `name`. No rows if it is no such path.
--- A step is [FIELD=]TABLE, and then perhaps (outward) or [inward] to choose a foreign key.
-create or replace function rowbell.join_path(path text) returns table (field text, name text, outward text, inward text, is_column boolean)
+-- Returns the parts of a path such as actors.name, in order: its steps, and last its column, which has only `name`.
+-- A step is [FIELD=]TABLE, and then perhaps (outward) or [inward] to choose a foreign key. An invalid path has no rows.
+create or replace function rowbell.join_path(path text)
+returns table (field text, name text, outward text, inward text, is_column boolean)
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   word constant text := '("(?:[^"]|"")+"|[^][().=",*[:space:]]+)';
@@ -15,13 +16,17 @@ begin
   return query
   select coalesce(u.words[1], u.words[2]), u.words[2], u.words[3], u.words[4], m.i = count(*) over ()
     from regexp_matches(path, step, 'g') with ordinality as m (words, i)
-   cross join lateral (select array(select case when starts_with(w, '"') then replace(substr(w, 2, length(w) - 2), '""', '"') else w end
-                                      from unnest(m.words) as w) as words) as u
+   cross join lateral (
+     select array(select case when starts_with(w, '"') then replace(substr(w, 2, length(w) - 2), '""', '"') else w end
+                    from unnest(m.words) as w) as words) as u
    order by m.i;
 end $$;
 
--- The foreign keys of a table and to it. outward: it refers to the other table. many: several rows of the other can match.
-create or replace function rowbell.join_links(relation oid) returns table (other oid, outward boolean, ours text[], theirs text[], many boolean)
+-- Returns the foreign keys from a table and to it.
+--   outward  this table refers to the other table
+--   many     several rows of the other table can match
+create or replace function rowbell.join_links(relation oid)
+returns table (other oid, outward boolean, ours text[], theirs text[], many boolean)
 language sql stable
 begin atomic
   select distinct d.other, d.outward,
@@ -29,87 +34,108 @@ begin atomic
                  join pg_attribute a on a.attrelid = relation and a.attnum = k.number order by k.i),
          array(select a.attname::text from unnest(d.theirs) with ordinality as k (number, i)
                  join pg_attribute a on a.attrelid = d.other and a.attnum = k.number order by k.i),
-         not d.outward and not exists (select from pg_index x where x.indrelid = d.other and x.indisunique and x.indisvalid and x.indpred is null
-                                                                and (x.indkey::int2[])[0:x.indnkeyatts - 1] <@ d.theirs)
+         not d.outward and not exists (
+           select from pg_index x
+            where x.indrelid = d.other and x.indisunique and x.indisvalid and x.indpred is null
+              and (x.indkey::int2[])[0:x.indnkeyatts - 1] <@ d.theirs)
     from pg_constraint c
-   cross join lateral (values (c.conrelid, c.confrelid, true, c.conkey, c.confkey), (c.confrelid, c.conrelid, false, c.confkey, c.conkey))
+   cross join lateral (values (c.conrelid, c.confrelid, true, c.conkey, c.confkey),
+                              (c.confrelid, c.conrelid, false, c.confkey, c.conkey))
       as d (own, other, outward, ours, theirs)
    where c.contype = 'f' and c.conparentid = 0 and d.own = relation;
 end;
 
--- The ways from one table to another: the foreign keys between them, or else the join tables. `nodes` lack id, parent, field and columns.
--- `choice` is how a path names the way. outward and inward are those of the step.
-create or replace function rowbell.join_ways(origin rowbell.published, goal rowbell.published, outward text, inward text)
+-- Returns the ways from one table to another: the foreign keys between them, or else the join tables.
+--   outward, inward  what the path's step has chosen (see join_path)
+--   nodes            the way's nodes for the tree, still without id, parent, field and columns
+--   choice           how a path names the way
+create or replace function rowbell.join_ways(
+  origin rowbell.published, goal rowbell.published, outward text, inward text)
 returns table (nodes jsonb, choice text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 begin
   return query
   select jsonb_build_array(jsonb_build_object('name', goal.name, 'ours', l.ours, 'theirs', l.theirs, 'many', l.many)),
-         case when l.outward then format('%s(%s)', goal.name, l.ours[cardinality(l.ours)]) else format('%s[%s]', goal.name, l.theirs[cardinality(l.theirs)]) end
+         case when l.outward then format('%s(%s)', goal.name, l.ours[cardinality(l.ours)])
+              else format('%s[%s]', goal.name, l.theirs[cardinality(l.theirs)]) end
     from rowbell.join_links(origin.relation) l
    where l.other = goal.relation
-     and (coalesce(outward, inward) is null or case when l.outward then outward = any (l.ours) else inward = any (l.theirs) end);
+     and (coalesce(outward, inward) is null
+          or case when l.outward then outward = any (l.ours) else inward = any (l.theirs) end);
   if found or outward is not null then
     return;
   end if;
   return query
-  select jsonb_build_array(jsonb_build_object('name', t.name, 'ours', a.ours, 'theirs', a.theirs, 'many', true, 'through', true),
-                           jsonb_build_object('name', goal.name, 'ours', b.ours, 'theirs', b.theirs, 'many', false)),
+  select jsonb_build_array(
+           jsonb_build_object('name', t.name, 'ours', a.ours, 'theirs', a.theirs, 'many', true, 'through', true),
+           jsonb_build_object('name', goal.name, 'ours', b.ours, 'theirs', b.theirs, 'many', false)),
          format('%s[%s]', goal.name, t.name)
-    from rowbell.join_links(origin.relation) a cross join rowbell.join_links(a.other) b join pg_class c on c.oid = a.other
+    from rowbell.join_links(origin.relation) a
+   cross join rowbell.join_links(a.other) b
+    join pg_class c on c.oid = a.other
+   -- With `offset 0`, the name is looked up once, not at each use.
    cross join lateral (select coalesce((rowbell.published_of(a.other)).name, c.relname) as name offset 0) t
-   where not a.outward and b.outward and b.other = goal.relation and b.ours <> a.theirs and a.other not in (origin.relation, goal.relation)
+   where not a.outward and b.outward and b.other = goal.relation and b.ours <> a.theirs
+     and a.other not in (origin.relation, goal.relation)
      and t.name = coalesce(inward, t.name);
 end $$;
 
--- The tree for some paths. Raises an error for a step that names no table, or not exactly one way to it.
+-- Builds the tree for some paths. Raises an error for a step that names no table, or not exactly one way to it.
 create or replace function rowbell.join_tree(called text, root rowbell.published, paths text[]) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   most_nodes constant int := 20;
-  tree    jsonb := jsonb_build_array(jsonb_build_object('id', 1, 'name', root.name));
-  path    text;
-  step    record;
-  origin  rowbell.published;
-  goal    rowbell.published;
-  at      int;
-  ways    record;
-  node    jsonb;
-  known   jsonb;
-  problem text;
+  tree       jsonb := jsonb_build_array(jsonb_build_object('id', 1, 'name', root.name));
+  path       text;
+  step       record;
+  origin     rowbell.published;
+  goal       rowbell.published;
+  parent_id  int;
+  ways       record;
+  node       jsonb;
+  known      jsonb;
+  problem    text;
 begin
   <<each_path>>
   foreach path in array paths loop
     origin := root;
-    at := 1;
+    parent_id := 1;
     for step in select * from rowbell.join_path(path) loop
       if step.is_column then
-        if not tree -> (at - 1) -> 'columns' ? step.name then
-          tree := jsonb_insert(tree, array[(at - 1)::text, 'columns', '-1'], to_jsonb(step.name), true);
+        if not tree -> (parent_id - 1) -> 'columns' ? step.name then
+          tree := jsonb_insert(tree, array[(parent_id - 1)::text, 'columns', '-1'], to_jsonb(step.name), true);
         end if;
         continue each_path;
       end if;
-      select * into goal from rowbell.published_tables() o where o.name = step.name and o.tenant is null and o.relation is not null;
-      select count(*) as count, min(w.nodes::text)::jsonb as nodes, string_agg(distinct w.choice, ' or ') as choices into ways
+      select * into goal from rowbell.published_tables() o
+       where o.name = step.name and o.tenant is null and o.relation is not null;
+      select count(*) as count, min(w.nodes::text)::jsonb as nodes, string_agg(distinct w.choice, ' or ') as choices
+        into ways
         from rowbell.join_ways(origin, goal, step.outward, step.inward) w;
       problem := case
         when goal.id is null then format('no table is published as %s', step.name)
         when ways.count = 0 then format('no such foreign key or join table connects %s and %s', origin.name, goal.name)
-        when ways.count > 1 then format('there are %s ways from %s to %s: write %s, or name each table on the way', ways.count, origin.name, goal.name, ways.choices)
-        when octet_length(step.field) > 63 or starts_with(step.field, 'rowbell_') then 'a field has at most 63 bytes, and does not begin with rowbell_' end;
+        when ways.count > 1 then
+          format('there are %s ways from %s to %s: write %s, or name each table on the way',
+                 ways.count, origin.name, goal.name, ways.choices)
+        when octet_length(step.field) > 63 or starts_with(step.field, 'rowbell_') then
+          'a field has at most 63 bytes, and does not begin with rowbell_' end;
       exit each_path when problem is not null;
       for node in select n || jsonb_build_object('field', step.field) from jsonb_array_elements(ways.nodes) as n loop
-        select n into known from jsonb_array_elements(tree) as n where n @> jsonb_build_object('parent', at, 'field', step.field);
+        select n into known from jsonb_array_elements(tree) as n
+         where n @> jsonb_build_object('parent', parent_id, 'field', step.field);
         if known is null then
-          known := node || jsonb_build_object('id', jsonb_array_length(tree) + 1, 'parent', at, 'columns', '[]'::jsonb);
+          known := node || jsonb_build_object(
+            'id', jsonb_array_length(tree) + 1, 'parent', parent_id, 'columns', '[]'::jsonb);
           tree := tree || known;
         end if;
         problem := case
-          when known - '{id,parent,columns}'::text[] <> node then format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
+          when known - '{id,parent,columns}'::text[] <> node then
+            format('the field %s is taken by another join: name this one, as in other=%s', step.field, step.name)
           when jsonb_array_length(tree) > most_nodes + 1 then format('an index has at most %s joins', most_nodes) end;
         exit each_path when problem is not null;
-        at := (known -> 'id')::int;
+        parent_id := (known -> 'id')::int;
       end loop;
       origin := goal;
     end loop;
@@ -120,7 +146,8 @@ begin
   return tree;
 end $$;
 
--- Warns of the links that no index can look up. Documents are read in one direction, and parents are found in the other.
+-- Warns of the links whose columns have no PostgreSQL index. Both ends of a link need one: documents are read in one
+-- direction, and parents are found in the other.
 create or replace function rowbell.join_warn(called text, root rowbell.published, settings jsonb) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -132,17 +159,22 @@ begin
        cross join lateral (select case j.node when n.id then n.theirs else n.ours end) as l (columns)
        where (j.source).relation is not null and not exists (
                select from pg_index x join pg_attribute a on a.attrelid = x.indrelid and a.attnum = x.indkey[0]
-                where x.indrelid = (j.source).relation and x.indisvalid and x.indpred is null and a.attname = any (l.columns)) loop
+                where x.indrelid = (j.source).relation and x.indisvalid and x.indpred is null
+                  and a.attname = any (l.columns)) loop
     raise warning 'rowbell.%: a join reads a whole table for each change: %', called, remedy;
   end loop;
 end $$;
 
--- Completes a subscription that is about to be stored. `was` is its row until now, or NULL. anew: the foreign keys are read again.
+-- Completes a subscription that is about to be stored, and returns it. `was` is its row until now, or NULL. If `anew`
+-- is true, the foreign keys are read again. It sets:
 --   settings.joined     the tree
---   settings.unindexed  the tables whose events can have jobs, but whose rows are no documents: joined ones, and those of earlier settings
+--   settings.unindexed  the tables whose events can have jobs, but whose rows are not documents: the joined tables,
+--                       and the tables of earlier settings
 -- An index with joins does not coalesce, because each event of a row can name another parent.
-create or replace function rowbell.join_declare(called text, was rowbell.subscriptions, s rowbell.subscriptions, anew boolean)
-returns rowbell.subscriptions language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+create or replace function rowbell.join_declare(
+  called text, was rowbell.subscriptions, s rowbell.subscriptions, anew boolean)
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   roots     rowbell.published[];
   unindexed text[];
@@ -151,20 +183,26 @@ begin
     s.settings := s.settings || jsonb_build_object('joined', was.settings -> 'joined');
   elsif s.settings ? 'join' then
     roots := array(select p from rowbell.published_tables() p
-                    where p.tenant is null and cardinality(p.key) > 0 and rowbell.index_covers(s.types, p.name) limit 2);
+                    where p.tenant is null and cardinality(p.key) > 0 and rowbell.index_covers(s.types, p.name)
+                    limit 2);
     if cardinality(roots) <> 1 then
       raise exception 'rowbell.%: with joins, the types must match exactly one published table', called
-        using errcode = 'invalid_parameter_value', hint = 'Name only the table whose rows are the documents, as in films.*.';
-    elsif exists (select from rowbell.processes h where h.program = 'rowbell-dispatcher' and starts_with(h.version, '0.1.')) then
+        using errcode = 'invalid_parameter_value',
+              hint = 'Name only the table whose rows are the documents, as in films.*.';
+    elsif exists (select from rowbell.processes h
+                   where h.program = 'rowbell-dispatcher' and starts_with(h.version, '0.1.')) then
       raise exception 'rowbell.%: a dispatcher of version 0.1 is running, which cannot follow joins', called
-        using errcode = 'object_not_in_prerequisite_state', hint = 'Upgrade it first. rowbell status lists the processes.';
+        using errcode = 'object_not_in_prerequisite_state',
+              hint = 'Upgrade it first. rowbell status lists the processes.';
     end if;
-    s.settings := s.settings || jsonb_build_object('joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(s.settings, 'join')));
+    s.settings := s.settings || jsonb_build_object(
+      'joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(s.settings, 'join')));
     perform rowbell.join_warn(called, roots[1], s.settings);
   end if;
   s."coalesce" := s."coalesce" and not s.settings ? 'join';
   unindexed := array(
-    select t.name from (select n.name from rowbell.join_nodes(s.settings) n union select unnest(rowbell.call_texts(was.settings, 'unindexed'))
+    select t.name from (select n.name from rowbell.join_nodes(s.settings) n
+                        union select unnest(rowbell.call_texts(was.settings, 'unindexed'))
                         union select p.name from rowbell.index_tables(was.id) p) t
      where not rowbell.index_covers(s.types, t.name) order by 1);
   if unindexed <> '{}' or s.settings ? 'join' then
@@ -173,27 +211,32 @@ begin
   return s;
 end $$;
 
--- The indexes that join a table.
+-- Returns the indexes that join a table, except the indexes whose root is that table.
 create or replace function rowbell.join_indexes(table_name text) returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query select s.* from rowbell.subscriptions s
-                where s.kind = 'index' and s.settings -> 'joined' @> jsonb_build_array(jsonb_build_object('name', table_name))
+                where s.kind = 'index'
+                  and s.settings -> 'joined' @> jsonb_build_array(jsonb_build_object('name', table_name))
                   and rowbell.join_root(s.settings) <> table_name;
 end $$;
 
--- Rebuilds the indexes that join a table whose publication has changed. columns: only those that read one of these.
+-- Rebuilds the indexes that join a table whose publication has changed. If `columns` is given, it rebuilds only the
+-- indexes that read one of these columns.
 create or replace function rowbell.join_follow_table(p rowbell.published, columns text[] default null) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  s rowbell.subscriptions;
+  subscription rowbell.subscriptions;
 begin
-  for s in select i.* from rowbell.join_indexes(p.name) i
-            where join_follow_table.columns is null or exists (
-              select from rowbell.join_nodes(i.settings) n
-               where n.name = p.name and (n.columns || n.theirs) && join_follow_table.columns
-                  or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = p.name and n.ours && join_follow_table.columns) loop
-    perform rowbell.join_routes(s);
-    perform rowbell.queue_walk(s, t.name) from rowbell.index_tables(s.id) t where t.name = rowbell.join_root(s.settings);
+  for subscription in
+      select i.* from rowbell.join_indexes(p.name) i
+       where join_follow_table.columns is null or exists (
+               select from rowbell.join_nodes(i.settings) n
+                where n.name = p.name and (n.columns || n.theirs) && join_follow_table.columns
+                   or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = p.name
+                      and n.ours && join_follow_table.columns) loop
+    perform rowbell.join_routes(subscription);
+    perform rowbell.queue_walk(subscription, t.name) from rowbell.index_tables(subscription.id) t
+      where t.name = rowbell.join_root(subscription.settings);
   end loop;
 end $$;
