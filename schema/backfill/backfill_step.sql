@@ -1,23 +1,30 @@
--- One step of a backfill, which the housekeeper calls. It is the walk of an index (index/index_write.sql), with jobs in place of documents:
+-- One step of a backfill, which the housekeeper calls. A backfill is the walk of an index (index/index_write.sql), with
+-- jobs in place of documents:
 --
 --   waiting (for older transactions) --> rows --> sweep (waits until the jobs are delivered) --> done
 --
--- A step's events, its jobs and the walk's position commit together. The events are born fanned out, so no relay sees them. They have a
--- key and data but no op: everything that knows no backfill treats them as domain events, and sends their data as it is.
+-- A step's events, its jobs and the walk's position commit together. The events are stored as already fanned out, so no
+-- relay sees them. They have a key and data but no op: code that does not know backfills treats them as domain events,
+-- and sends their data as it is.
 --
--- Versions. All rows of a walk have one version, from a seq that was taken after the subscription existed. The walk then waits for the
--- transactions that were open. So it reads every change with a lower version, and each change with a higher one arrives as a live event.
+-- All rows of a walk have one version, from a seq that was taken after the subscription existed. The walk then waits
+-- for the transactions that were open. So it reads every change with a lower version, and each change with a higher one
+-- arrives as a live event.
 --
--- Only backfill_read touches the application's table. It runs as the dispatcher, with the checks of index/index_read.sql.
+-- Only backfill_read touches the application's table. It runs as the dispatcher, with the checks of
+-- index/index_read.sql.
 
+-- Returns the id of the event type rowbell.backfill.NAME.
 create or replace function rowbell.backfill_type(name text) returns int
 language sql stable
 return (select t.id from rowbell.event_types t where t.type = 'rowbell.backfill.' || name);
 
--- What the position and the choice of rows depend on. If it changes, the walk starts again.
+-- Returns a text of everything that a walk's position and its choice of rows depend on. If this text changes, the walk
+-- starts again.
 create or replace function rowbell.backfill_shape(s rowbell.subscriptions, p rowbell.published) returns text
 language sql stable
-return jsonb_build_array((p).relation::oid, (p).name, (p).key, (p).scope, (p).subscope, (p).scope_lost, (p).tenant, (p).soft_delete,
+return jsonb_build_array((p).relation::oid, (p).name, (p).key,
+                         (p).scope, (p).subscope, (p).scope_lost, (p).tenant, (p).soft_delete,
                          array(select a.atttypid || ' ' || a.attcollation from pg_attribute a
                                 where a.attrelid = (p).relation and a.attname = any ((p).key) order by a.attnum),
                          (s).scope, (s).condition::text, rowbell.backfill_columns(s, p))::text;
@@ -27,23 +34,29 @@ create or replace function rowbell.backfill_wait(subscription int, reason text) 
 language sql
 begin atomic
   update rowbell.backfills b
-     set waits_for = reason, error = null, due_at = now() + least(greatest((now() - b.stepped_at) / 4, interval '20 ms'), interval '2 s')
+     set waits_for = reason, error = null,
+         due_at = now() + least(greatest((now() - b.stepped_at) / 4, interval '20 ms'), interval '2 s')
    where b.subscription_id = subscription;
 end;
 
--- How many rows the next step may queue; 0 if the backfill must wait. Jobs are claimed in order, so a live event waits for the rows
--- that were queued before it. Therefore only one step is queued at a time, and it shrinks until the receiver takes it within a second.
--- Waiting for an empty queue instead would starve the backfill of a busy subscription.
+-- Returns how many rows the next step may queue, or 0 if the backfill must wait.
+--
+-- Jobs are claimed in order, so a live event waits for the rows that were queued before it. Therefore only one step is
+-- queued at a time, and steps shrink until the receiver takes one within a second. Waiting for an empty queue instead
+-- would starve the backfill of a busy subscription.
 create or replace function rowbell.backfill_room(b rowbell.backfills, w rowbell.index_walks) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   least_rows  constant int := 5;
   most_failed constant int := 1000;
 begin
+  -- Unlike `=`, `= any` keeps subscription_id in the order, so only one index fits (docs/decisions/0006-plans.md).
   if (select count(*) from (select from rowbell.jobs_waiting j
-                             where j.subscription_id = any (array[b.subscription_id]) and j.event_seq > w.version_mark and j.state <> 'cancelled'
+                             where j.subscription_id = any (array[b.subscription_id])
+                               and j.event_seq > w.version_mark and j.state <> 'cancelled'
                              order by j.subscription_id, j.event_seq limit most_failed) few) = most_failed then
-    perform rowbell.backfill_wait(b.subscription_id, format('%s jobs or more that are waiting, held or poisoned', most_failed));
+    perform rowbell.backfill_wait(b.subscription_id,
+                                  format('%s jobs or more that are waiting, held or poisoned', most_failed));
     return 0;
   end if;
   if exists (select from rowbell.jobs j
@@ -57,8 +70,11 @@ begin
   return least(b.step_rows, ceil(b.rate / 4));
 end $$;
 
--- Ends a walk with an event, once none of its rows has an open job. So that event arrives last, and a receiver can remove what it did not get.
-create or replace function rowbell.backfill_end(s rowbell.subscriptions, p rowbell.published, b rowbell.backfills, w rowbell.index_walks) returns void
+-- Ends a walk with the event rowbell.backfill.done, once none of its rows has an open or poisoned job. So that event
+-- arrives last, and a receiver can remove the rows that it did not get.
+create or replace function rowbell.backfill_end(
+  s rowbell.subscriptions, p rowbell.published, b rowbell.backfills, w rowbell.index_walks)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   jobs  record;
@@ -70,11 +86,13 @@ begin
     from (select k.event_seq, 'open' as state from rowbell.jobs k
            where k.subscription_id = s.id and k.event_seq > w.version_mark and k.event_seq <= b.last_seq
           union all
-          select k.event_seq, case when k.state in ('poisoned', 'cancelled') then k.state else 'open' end from rowbell.jobs_waiting k
+          select k.event_seq, case when k.state in ('poisoned', 'cancelled') then k.state else 'open' end
+            from rowbell.jobs_waiting k
            where k.subscription_id = s.id and k.event_seq > w.version_mark and k.event_seq <= b.last_seq) j
    where (select e.type_id from rowbell.events e where e.seq = j.event_seq) = (select rowbell.backfill_type('read'));
   if jobs.open + jobs.poisoned > 0 then
-    perform rowbell.backfill_wait(s.id, case when jobs.poisoned > 0 then format('%s poisoned jobs: requeue or cancel them', jobs.poisoned)
+    perform rowbell.backfill_wait(s.id, case when jobs.poisoned > 0
+                                             then format('%s poisoned jobs: requeue or cancel them', jobs.poisoned)
                                              else 'the last rows to be delivered' end);
     return;
   end if;
@@ -82,9 +100,12 @@ begin
    where o.subscription_id = s.id and o.name = w.name;
   w := rowbell.index_walk_save(s.id, w.name, w.mark, 'done', null, 0);
   insert into rowbell.events as e (type_id, scope, subject, data, fanned_out_at, fanout)
-    values (rowbell.backfill_type('done'), coalesce(s.scope, rowbell.scope_of(p.tenant::text)), rowbell.published_subject(p),
-            jsonb_build_object('table', p.name, 'rows', w.rows_sent, 'skipped', w.refused, 'version', rowbell.row_version(w.version_mark, 0, 0),
-                               'tables_left', (select count(*) from rowbell.index_walks o where o.subscription_id = s.id and o.phase <> 'done')),
+    values (rowbell.backfill_type('done'), coalesce(s.scope, rowbell.scope_of(p.tenant::text)),
+            rowbell.published_subject(p),
+            jsonb_build_object('table', p.name, 'rows', w.rows_sent, 'skipped', w.refused,
+                               'version', rowbell.row_version(w.version_mark, 0, 0),
+                               'tables_left', (select count(*) from rowbell.index_walks o
+                                                where o.subscription_id = s.id and o.phase <> 'done')),
             now(), array[s.id])
     returning e.seq into event;
   insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
@@ -92,82 +113,98 @@ begin
   perform rowbell.backfill_go_on(s.id);
 end $$;
 
--- Does everything of a step but read and queue rows. If that is due, `most` is above 0, and the others say what to read.
-create or replace function rowbell.backfill_prepare(subscription int, out most int, out published_id int, out columns text[], out after_key text)
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
+-- Begins a step: it starts, restarts or ends the current walk, or notes what the backfill waits for. If the step should
+-- read rows, `most` is above 0, and published_id, columns and after_key tell backfill_read what to read.
+create or replace function rowbell.backfill_prepare(
+  subscription int, out most int, out published_id int, out columns text[], out after_key text)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
-  b rowbell.backfills;
-  s rowbell.subscriptions;
-  p rowbell.published;
-  w rowbell.index_walks;
+  backfill    rowbell.backfills;
+  target      rowbell.subscriptions;
+  publication rowbell.published;
+  walk        rowbell.index_walks;
 begin
   most := 0;
-  select * into strict b from rowbell.backfills o where o.subscription_id = subscription and not o.paused for update;
-  select * into s from rowbell.subscriptions o where o.id = subscription;
-  w := rowbell.backfill_walk(s.id);
-  select * into p from rowbell.backfill_tables(s) t where t.id = w.published_id and cardinality(t.key) > 0;
-  if not found then   -- it was unpublished, or the subscription no longer gets it
-    update rowbell.index_walks o set phase = 'done', updated_at = now(), refused_rows = '{the subscription no longer gets the rows of this table}'
-     where o.subscription_id = s.id and o.name = w.name;
-    perform rowbell.backfill_go_on(s.id);
-  elsif p.relation is null then
-    raise exception 'table % is gone or not captured: see rowbell doctor', p.name using errcode = 'undefined_table';
-  elsif s.state <> 'active' then
-    perform rowbell.backfill_wait(s.id, 'the subscription, which is ' || s.state);
-  elsif w.shape is distinct from rowbell.backfill_shape(s, p) then
+  select * into strict backfill from rowbell.backfills o
+   where o.subscription_id = subscription and not o.paused for update;
+  select * into target from rowbell.subscriptions o where o.id = subscription;
+  walk := rowbell.backfill_walk(target.id);
+  select * into publication from rowbell.backfill_tables(target) t
+   where t.id = walk.published_id and cardinality(t.key) > 0;
+  if not found then   -- the table was unpublished, or the subscription no longer gets it
+    update rowbell.index_walks o
+       set phase = 'done', updated_at = now(), refused_rows = '{the subscription no longer gets the rows of this table}'
+     where o.subscription_id = target.id and o.name = walk.name;
+    perform rowbell.backfill_go_on(target.id);
+  elsif publication.relation is null then
+    raise exception 'table % is gone or not captured: see rowbell doctor', publication.name
+      using errcode = 'undefined_table';
+  elsif target.state <> 'active' then
+    perform rowbell.backfill_wait(target.id, 'the subscription, which is ' || target.state);
+  elsif walk.shape is distinct from rowbell.backfill_shape(target, publication) then
     -- The next step opens the walk. Its transaction is younger than every writer that has a lower version.
-    update rowbell.index_walks o set version_mark = nextval('rowbell.events_seq_seq'), shape = rowbell.backfill_shape(s, p), rows_sent = 0
-     where o.subscription_id = s.id and o.name = w.name;
-    update rowbell.backfills o set due_at = now(), stepped_at = now(), waits_for = null, error = null where o.subscription_id = s.id;
+    update rowbell.index_walks o
+       set version_mark = nextval('rowbell.events_seq_seq'), shape = rowbell.backfill_shape(target, publication),
+           rows_sent = 0
+     where o.subscription_id = target.id and o.name = walk.name;
+    update rowbell.backfills o set due_at = now(), stepped_at = now(), waits_for = null, error = null
+     where o.subscription_id = target.id;
   else
-    w := rowbell.index_walk_open(s.id, w.version_mark, w.name);
-    if w.phase = 'waiting' then
-      perform rowbell.backfill_wait(s.id, 'older transactions to end');
-    elsif w.phase = 'sweep' then
-      perform rowbell.backfill_end(s, p, b, w);
+    walk := rowbell.index_walk_open(target.id, walk.version_mark, walk.name);
+    if walk.phase = 'waiting' then
+      perform rowbell.backfill_wait(target.id, 'older transactions to end');
+    elsif walk.phase = 'sweep' then
+      perform rowbell.backfill_end(target, publication, backfill, walk);
     else
-      most := rowbell.backfill_room(b, w);
-      published_id := p.id;
-      columns := rowbell.backfill_columns(s, p);
-      after_key := w.after_key;
+      most := rowbell.backfill_room(backfill, walk);
+      published_id := publication.id;
+      columns := rowbell.backfill_columns(target, publication);
+      after_key := walk.after_key;
     end if;
   end if;
 end $$;
 
--- Reads the rows after a key, until `most` of them belong to the subscription, or a limit is reached. images: the text of each row's values,
--- as capture would store them. looked: all rows that were read. after_key comes back NULL at the end of the table.
-create or replace function rowbell.backfill_read(subscription int, published_id int, columns text[], most int, inout after_key text,
-                                                 out keys text[], out scopes text[], out images text[], out looked int)
-language plpgsql set search_path = pg_catalog, pg_temp set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
-set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
+-- Reads the rows after a key, until `most` of them belong to the subscription, or a limit is reached.
+--   after_key  comes back as the last key that was read, or as NULL at the end of the table
+--   images     the text of each row's values, as capture would store them
+--   looked     the number of all rows that were read
+create or replace function rowbell.backfill_read(
+  subscription int, published_id int, columns text[], most int, inout after_key text,
+  out keys text[], out scopes text[], out images text[], out looked int)
+language plpgsql set search_path = pg_catalog, pg_temp
+set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
+set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
 #variable_conflict use_variable
 declare
   most_looked constant int := 1000;
   most_bytes  constant int := 2097152;
   alias       constant text := '"rowbell$r"';
-  s      rowbell.subscriptions;
-  p      rowbell.published;
-  source text;
-  wanted text;
-  bytes  bigint := 0;
-  key    text;
-  scope  text;
-  image  text;
+  target      rowbell.subscriptions;
+  publication rowbell.published;
+  source      text;
+  wanted      text;
+  bytes       bigint := 0;
+  key         text;
+  scope       text;
+  image       text;
 begin
-  select * into s from rowbell.subscriptions o where o.id = subscription;
-  select * into p from rowbell.published_tables() o where o.id = published_id;
-  s.settings := jsonb_build_object('columns', columns || array_remove(p.subscope::text[], null));
-  source := rowbell.index_lock(s, p);
-  p.include := columns;
-  wanted := format('%s and ($3::text is null or split_part(%s, chr(31), 1) = $3::text)', rowbell.index_alive_sql(p), rowbell.capture_scope_sql(p, alias));
+  select * into target from rowbell.subscriptions o where o.id = subscription;
+  select * into publication from rowbell.published_tables() o where o.id = published_id;
+  target.settings := jsonb_build_object('columns', columns || array_remove(publication.subscope::text[], null));
+  source := rowbell.index_lock(target, publication);
+  publication.include := columns;
+  wanted := format('%s and ($3::text is null or split_part(%s, chr(31), 1) = $3::text)',
+                   rowbell.index_alive_sql(publication), rowbell.capture_scope_sql(publication, alias));
   keys := '{}';
   scopes := '{}';
   images := '{}';
   looked := 0;
-  for key, scope, image in execute rowbell.index_walk_sql(p, after_key is not null, source, format(
-        ', %s, case when %s then coalesce(%s, ''{}'')::text end', rowbell.capture_scope_sql(p, alias), wanted, rowbell.capture_values_sql(p, alias)))
-      using after_key, most_looked, s.scope loop
+  for key, scope, image in execute rowbell.index_walk_sql(publication, after_key is not null, source, format(
+        ', %s, case when %s then coalesce(%s, ''{}'')::text end',
+        rowbell.capture_scope_sql(publication, alias), wanted, rowbell.capture_values_sql(publication, alias)))
+      using after_key, most_looked, target.scope loop
     looked := looked + 1;
     after_key := key;
     continue when image is null;
@@ -184,77 +221,93 @@ begin
   end if;
 end $$;
 
--- Makes events and jobs of what backfill_read returned, and saves the walk. Returns the number of jobs. A condition has the same input and
--- the same outcomes as in relay/sql/fan_out.sql.
-create or replace function rowbell.backfill_queue(subscription int, columns text[], keys text[], scopes text[], images text[], looked int, after_key text)
-returns bigint language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+-- Makes events and jobs of the rows that backfill_read returned, and saves the walk. Returns the number of jobs.
+-- A condition has the same input and the same outcomes as in relay/sql/fan_out.sql.
+create or replace function rowbell.backfill_queue(
+  subscription int, columns text[], keys text[], scopes text[], images text[], looked int, after_key text)
+returns bigint
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
 #variable_conflict use_variable
 declare
-  most_rows constant int := 1000;
-  w         constant rowbell.index_walks := rowbell.backfill_walk(subscription);
-  s         rowbell.subscriptions;
-  p         rowbell.published;
-  seqs      bigint[];
-  unwanted  bigint[];
-  poisoned  bigint[];
-  sent      bigint;
+  most_rows   constant int := 1000;
+  walk        constant rowbell.index_walks := rowbell.backfill_walk(subscription);
+  target      rowbell.subscriptions;
+  publication rowbell.published;
+  seqs        bigint[];
+  unwanted    bigint[];
+  poisoned    bigint[];
+  sent        bigint;
 begin
   perform from rowbell.backfills b where b.subscription_id = subscription and not b.paused for update;
-  if not found or w.phase is distinct from 'rows' then
-    raise exception 'rowbell: no backfill of subscription % is reading rows', subscription using errcode = 'object_not_in_prerequisite_state';
+  if not found or walk.phase is distinct from 'rows' then
+    raise exception 'rowbell: no backfill of subscription % is reading rows', subscription
+      using errcode = 'object_not_in_prerequisite_state';
   end if;
-  select * into s from rowbell.subscriptions o where o.id = subscription;
-  select * into p from rowbell.backfill_tables(s) t where t.id = w.published_id;
-  if w.shape is distinct from rowbell.backfill_shape(s, p) or columns is distinct from rowbell.backfill_columns(s, p) then
-    return 0;   -- it changed while the rows were read, so the next step starts again
+  select * into target from rowbell.subscriptions o where o.id = subscription;
+  select * into publication from rowbell.backfill_tables(target) t where t.id = walk.published_id;
+  if walk.shape is distinct from rowbell.backfill_shape(target, publication)
+     or columns is distinct from rowbell.backfill_columns(target, publication) then
+    return 0;   -- the shape changed while the rows were read, so the next step starts again
   end if;
 
   with found as materialized (
     select nextval('rowbell.events_seq_seq') as seq, u.* from unnest(keys, scopes, images) as u (key, scope, image)
-     where rowbell.key_fits(u.key) and (s.scope is null or split_part(u.scope, chr(31), 1) = s.scope)),
+     where rowbell.key_fits(u.key) and (target.scope is null or split_part(u.scope, chr(31), 1) = target.scope)),
   stored as (
     insert into rowbell.event_values (event_seq, subscription_id, published_id, mark, place, columns, new)
-    select f.seq, s.id, p.id, w.version_mark, 0, columns, f.image::jsonb[] from found f where (select rowbell.values_columns(s) <> '{}')),
+    select f.seq, target.id, publication.id, walk.version_mark, 0, columns, f.image::jsonb[]
+      from found f where (select rowbell.values_columns(target) <> '{}')),
   made as (
     insert into rowbell.events (seq, type_id, scope, key, subject, data, fanned_out_at, fanout) overriding system value
-    select f.seq, (select rowbell.backfill_type('read')), f.scope, f.key, (select rowbell.published_subject(p)) || '/' || f.key,
-           jsonb_build_object('table', p.name, 'key', f.key, 'op', 'read'), now(), array[s.id] from found f)
+    select f.seq, (select rowbell.backfill_type('read')), f.scope, f.key,
+           (select rowbell.published_subject(publication)) || '/' || f.key,
+           jsonb_build_object('table', publication.name, 'key', f.key, 'op', 'read'), now(), array[target.id]
+      from found f)
   select coalesce(array_agg(f.seq order by f.seq), '{}') into seqs from found f;
 
-  if s.condition is not null then
+  if target.condition is not null then
+    -- With `offset 0`, the condition is evaluated once for each row, not at each use of its verdict.
     select array_agg(v.seq) filter (where v.verdict in ('false', 'null')),
            array_agg(v.seq order by v.seq) filter (where (v.verdict in ('true', 'false', 'null')) is not true)
       into unwanted, poisoned
-      from (select seq, rowbell.condition_on_values(s.id, seq) as verdict from unnest(seqs) as seq offset 0) v;
+      from (select seq, rowbell.condition_on_values(target.id, seq) as verdict from unnest(seqs) as seq offset 0) v;
     delete from rowbell.event_values v where v.event_seq = any (unwanted);
     delete from rowbell.events e where e.seq = any (unwanted);
   end if;
   if poisoned is not null then
     insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class, subject)
-      select s.id, e.seq, 'poisoned', 'condition', case when s.ordered then e.subject end from rowbell.events e where e.seq = any (poisoned);
-    perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || s.name,
-                          jsonb_build_object('subscription', s.name, 'jobs', cardinality(poisoned), 'class', 'condition', 'seqs', poisoned[1:20]));
+      select target.id, e.seq, 'poisoned', 'condition', case when target.ordered then e.subject end
+        from rowbell.events e where e.seq = any (poisoned);
+    perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || target.name,
+                          jsonb_build_object('subscription', target.name, 'jobs', cardinality(poisoned),
+                                             'class', 'condition', 'seqs', poisoned[1:20]));
   end if;
-  insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from (select unnest(seqs) except select unnest(unwanted || poisoned)) r (seq) order by 2;
+  insert into rowbell.jobs (subscription_id, event_seq)
+    select target.id, r.seq from (select unnest(seqs) except select unnest(unwanted || poisoned)) r (seq) order by 2;
   if found then
-    perform rowbell.jobs_announce(s, seqs[1]);
+    perform rowbell.jobs_announce(target, seqs[1]);
   end if;
 
   sent := cardinality(seqs) - coalesce(cardinality(unwanted), 0);
-  update rowbell.index_walks o set rows_sent = o.rows_sent + sent where o.subscription_id = s.id and o.name = w.name;
-  perform rowbell.index_walk_save(s.id, w.name, w.mark, case when after_key is null then 'sweep' else 'rows' end, after_key, looked,
-                                  array(select left(k, 80) || ': this key cannot be an address' from unnest(keys) k where not rowbell.key_fits(k)));
+  update rowbell.index_walks o set rows_sent = o.rows_sent + sent
+   where o.subscription_id = target.id and o.name = walk.name;
+  perform rowbell.index_walk_save(
+    target.id, walk.name, walk.mark, case when after_key is null then 'sweep' else 'rows' end, after_key, looked,
+    array(select left(k, 80) || ': this key cannot be an address' from unnest(keys) k where not rowbell.key_fits(k)));
   update rowbell.backfills b
-     set step_rows = case when cardinality(keys) >= b.step_rows and (b.waits_for is null or b.stepped_at > now() - interval '0.5 s')
+     set step_rows = case when cardinality(keys) >= b.step_rows
+                               and (b.waits_for is null or b.stepped_at > now() - interval '0.5 s')
                           then least(2 * b.step_rows, most_rows) else b.step_rows end,
          first_seq = coalesce(seqs[1], b.first_seq), last_seq = coalesce(seqs[cardinality(seqs)], b.last_seq),
-         stepped_at = now(), waits_for = null, error = null, due_at = now() + coalesce(sent / b.rate, 0) * interval '1 s'
-   where b.subscription_id = s.id;
+         stepped_at = now(), waits_for = null, error = null,
+         due_at = now() + coalesce(sent / b.rate, 0) * interval '1 s'
+   where b.subscription_id = target.id;
   return sent;
 end $$;
 
--- Runs a step of the backfill that has been due longest. Returns the number of new jobs, and the time until the next call (NULL: no
--- backfill is running). Backfills take at most half of the session's time. One that fails or is slow rests, so that the others go on.
+-- Runs a step of the backfill that has been due longest. Returns the number of new jobs, and the time until the next
+-- call (NULL if no backfill is running). Backfills take at most half of the session's time. A backfill that fails or is
+-- slow is postponed, so that the others go on.
 create or replace function rowbell.backfill_step(out queued bigint, out wait_ms bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms' as $$
 declare
@@ -272,23 +325,29 @@ begin
       step := rowbell.backfill_prepare(subscription);
       if step.most > 0 then
         page := rowbell.backfill_read(subscription, step.published_id, step.columns, step.most, step.after_key);
-        queued := rowbell.backfill_queue(subscription, step.columns, page.keys, page.scopes, page.images, page.looked, page.after_key);
+        queued := rowbell.backfill_queue(
+          subscription, step.columns, page.keys, page.scopes, page.images, page.looked, page.after_key);
       end if;
     exception
       when lock_not_available or serialization_failure or deadlock_detected then
-        update rowbell.backfills b set waits_for = 'a lock', error = null, due_at = now() + interval '1 s' where b.subscription_id = subscription;
+        update rowbell.backfills b set waits_for = 'a lock', error = null, due_at = now() + interval '1 s'
+         where b.subscription_id = subscription;
       when query_canceled or others then
         failure := case when sqlstate = '42501' and sqlerrm ~ '^permission denied for (table|schema) '
-                        then format('%s: grant the dispatchers (%I) select on the table, and usage on its schema', sqlerrm, current_user)
+                        then format('%s: grant the dispatchers (%I) select on the table, and usage on its schema',
+                                    sqlerrm, current_user)
                         else left(sqlerrm, 1000) end;
-        update rowbell.backfills b set error = failure, due_at = now() + interval '2 s' where b.subscription_id = subscription;
+        update rowbell.backfills b set error = failure, due_at = now() + interval '2 s'
+         where b.subscription_id = subscription;
     end;
   end if;
   took := clock_timestamp() - now();
   if took > interval '3 s' then
-    update rowbell.backfills b set due_at = greatest(b.due_at, now() + 10 * took) where b.subscription_id = subscription;
+    update rowbell.backfills b set due_at = greatest(b.due_at, now() + 10 * took)
+     where b.subscription_id = subscription;
   end if;
   -- A backfill that is due and was not found is locked by its owner's transaction.
-  select 1000 * extract(epoch from greatest(min(b.due_at) - clock_timestamp(), took)) into wait_ms from rowbell.backfills b
+  select 1000 * extract(epoch from greatest(min(b.due_at) - clock_timestamp(), took)) into wait_ms
+    from rowbell.backfills b
    where not b.paused and (subscription is not null or b.due_at > now()) having count(*) > 0;
 end $$;

@@ -1,36 +1,39 @@
--- Starts, pauses, cancels and shows the backfill of a webhook or a worker (docs/backfill.md). backfill_step.sql does the work.
+-- Starts, pauses, cancels and shows the backfill of a webhook, a broker or a worker (docs/backfill.md).
+-- backfill_step.sql does the work.
 --
--- Each table has a row in index_walks, as for an index. A walk in the phase `done` that covers nothing was cancelled. The subscription has
--- a row in backfills while it has other walks. That row is locked before the walks.
+-- Each table has a row in index_walks, as for an index. A walk in the phase `done` that covers nothing was cancelled.
+-- The subscription has a row in backfills while it has walks that are not done. That row is locked before the walks.
 
--- The tables whose creates or updates a subscription gets.
+-- Returns the tables whose creates or updates a subscription gets.
 create or replace function rowbell.backfill_tables(s rowbell.subscriptions) returns setof rowbell.published
 language sql stable
 begin atomic
   select p.* from rowbell.published_tables() p
    where ((s).scope is null or p.scope is not null or rowbell.scope_of(p.tenant::text) = (s).scope)
-     and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
+     and exists (select from rowbell.event_types t
+                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
                   where t.type in (p.name || '.create', p.name || '.update') and t.published_id in (p.id, 0));
 end;
 
--- The columns of a table that a subscription receives or filters by.
+-- Returns the columns of a table that a subscription receives or filters by.
 create or replace function rowbell.backfill_columns(s rowbell.subscriptions, p rowbell.published) returns text[]
 language sql immutable
 return array(select c from unnest(rowbell.values_columns(s)) c where c = any ((p).include) order by c collate "C");
 
--- True if a user's text names this table: by its published name, or as SCHEMA.TABLE. NULL names all.
+-- Returns true if a user's text names this table: by its published name, or as SCHEMA.TABLE. NULL names all tables.
 create or replace function rowbell.backfill_is_named(p rowbell.published, wanted text) returns boolean
 language sql stable
 return wanted is null or wanted in ((p).name, (p).relation::text, (p).relation_schema || '.' || (p).relation_name);
 
 -- Raises an error unless this table may be read for the subscription. Each step checks the owners again.
-create or replace function rowbell.backfill_check(caller name, s rowbell.subscriptions, p rowbell.published) returns void
+create or replace function rowbell.backfill_check(caller name, s rowbell.subscriptions, p rowbell.published)
+returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   fault text := rowbell.index_denied(s.owner, p, rowbell.backfill_columns(s, p) || p.subscope::text[]);
   code  record;
 begin
-  -- Operators see the keys of all events, and must not learn those of a table with another role's rights.
+  -- Operators see the keys of all events. They must not use another role's rights to learn the keys of a table.
   if fault is null and not rowbell.acts_as(caller, s.owner) and rowbell.index_denied(caller, p, '{}') is not null then
     fault := format('must be a member of role %I, or be allowed to read the keys of table %s', s.owner, p.relation);
   end if;
@@ -39,70 +42,89 @@ begin
   end if;
   select c.what, c.owner into code from rowbell.index_risks(p.relation) c where not c.accepted limit 1;
   if found then
-    raise exception 'rowbell.backfill: the owner of % is not trusted', code.what using errcode = 'object_not_in_prerequisite_state',
-      hint = format('If its code may run with the rights of a dispatcher, run: grant rowbell_trusted to %I.', code.owner);
+    raise exception 'rowbell.backfill: the owner of % is not trusted', code.what
+      using errcode = 'object_not_in_prerequisite_state',
+            hint = format('If its code may run with the rights of a dispatcher, run: grant rowbell_trusted to %I.',
+                          code.owner);
   end if;
 end $$;
 
--- Queues a walk for each of these tables that has none under way. Returns the number of tables.
+-- Queues a walk for each table of the subscription that `wanted` names (NULL names all), unless a walk of it is under
+-- way. Returns the number of tables, including the tables that were under way.
 create or replace function rowbell.backfill_start(caller name, subscription int, wanted text, rate float8) returns int
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 #variable_conflict use_variable
 declare
-  s      rowbell.subscriptions;
-  p      rowbell.published;
-  tables int := 0;
-  going  int := 0;
+  target      rowbell.subscriptions;
+  publication rowbell.published;
+  tables      int := 0;
+  going       int := 0;
 begin
-  select * into s from rowbell.subscriptions o where o.id = subscription;
-  insert into rowbell.backfills as b (subscription_id, rate) values (s.id, rate)
-    on conflict on constraint backfills_pkey do update set rate = coalesce(excluded.rate, b.rate), paused = false, due_at = now(), error = null;
-  for p in select * from rowbell.backfill_tables(s) t where t.relation is not null and rowbell.backfill_is_named(t, wanted) loop
-    if cardinality(p.key) = 0 then
-      raise warning 'rowbell.backfill: table % is left out, because it is published without a key', p.relation;
+  select * into target from rowbell.subscriptions o where o.id = subscription;
+  insert into rowbell.backfills as b (subscription_id, rate) values (target.id, rate)
+    on conflict on constraint backfills_pkey do update
+      set rate = coalesce(excluded.rate, b.rate), paused = false, due_at = now(), error = null;
+  for publication in select * from rowbell.backfill_tables(target) t
+                      where t.relation is not null and rowbell.backfill_is_named(t, wanted) loop
+    if cardinality(publication.key) = 0 then
+      raise warning 'rowbell.backfill: table % is left out, because it is published without a key',
+        publication.relation;
       continue;
     end if;
-    perform rowbell.backfill_check(caller, s, p);
+    perform rowbell.backfill_check(caller, target, publication);
     tables := tables + 1;
-    if exists (select from rowbell.index_walks w where w.subscription_id = s.id and w.published_id = p.id and w.phase <> 'done') then
+    if exists (select from rowbell.index_walks w
+                where w.subscription_id = target.id and w.published_id = publication.id and w.phase <> 'done') then
       going := going + 1;
       continue;
     end if;
-    delete from rowbell.index_walks w where w.subscription_id = s.id and w.phase = 'done' and (w.published_id = p.id or w.name = p.relation::text);
+    delete from rowbell.index_walks w
+     where w.subscription_id = target.id and w.phase = 'done'
+       and (w.published_id = publication.id or w.name = publication.relation::text);
     insert into rowbell.index_walks (subscription_id, name, published_id, phase, mark, mark_xact, rows_expected)
-      values (s.id, p.relation::text, p.id, 'waiting', 0, pg_current_xact_id(), rowbell.index_walk_estimate(p.relation)) on conflict do nothing;
+      values (target.id, publication.relation::text, publication.id, 'waiting', 0, pg_current_xact_id(),
+              rowbell.index_walk_estimate(publication.relation))
+      on conflict do nothing;
     if not found then
-      raise exception 'rowbell.backfill: a table that had the name % is still being sent', p.relation
+      raise exception 'rowbell.backfill: a table that had the name % is still being sent', publication.relation
         using errcode = 'object_in_use', hint = 'Wait for it, or cancel it.';
     end if;
   end loop;
   if tables = 0 then
-    raise exception 'rowbell.backfill: % gets the creates or updates of no published table with a key%', s.name,
+    raise exception 'rowbell.backfill: % gets the creates or updates of no published table with a key%', target.name,
       coalesce(' that is named ' || quote_literal(left(wanted, 200)), '')
-      using errcode = 'undefined_table', hint = format('Publish the table first, and see the types and the scope in rowbell subscription show %s.', s.name);
+      using errcode = 'undefined_table',
+            hint = format('Publish the table first, and see the types and the scope in rowbell subscription show %s.',
+                          target.name);
   elsif going > 0 then
     raise warning 'rowbell.backfill: % of the tables were under way, and continue. To start again, cancel first', going;
   end if;
   return tables;
 end $$;
 
--- The caller's webhook or worker of this name.
-create or replace function rowbell.backfill_subscription(caller name, name text, change boolean) returns rowbell.subscriptions
+-- Returns the caller's webhook, broker or worker of this name, or raises an error.
+create or replace function rowbell.backfill_subscription(caller name, name text, change boolean)
+returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  s constant rowbell.subscriptions := rowbell.subscription_require(caller, name, change);
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, name, change);
 begin
-  if s.kind not in ('webhook', 'broker', 'worker') then
-    raise exception 'rowbell: % is not a webhook, a broker or a worker, so it has no backfill', quote_literal(name) using errcode = 'invalid_parameter_value',
-      hint = case s.kind when 'index' then 'See rowbell index rebuild.' else 'Clients of the stream fetch the rows from the application.' end;
+  if target.kind not in ('webhook', 'broker', 'worker') then
+    raise exception 'rowbell: % is not a webhook, a broker or a worker, so it has no backfill', quote_literal(name)
+      using errcode = 'invalid_parameter_value',
+            hint = case target.kind when 'index' then 'See rowbell index rebuild.'
+                                    else 'Clients of the stream fetch the rows from the application.' end;
   end if;
-  return s;
+  return target;
 end $$;
 
 -- PUBLIC
--- Sends the existing rows of its tables to one of the caller's webhooks or workers, and returns the number of tables. A dispatcher does
--- the work after the commit. table_name: only this table. rate: at most this many rows per second. A table that is under way continues.
-create or replace function rowbell.backfill(subscription text, table_name text default null, rate float8 default null) returns int
+-- Sends one of the caller's webhooks, brokers or workers the existing rows of its tables, and returns the number of
+-- tables. A dispatcher does the work after the commit. A table that is under way continues.
+--   table_name  send only this table
+--   rate        send at most this many rows per second
+create or replace function rowbell.backfill(subscription text, table_name text default null, rate float8 default null)
+returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   return rowbell.backfill_as(subscription, table_name, rate);
@@ -124,7 +146,7 @@ begin
 end $$;
 
 -- PUBLIC
--- Sets a backfill to paused or active. Live events are not affected. Returns false if none is under way.
+-- Sets a backfill to paused or active. Live events are not affected. Returns false if no backfill is under way.
 create or replace function rowbell.set_backfill_state(subscription text, state text) returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -141,13 +163,15 @@ declare
   target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, false);
 begin
   if (state in ('active', 'paused')) is not true then
-    raise exception 'rowbell.set_backfill_state: % is not active or paused', quote_nullable(left(state, 60)) using errcode = 'invalid_parameter_value';
+    raise exception 'rowbell.set_backfill_state: % is not active or paused', quote_nullable(left(state, 60))
+      using errcode = 'invalid_parameter_value';
   end if;
-  update rowbell.backfills b set paused = state = 'paused', due_at = greatest(b.due_at, now()) where b.subscription_id = target.id;
+  update rowbell.backfills b set paused = state = 'paused', due_at = greatest(b.due_at, now())
+   where b.subscription_id = target.id;
   return found;
 end $$;
 
--- Ends a subscription's backfill if it has no walk left. Otherwise the next one begins.
+-- Ends a subscription's backfill if it has no walk left. Otherwise it makes the next walk due now.
 create or replace function rowbell.backfill_go_on(subscription int) returns void
 language sql set search_path = pg_catalog, pg_temp
 begin atomic
@@ -158,7 +182,8 @@ begin atomic
 end;
 
 -- PUBLIC
--- Cancels a backfill, or one table of it, and returns the number of tables. Rows that are queued already are still delivered.
+-- Cancels a backfill, or one table of it, and returns the number of tables. Rows that are queued already are still
+-- delivered.
 create or replace function rowbell.cancel_backfill(subscription text, table_name text default null) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
@@ -179,7 +204,8 @@ begin
   update rowbell.index_walks w set phase = 'done', updated_at = now()
    where w.subscription_id = target.id and w.phase <> 'done'
      and (table_name is null or w.name = table_name
-          or exists (select from rowbell.published_tables() p where p.id = w.published_id and rowbell.backfill_is_named(p, table_name)));
+          or exists (select from rowbell.published_tables() p
+                      where p.id = w.published_id and rowbell.backfill_is_named(p, table_name)));
   get diagnostics tables = row_count;
   if tables > 0 then
     perform rowbell.backfill_go_on(target.id);
@@ -187,21 +213,22 @@ begin
   return tables;
 end $$;
 
--- The walk whose turn it is. Tables are sent one after the other, so that a subscription has one pace.
+-- Returns the current walk of a backfill. Tables are sent one after the other, so that a subscription has one rate.
 create or replace function rowbell.backfill_walk(subscription int) returns rowbell.index_walks
 language sql stable
 return (select w from rowbell.index_walks w where w.subscription_id = subscription and w.phase <> 'done'
          order by w.version_mark is null, w.name collate "C" limit 1);
 
 -- PUBLIC
--- The last backfill of each table of a webhook or a worker.
+-- Returns the last backfill of each table of a webhook, a broker or a worker.
 --   state          queued, running, paused, failing (it is tried again), done or cancelled
---   sent           rows that got a job. skipped: rows that could not be sent
+--   sent           rows that got a job
+--   skipped        rows that could not be sent
 --   rows_read      rows of the table that were looked at, of about rows_expected
 --   detail         the error, or what it waits for
 create or replace function rowbell.backfill_status(subscription text)
-returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint, detail text,
-               started_at timestamptz, updated_at timestamptz)
+returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint,
+               detail text, started_at timestamptz, updated_at timestamptz)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   return query select * from rowbell.backfill_status_as(subscription);
