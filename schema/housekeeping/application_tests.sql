@@ -1,8 +1,8 @@
 -- For the tests of an application (docs/application-tests.md).
 
 -- PUBLIC
--- The events that the application has caused, oldest first, including those of this transaction. data is what a webhook gets by
--- default, without row values.
+-- Returns the events that the application has caused, oldest first, including the events of this transaction. `data` is
+-- what a webhook gets by default, without row values.
 create or replace function rowbell.recorded_events()
 returns table (type text, scope text, key text, op text, data jsonb, subject text, id uuid)
 language sql stable security definer set search_path = pg_catalog, pg_temp
@@ -14,8 +14,9 @@ begin atomic
 end;
 
 -- PUBLIC
--- Deletes the events with their jobs and attempts, and the timers except schedules. Returns the number of events. It refuses unless the name
--- of the database has the word test, or `database` is that name. It uses DELETE: TRUNCATE would make parallel tests wait for each other's transactions.
+-- Deletes the events with their jobs and attempts, and the timers except schedules. Returns the number of events.
+-- It refuses unless the name of the database has the word test, or `database` is that name. It uses DELETE, because
+-- TRUNCATE would make parallel tests wait for each other's transactions.
 create or replace function rowbell.clear_events(database text default null) returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
@@ -23,17 +24,21 @@ declare
   cleared bigint;
 begin
   if database <> current_database() then
-    raise exception 'rowbell.clear_events: this database is %, not %', quote_literal(current_database()), quote_literal(database)
+    raise exception 'rowbell.clear_events: this database is %, not %',
+      quote_literal(current_database()), quote_literal(database)
       using errcode = 'object_not_in_prerequisite_state';
   elsif database is null and current_database() !~* '(^|[^[:alpha:]])test(s|ing|db)?([^[:alpha:]]|$)' then
-    raise exception 'rowbell.clear_events: % is not named like a test database, and undelivered events would be lost', quote_literal(current_database())
-      using errcode = 'object_not_in_prerequisite_state', hint = 'If it is one, pass its name: rowbell.clear_events(''NAME'').';
+    raise exception 'rowbell.clear_events: % is not named like a test database, and undelivered events would be lost',
+      quote_literal(current_database())
+      using errcode = 'object_not_in_prerequisite_state',
+            hint = 'If it is one, pass its name: rowbell.clear_events(''NAME'').';
   end if;
-  -- Timers go before events: that waits for a relay that fires them.
+  -- Timers are deleted before events, because this DELETE waits for a relay that is firing them.
   delete from rowbell.timers t where t.cron is null;
   -- A walk that is queued stays, or its index would never be built.
-  walks := array(select e.seq from rowbell.events e join rowbell.event_types t on t.id = e.type_id where t.type = 'rowbell.index.rebuild');
-  -- Events go first: that waits for a running relay, whose jobs are then visible.
+  walks := array(select e.seq from rowbell.events e join rowbell.event_types t on t.id = e.type_id
+                  where t.type = 'rowbell.index.rebuild');
+  -- Events are deleted before jobs, because this DELETE waits for a running relay, whose jobs are then visible.
   delete from rowbell.events e where e.seq <> all (walks);
   get diagnostics cleared = row_count;
   delete from rowbell.event_values;
@@ -42,7 +47,8 @@ begin
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);
   delete from rowbell.attempts_stored;
   delete from rowbell.alerts_pending;
-  update rowbell.subscription_state s set not_before = null, failing_since = null, last_failure_at = null, last_error = null
+  update rowbell.subscription_state s
+     set not_before = null, failing_since = null, last_failure_at = null, last_error = null
    where num_nonnulls(s.not_before, s.failing_since, s.last_failure_at) > 0;
   return cleared;
 end $$;

@@ -1,7 +1,8 @@
 -- The size that a pruned table reaches at its present rate and retention, for status and doctor.
 
--- Renews the forecast for events, attempts_stored or stream_log, at most every 30 s. The rate is the mean of about a day, so that
--- nights and peaks balance. The width of a row comes from the newest rows, because the table's size includes the space that pruning freed.
+-- Renews the forecast for events, attempts_stored or stream_log, at most every 30 s. The rate is the mean of about a
+-- day, so that nights and peaks balance. The width of a row comes from the newest rows, because the table's size
+-- includes the space that pruning freed.
 create or replace function rowbell.sample_growth(table_name text, keep_ms bigint) returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_sort = off as $$
 #variable_conflict use_variable
@@ -19,17 +20,23 @@ begin
     return;
   end if;
   if seconds > 0 and inserted >= previous.inserted then   -- a crash or a failover resets the statistics
-    rate := previous.rows_per_second + ((inserted - previous.inserted) / seconds - previous.rows_per_second)
-                                       * least(seconds / least(extract(epoch from now() - previous.first_at), 86400), 1);
+    rate := previous.rows_per_second
+            + ((inserted - previous.inserted) / seconds - previous.rows_per_second)
+              * least(seconds / least(extract(epoch from now() - previous.first_at), 86400), 1);
     width := case table_name
-      when 'events' then (select avg(pg_column_size(n) + coalesce((select pg_column_size(v) from rowbell.event_values v
-                                                                     where v.event_seq = n.seq and v.subscription_id = 0), 0))
-                            from (select * from rowbell.events e order by e.seq desc limit 100) n)
-      when 'attempts_stored' then (select avg(pg_column_size(n)) from (select * from rowbell.attempts_stored a order by a.event_seq desc limit 100) n)
-      when 'stream_log' then (select avg(pg_column_size(n))
-                                from (select * from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 100) n) end;
-    -- A row is padded to 8 bytes and has a pointer of 4. Its indexes are taken to keep their share.
-    width := (coalesce(width, 0) + 8) * (1 + least(pg_indexes_size(relation) / greatest(pg_table_size(relation), 1)::float8, 3));
+      when 'events' then
+        (select avg(pg_column_size(n) + coalesce((select pg_column_size(v) from rowbell.event_values v
+                                                   where v.event_seq = n.seq and v.subscription_id = 0), 0))
+           from (select * from rowbell.events e order by e.seq desc limit 100) n)
+      when 'attempts_stored' then
+        (select avg(pg_column_size(n))
+           from (select * from rowbell.attempts_stored a order by a.event_seq desc limit 100) n)
+      when 'stream_log' then
+        (select avg(pg_column_size(n))
+           from (select * from rowbell.stream_log l where l.stream_id = 1 order by l.position desc limit 100) n) end;
+    -- A row is padded to 8 bytes and has a pointer of 4. The indexes are assumed to grow in proportion to the table.
+    width := (coalesce(width, 0) + 8)
+             * (1 + least(pg_indexes_size(relation) / greatest(pg_table_size(relation), 1)::float8, 3));
   end if;
   insert into rowbell.growth as g (name, keep_ms, first_at, sampled_at, inserted, rows_per_second, expected_bytes)
     values (table_name, keep_ms, now(), now(), inserted, 0, null)
@@ -39,15 +46,19 @@ begin
           expected_bytes = coalesce(least(rate * width * keep_ms / 1000, 9e18), g.expected_bytes);
 end $$;
 
--- Reports an installation that will grow by more than 10 GB, and views that would miss attempts.
+-- Reports an installation that will grow by more than 10 GB, attempts that will take more than 1 GB and are not
+-- batched, and views or functions that would miss batched attempts.
 create or replace function rowbell.doctor_growth() returns table (problem text, subject text, detail text, remedy text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with large as (
-    select g.*, pg_total_relation_size(to_regclass('rowbell.' || g.name)) as bytes from rowbell.growth g where g.expected_bytes > 0)
+    select g.*, pg_total_relation_size(to_regclass('rowbell.' || g.name)) as bytes
+      from rowbell.growth g where g.expected_bytes > 0)
   select 'will grow', 'rowbell',
-         format('from %s to %s at the present rate: %s', pg_size_pretty(sum(l.bytes)), pg_size_pretty(sum(l.expected_bytes)),
-                string_agg(format('%s %s in %s', l.name, pg_size_pretty(l.expected_bytes), justify_hours(l.keep_ms * interval '1 millisecond')),
+         format('from %s to %s at the present rate: %s',
+                pg_size_pretty(sum(l.bytes)), pg_size_pretty(sum(l.expected_bytes)),
+                string_agg(format('%s %s in %s', l.name, pg_size_pretty(l.expected_bytes),
+                                  justify_hours(l.keep_ms * interval '1 millisecond')),
                            ', ' order by l.expected_bytes desc)),
          'sudo editor /etc/rowbell/dispatcher.env'
     from large l having sum(l.expected_bytes - l.bytes) > pg_size_bytes('10 GB')
@@ -57,11 +68,13 @@ begin atomic
     from large l, rowbell.installation i
    where l.name = 'attempts_stored' and l.expected_bytes > pg_size_bytes('1 GB') and not i.batch_attempts
   union all
-  select distinct 'attempts are missed', o.identity, 'it was made on the table rowbell.attempts, which is now attempts_stored and has batches',
+  select distinct 'attempts are missed', o.identity,
+         'it was made on the table rowbell.attempts, which is now attempts_stored and has batches',
          'update rowbell.installation set batch_attempts = false'
     from rowbell.installation i, pg_depend d
     left join pg_rewrite w on d.classid = 'pg_rewrite'::regclass and w.oid = d.objid
-   cross join pg_identify_object(case when w.oid is null then d.classid else 'pg_class'::regclass end, coalesce(w.ev_class, d.objid), 0) o
+   cross join pg_identify_object(case when w.oid is null then d.classid else 'pg_class'::regclass end,
+                                 coalesce(w.ev_class, d.objid), 0) o
    where i.batch_attempts and d.refclassid = 'pg_class'::regclass and d.refobjid = 'rowbell.attempts_stored'::regclass
      and d.classid in ('pg_rewrite'::regclass, 'pg_proc'::regclass) and o.schema <> 'rowbell';
 end;

@@ -1,8 +1,9 @@
 -- Retention: deletes what has expired or has lost its subscription, in bounded steps.
 
--- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first). Keeps events
--- that are not fanned out (including poisoned ones), that a job refers to, or that are locked. Cancelled jobs expire with their event
--- and are deleted first. Returns the number deleted and the last seq examined (NULL if the remaining events are too young).
+-- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first).
+-- Keeps events that are not fanned out (including poisoned ones), that a job refers to, or that are locked. Cancelled
+-- jobs expire with their event and are deleted first. Returns the number of deleted events and the last seq examined
+-- (NULL if the remaining events are too young).
 create or replace function rowbell.prune_events(older_ms bigint, after_seq bigint default 0, most int default 1000)
 returns table (pruned bigint, last_seq bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_sort = off set jit = off as $$
@@ -11,14 +12,18 @@ declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
   highest bigint;
 begin
-  -- Written so that each step can only be an index probe for one event, whatever the statistics say (docs/decisions/0006).
+  -- Each lookup here can only be an index probe for one event, whatever the statistics say
+  -- (docs/decisions/0006-plans.md). A range of one seq with `order by` chooses the index on that seq, `|| ''` hides the
+  -- state from the partial indexes, and `offset 0` keeps the outer conditions out of the subquery.
   delete from rowbell.jobs_waiting w
    where w.ctid = any (array(
            select k.at
-             from (select e.seq, e.fanned_out_at from rowbell.events e where e.seq > after_seq order by e.seq limit most) l
+             from (select e.seq, e.fanned_out_at from rowbell.events e
+                    where e.seq > after_seq order by e.seq limit most) l
             cross join lateral (
               select j.ctid as at, j.state from rowbell.jobs_waiting j
-               where j.event_seq >= l.seq and j.event_seq <= l.seq and j.state || '' = 'cancelled' order by j.event_seq offset 0
+               where j.event_seq >= l.seq and j.event_seq <= l.seq and j.state || '' = 'cancelled'
+               order by j.event_seq offset 0
                  for update skip locked) k
             where l.fanned_out_at < before and k.state = 'cancelled'))
      and w.state || '' = 'cancelled';
@@ -31,29 +36,32 @@ begin
              select k.at from looked l cross join lateral (
                select v.ctid as at from rowbell.events v where v.ctid = l.at for update skip locked) k
               where l.fanned_out_at < before
-                and (select w.event_seq from rowbell.jobs_waiting w where w.event_seq between l.seq and l.seq order by w.event_seq limit 1) is null
+                and (select w.event_seq from rowbell.jobs_waiting w
+                      where w.event_seq between l.seq and l.seq order by w.event_seq limit 1) is null
                 and not exists (select from unnest(l.fanout) as f(id)
                                  cross join lateral (select from rowbell.jobs j
-                                                      where j.subscription_id = f.id and j.event_seq = l.seq limit 1) j)))
+                                                      where j.subscription_id = f.id and j.event_seq = l.seq
+                                                      limit 1) j)))
        and e.fanned_out_at < before
     returning 1)
   select (select count(*) from gone),
          case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end,
          case when count(*) = most then max(l.seq) else 9223372036854775807 end
     into pruned, last_seq, highest from looked l;
-  -- Also the values of events that were deleted by hand.
+  -- Delete the values whose event is gone, also if the event was deleted by hand.
   delete from rowbell.event_values v
    where v.ctid = any (array(
            select k.ctid from rowbell.event_values k
             where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+              and (select e.seq from rowbell.events e
+                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
             order by k.event_seq limit 10::bigint * most for update skip locked));
   return next;
 end $$;
 
--- Deletes at most `most` rows of attempts that are past their retention, and returns the number of attempts. Index:
--- attempts_started (BRIN). A BRIN range keeps its old minimum when its pages are reused, so this may read the whole table. It is
--- for `rowbell prune`; the housekeeper calls prune_attempts_after.
+-- Deletes at most `most` rows of attempts that are past their retention, and returns the number of attempts. It uses
+-- the BRIN index attempts_started. A BRIN range keeps its old minimum when its pages are reused, so this may read the
+-- whole table. It is for `rowbell prune`; the housekeeper calls prune_attempts_after.
 create or replace function rowbell.prune_attempts(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp set enable_bitmapscan = on set enable_seqscan = off
 begin atomic
@@ -65,22 +73,27 @@ begin atomic
   select coalesce(sum(g.attempts), 0) from gone g;
 end;
 
--- Examines at most `most` rows of attempts after after_seq (0 at first), and deletes those that are past their retention. Returns
--- their number and the seq to continue after (NULL at the end). Index: attempts_event.
+-- Examines at most `most` rows of attempts after after_seq (0 at first), and deletes the rows that are past their
+-- retention. Returns the number of deleted attempts and the seq to continue after (NULL at the end). It uses the index
+-- attempts_event.
 --
--- Attempts expire roughly in the order of their events, so a step that deletes nothing is usually the last. But it may have found only
--- late attempts of old events (a requeue). So it probes ahead at doubling distances, and continues before the first expired attempt
--- that it finds. An expired attempt between two probes stays until attempts near it expire.
+-- Attempts expire roughly in the order of their events, so a step that deletes nothing is usually the last. But it may
+-- have found only late attempts of old events (a requeue). So it probes ahead at doubling distances, and continues
+-- before the first expired attempt that it finds. An expired attempt between two probes stays until attempts near it
+-- expire.
 create or replace function rowbell.prune_attempts_after(older_ms bigint, after_seq bigint, most int default 2000)
 returns table (pruned bigint, last_seq bigint)
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off as $$
 declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
 begin
   with looked as materialized (
-    select a.ctid as at, a.event_seq, a.started_at from rowbell.attempts_stored a where a.event_seq > after_seq order by a.event_seq limit most),
+    select a.ctid as at, a.event_seq, a.started_at from rowbell.attempts_stored a
+     where a.event_seq > after_seq order by a.event_seq limit most),
   gone as (
-    delete from rowbell.attempts_stored a where a.ctid = any (array(select l.at from looked l where l.started_at < before))
+    delete from rowbell.attempts_stored a
+     where a.ctid = any (array(select l.at from looked l where l.started_at < before))
     returning coalesce(cardinality(a.batch_offsets), 1) as attempts)
   select (select coalesce(sum(g.attempts), 0) from gone g), case when count(*) = most then max(l.event_seq) end
     into pruned, last_seq from looked l;
@@ -90,13 +103,14 @@ begin
   elsif last_seq is not null then
     select last_seq + min(d.distance) / 2 into last_seq
       from (select 1::bigint << n as distance from generate_series(0, 40) n) d
-     where (select a.started_at from rowbell.attempts_stored a where a.event_seq >= last_seq + d.distance order by a.event_seq limit 1) < before;
+     where (select a.started_at from rowbell.attempts_stored a
+             where a.event_seq >= last_seq + d.distance order by a.event_seq limit 1) < before;
   end if;
   return next;
 end $$;
 
--- Deletes at most `most` expired entries of each stream's log, and returns the number. Keeps the newest entry: the log is never empty
--- (G5).
+-- Deletes at most `most` expired entries of each stream's log, and returns their number. Keeps the newest entry, so the
+-- log is never empty (guarantee G5).
 create or replace function rowbell.prune_stream_log(older_ms bigint, most int default 5000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
@@ -105,7 +119,8 @@ begin atomic
      where g.ctid = any (array(
              select o.at
                from rowbell.streams t
-              cross join lateral (select max(n.position) as position from rowbell.stream_log n where n.stream_id = t.id) newest
+              cross join lateral (
+                select max(n.position) as position from rowbell.stream_log n where n.stream_id = t.id) newest
               cross join lateral (
                 select l.ctid as at, l.appended_at from rowbell.stream_log l
                  where l.stream_id = t.id and l.position < newest.position order by l.position limit most) o
@@ -114,20 +129,22 @@ begin atomic
   select count(*) from gone;
 end;
 
--- Deletes at most `most` ready and `most` waiting jobs of removed subscriptions, and returns their number. A removal leaves running
--- jobs and most of a large backlog, and a relay with an older snapshot can create more.
+-- Deletes at most `most` ready and `most` waiting jobs of removed subscriptions, and returns their number. A removal
+-- leaves running jobs and most of a large backlog, and a relay with an older snapshot can create more.
 create or replace function rowbell.prune_orphans(most int default 1000) returns bigint
 language sql security definer set search_path = pg_catalog, pg_temp
 begin atomic
   with recursive ids as (
     (select j.subscription_id as id from rowbell.jobs j order by j.subscription_id limit 1)
     union all
-    select (select j.subscription_id from rowbell.jobs j where j.subscription_id > i.id order by j.subscription_id limit 1)
+    select (select j.subscription_id from rowbell.jobs j
+             where j.subscription_id > i.id order by j.subscription_id limit 1)
       from ids i where i.id is not null),
   waiting_ids as (
     (select j.subscription_id as id from rowbell.jobs_waiting j order by j.subscription_id limit 1)
     union all
-    select (select j.subscription_id from rowbell.jobs_waiting j where j.subscription_id > i.id order by j.subscription_id limit 1)
+    select (select j.subscription_id from rowbell.jobs_waiting j
+             where j.subscription_id > i.id order by j.subscription_id limit 1)
       from waiting_ids i where i.id is not null),
   removed as materialized (
     select i.id from (select id from ids union select id from waiting_ids) i
@@ -136,14 +153,16 @@ begin atomic
     delete from rowbell.jobs j
      where j.ctid = any (array(
              select o.at from removed i cross join lateral (
-               select k.ctid as at from rowbell.jobs k where k.subscription_id = i.id limit most for update skip locked) o
+               select k.ctid as at from rowbell.jobs k
+                where k.subscription_id = i.id limit most for update skip locked) o
               limit most))
     returning 1),
   waiting as (
     delete from rowbell.jobs_waiting j
      where j.ctid = any (array(
              select o.at from removed i cross join lateral (
-               select k.ctid as at from rowbell.jobs_waiting k where k.subscription_id = i.id limit most for update skip locked) o
+               select k.ctid as at from rowbell.jobs_waiting k
+                where k.subscription_id = i.id limit most for update skip locked) o
               limit most))
     returning 1)
   select (select count(*) from ready) + (select count(*) from waiting);

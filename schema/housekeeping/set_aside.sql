@@ -1,28 +1,32 @@
 -- Keeps events_set_aside in agreement with events.
 
--- Deletes entries of events_set_aside whose event was deleted by hand or fanned out by a relay older than version 6. They would block
--- their subject forever. Examines at most `most` entries after after_seq. Returns the number deleted and the last seq examined (NULL
--- at the end).
+-- Deletes entries of events_set_aside whose event was deleted by hand or fanned out by a relay older than version 6.
+-- They would block their subject forever. Examines at most `most` entries after after_seq. Returns the number of
+-- deleted entries and the last seq examined (NULL at the end).
 create or replace function rowbell.prune_set_aside(after_seq bigint default 0, most int default 1000)
 returns table (pruned bigint, last_seq bigint)
 language sql security definer set search_path = pg_catalog, pg_temp set enable_sort = off
 begin atomic
   with looked as materialized (
-    select a.ctid as at, a.event_seq from rowbell.events_set_aside a where a.event_seq > after_seq order by a.event_seq limit most),
+    select a.ctid as at, a.event_seq from rowbell.events_set_aside a
+     where a.event_seq > after_seq order by a.event_seq limit most),
   gone as (
     delete from rowbell.events_set_aside a
      where a.ctid = any (array(
              select l.at from looked l
-              where (select e.fanned_out_at is null from rowbell.events e where e.seq = l.event_seq limit 1) is not true))
+              where (select e.fanned_out_at is null from rowbell.events e
+                      where e.seq = l.event_seq limit 1) is not true))
     returning 1)
   select (select count(*) from gone), case when count(*) = most then max(l.event_seq) end from looked l;
 end;
 
--- Repairs events_set_aside. Relays older than schema version 6 set events aside and poison them without updating that table, so newer
--- relays would never retry them. Examines at most `most` events after after_seq (0 at first), and stops below the events that wait for
--- their first pass, so a scan sees each event once. The next housekeeper finds events that commit late. A month after the migration, no
--- such relay is assumed to be left. Returns the number of repaired entries and the last seq examined (NULL if there were fewer than
--- `most`; the next call should then begin at the same seq).
+-- Repairs events_set_aside. Relays older than schema version 6 set events aside and poison them without updating that
+-- table, so newer relays would never retry them. A month after the migration, it assumes that no such relay is left.
+--
+-- Examines at most `most` events after after_seq (0 at first), and stops below the events that wait for their first
+-- pass, so a scan sees each event once. The next housekeeper finds events that commit late. Returns the number of
+-- repaired entries and the last seq examined. That seq is NULL if there were fewer than `most` events; the next call
+-- should then use the same after_seq.
 create or replace function rowbell.list_set_aside(after_seq bigint default 0, most int default 5000)
 returns table (listed bigint, last_seq bigint)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -47,7 +51,8 @@ begin
       from rowbell.events e
      where e.seq > after_seq
        and e.seq < coalesce((select c.seq from rowbell.events c
-                              where c.seq > after_seq and c.fanned_out_at is null and c.poisoned_at is null and c.retry_at is null
+                              where c.seq > after_seq
+                                and c.fanned_out_at is null and c.poisoned_at is null and c.retry_at is null
                               order by c.seq limit 1), 9223372036854775807)
      order by e.seq limit most),
   added as (
