@@ -116,7 +116,7 @@ static void metrics_markdown(struct buffer *text, const void *rows) {
 static void retry_sql(struct buffer *text, const void *rows) {
     static const int delays_ms[] = {SETTINGS_RETRY_MS};
     for (size_t i = 0; i < sizeof delays_ms / sizeof *delays_ms; i++) {
-        buffer_format(text, "%s%d", i == 0 ? "  default_ms constant jsonb := '[" : ", ", delays_ms[i]);
+        buffer_format(text, "%s%d", i == 0 ? "  default_ms constant jsonb :=\n    '[" : ", ", delays_ms[i]);
     }
     buffer_text(text, "]'::jsonb;\n");
 }

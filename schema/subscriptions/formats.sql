@@ -10,7 +10,8 @@ returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   -- generated from common/rules/settings.h
-  default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
+  default_ms constant jsonb :=
+    '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
   -- end
   operation   constant text := case data ->> 'op'
     when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'

@@ -12,7 +12,8 @@ language sql immutable strict
 begin atomic
   select coalesce(m[1], m[3], m[5], 'any'), coalesce(m[2], m[4])::jsonb #>> '{}'
     from regexp_matches(condition::text,
-           $re$\$\."(old|new)"\.("(?:[^"\\]|\\.)*")|\$\."(changed)"(?:\[\*\])? [=!]= ("(?:[^"\\]|\\.)*")|\."(old|new|changed)"|(\$\.\*)$re$
+           $re$\$\."(old|new)"\.("(?:[^"\\]|\\.)*")|\$\."(changed)"(?:\[\*\])? [=!]= ("(?:[^"\\]|\\.)*")$re$
+           || $re$|\."(old|new|changed)"|(\$\.\*)$re$
            || $re$|exists \(\$\."(?:old|new|changed)"\)|"(?:[^"\\]|\\.)*"$re$, 'g') as m
    where coalesce(m[1], m[3], m[5], m[6]) is not null;
 end;

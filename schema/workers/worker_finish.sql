@@ -175,7 +175,8 @@ create or replace function rowbell.worker_retry_delay(job rowbell.jobs) returns 
 language plpgsql stable as $$
 declare
   -- generated from common/rules/settings.h
-  default_ms constant jsonb := '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
+  default_ms constant jsonb :=
+    '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
   -- end
   delays_ms constant jsonb := (select s.settings -> 'retry' from rowbell.subscriptions s where s.id = job.subscription_id);
   failures  constant int := greatest(job.attempts - job.uncounted, 1);
