@@ -22,8 +22,7 @@ static const char *finding(PGconn *conn, const char *problem, const char *column
 
 static int64_t gauge(PGconn *conn, const char *metric) {
     char sql[4000];
-    snprintf(sql, sizeof sql, "select value::bigint from (%.*s) g where metric = '%s'",
-             (int)(strrchr(sql_survey.sql, ';') - sql_survey.sql), sql_survey.sql, metric);
+    snprintf(sql, sizeof sql, "select value::bigint from (%s) g where metric = '%s'", sql_survey.sql, metric);
     return sql_int(conn, sql);
 }
 
