@@ -8,7 +8,7 @@
 --
 -- A public function whose signature has no ticket, or that has work to do with the caller's rights, calls functions
 -- named NAME_as. Every role may execute these, so that one grant of the public function is enough. Therefore each of
--- them checks that grant first, and is safe when it is called alone or out of order.
+-- them checks that grant before it acts, and is safe when it is called alone or out of order.
 create or replace view rowbell.caller with (security_barrier) as
   select current_user as name,
          encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, current_user, pg_backend_pid(), extract(epoch from now())), 'UTF8')), 'hex') as ticket
@@ -21,11 +21,13 @@ begin
   return coalesce((select pg_catalog.concat(c.ticket, c.name) from rowbell.caller c), rowbell.caller_first_ticket());
 end $$;
 
--- Makes the signing key if it is missing, as it is in a schema that was loaded without its data.
+-- Makes the signing key if it is missing, as it is in a schema that was loaded without its data. While a whole dump
+-- is restored, the table has no index yet, and its row is still to come.
 create or replace function rowbell.caller_key_make() returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  insert into rowbell.caller_key default values on conflict do nothing;
+  insert into rowbell.caller_key (singleton)
+    select true from pg_index i where i.indrelid = 'rowbell.caller_key'::regclass on conflict do nothing;
 end $$;
 
 -- Returns the first ticket of such a schema. Only a volatile function can see the key that it has made.

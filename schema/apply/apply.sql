@@ -64,6 +64,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   stored constant rowbell.subscriptions := rowbell.apply_require(ticket, old_name);
 begin
+  perform rowbell.refuse('rowbell.apply', rowbell.subscription_name_problem(new_name));
   update rowbell.subscriptions s set name = new_name where s.id = stored.id;
 end $$;
 

@@ -4,7 +4,8 @@
 --   options  its entry in the document, as plan_read_subscription returns it
 --   before   the stored options and `after` those of the entry, both as rowbell.subscription_normal returns them
 --
--- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps.
+-- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps. The
+-- secret `sealed:` is a stand-in for one that the CLI seals and passes later.
 
 -- Returns an entry with its kind, condition and secret as they are stored. Each secret gets a list of fingerprints; the
 -- CLI brings those of the secrets that it seals.
@@ -25,8 +26,11 @@ begin
   if (rowbell.option_rules() ? kind) is not true then
     perform rowbell.plan_refuse('kind must be webhook, index, worker, kafka, nats or redis');
   end if;
+  -- These describe a change, and an entry describes a state.
+  perform rowbell.plan_refuse(format('a file has no key %s', key))
+     from unnest(rowbell.option_keys('set_only') || '{all_scopes}') key where options -> key not in ('null', 'false');
   options := rowbell.options_read(options);
-  if rowbell.kind_events(kind) is null then   -- it names a broker
+  if rowbell.broker_of(kind || '://') = kind then
     perform rowbell.plan_refuse(format('its url is that of %s, not of %s', broker, kind))
        from rowbell.broker_of(options ->> 'url') broker where broker <> kind;
     secret := 'plain:' || (options ->> 'password');
@@ -43,7 +47,8 @@ begin
 end $$;
 
 -- Returns the keys of the entry's secrets that are neither stored nor the ones that were applied last. So a rotation by
--- hand stays until the file's secret changes. `applied` has the fingerprints of the last apply.
+-- hand stays until the file's secret changes. `applied` has the fingerprints of the last apply. A client key that
+-- was removed by hand is new again. For a new row, all secrets are new.
 create or replace function rowbell.plan_new_secrets(stored rowbell.subscriptions, applied jsonb, options jsonb)
 returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
@@ -118,22 +123,28 @@ declare
   keys   text[] := rowbell.options_differing(before, after) || secrets;
   passed jsonb;
 begin
-  -- Another host gets only credentials that are given again, and a certificate comes with its key.
+  -- Another host gets only credentials that are given again.
   keys := keys || array(select key from unnest('{headers,client_certificate}'::text[]) key
                          where rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url')
                            and after ? key);
-  keys := keys || array_remove(array[
-    case when 'client_certificate' = any (keys) and (options ? 'client_key' or not after ? 'client_certificate')
-         then 'client_key' end,
-    case when after ->> 'kind' <> 'broker' then null
-         when options ? 'secret' and 'url' = any (keys) then 'secret'
-         when not options ? 'secret' and before ? 'user' and not after ? 'user' then 'secret' end,
-    case when before is null and options -> 'backfill' = 'true' then 'backfill' end], null);
+  -- A client key comes and goes with its certificate.
+  if 'client_certificate' = any (keys) and (options ? 'client_key' or not after ? 'client_certificate') then
+    keys := keys || '{client_key}';
+  end if;
+  -- A broker's password comes with a new URL, and goes with its user.
+  if after ->> 'kind' = 'broker'
+     and (case when options ? 'secret' then 'url' = any (keys) else before ? 'user' and not after ? 'user' end) then
+    keys := keys || '{secret}';
+  end if;
+  if before is null and options -> 'backfill' = 'true' then
+    keys := keys || '{backfill}';
+  end if;
   passed := (select coalesce(jsonb_object_agg(key, options -> key), '{}') from unnest(keys) key) - 'kind' - 'owner';
 
   if not after ? 'scope' and (before is null or before ? 'scope') then
     passed := '{"all_scopes": true}' || passed;
   end if;
+  -- If a header keeps its stored value, the others are changed one by one.
   if before is not null and passed -> 'headers' <> jsonb_strip_nulls(passed -> 'headers') then
     passed := passed - 'headers' || jsonb_build_object(
       'add_headers', jsonb_strip_nulls(options -> 'headers'),
@@ -158,6 +169,7 @@ begin
       when to_regrole(quote_ident(new_owner)) is null then format('there is no role %I', new_owner)
       when not rowbell.may_manage(caller, new_owner) then 'its owner must be one of your roles' end);
   end if;
+  -- set_webhook and set_index take no secret, so rotate_secret gets it.
   if was.id is not null and 'secret' = any (rowbell.option_keys('add_only', was.kind)) then
     rotation := passed ->> 'secret';
     passed := passed - 'secret';

@@ -1,6 +1,6 @@
 -- The functions of schema 35 do their work by inserting a row into this view. One that an application calls during an
 -- upgrade waits at the view, and goes on after the commit. The trigger passes its call on to today's function, with the
--- caller's own rights. Nothing else uses the view.
+-- caller's own rights. No function or program of this release uses the view.
 create or replace view rowbell.calls as
   select null::text as name, null::jsonb as arguments, null::name as caller, null::jsonb as result,
          null::bigint as lastval

@@ -44,7 +44,7 @@ end $$;
 
 -- Makes the checks that only a broker has.
 create or replace function rowbell.broker_check(
-  called text, caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb)
+  called text, caller name, was rowbell.subscriptions, wanted rowbell.subscriptions, changes jsonb, planning boolean)
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -53,13 +53,12 @@ declare
   broker       constant text := rowbell.broker_of(url);
   has_password constant boolean := wanted.secrets <> '{}';
 begin
-  if was.id is not null and changes - rowbell.option_keys('tuning') <> '{}'
+  if not planning and was.id is not null and changes - rowbell.option_keys('tuning') <> '{}'
      and not has_function_privilege(caller, 'rowbell.add_broker'::regproc::oid, 'execute') then
     raise exception '%: changing a broker needs the right to add one', called using errcode = 'insufficient_privilege',
       hint = format('The schema''s owner gives it: grant execute on function rowbell.add_broker to %I', caller);
   end if;
   perform rowbell.refuse(called, coalesce(
-    rowbell.url_shown(url) || ' is not a URL for a broker: ' || rowbell.broker_url_problem(url),
     case when settings ? 'mechanism' and not settings ? 'user' then 'a mechanism needs a user'
          when settings ->> 'user' !~ '^[^[:cntrl:]]+$' or length(settings ->> 'user') > 16384 then
            'user must be one line of at most 16384 characters'

@@ -91,7 +91,7 @@ begin
                                         'add a second index, and remove this one when that is built')
      from unnest(changed) key where rules -> key -> 'traits' ? 'fixed';
   perform rowbell.refuse(called, rowbell.index_options_problem(wanted, changes));
-  if not changed <@ rowbell.option_keys('tuning') then
+  if not planning and not changed <@ rowbell.option_keys('tuning') then
     perform rowbell.acts_as_check(called, caller, was.owner, format('index %s reads', was.name));
   end if;
 

@@ -5,6 +5,12 @@
 --   wanted   the row that would be stored
 --   called   the public function that errors name
 
+-- Checks a name. The table's constraint must never do that, because its error shows the whole row, with the secrets.
+create or replace function rowbell.subscription_name_problem(name text) returns text
+language sql stable
+return case when (name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$') is not true
+            then format('%L cannot be a name: letters, digits, . _ -, at most 100', left(name, 200)) end;
+
 -- Raises an error unless these are well-formed type patterns.
 create or replace function rowbell.subscription_patterns_check(types text[]) returns void
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -92,6 +98,10 @@ declare
   rules   constant jsonb := rowbell.option_rules() -> kind;
   wanted  rowbell.subscriptions := was;
 begin
+  if was.kind = 'broker' then   -- the URL decides which options there are
+    perform rowbell.refuse(called, rowbell.url_shown(options ->> 'url') || ' is not a URL for a broker: '
+                                   || rowbell.broker_url_problem(options ->> 'url'));
+  end if;
   perform rowbell.subscription_keys_check(called, kind, was, changes);
   if rules ? 'headers' and was.id is not null then
     options := options || jsonb_build_object('headers', rowbell.headers_changed(was.settings -> 'headers', changes));
@@ -157,7 +167,7 @@ end $$;
 
 -- Returns the subscription with the changes applied, without storing it. Raises an error if they are invalid, or if the
 -- caller may not make them. planning: leaves out the checks against tables and types, which earlier steps of a plan may
--- change.
+-- change, and of the rights to change an index or a broker, because an operator may plan what only the owner may apply.
 create or replace function rowbell.subscription_checked(
   caller name, was rowbell.subscriptions, changes jsonb, planning boolean default false)
 returns rowbell.subscriptions
@@ -166,10 +176,7 @@ declare
   called constant text := format('rowbell.%s_%s', case when was.id is null then 'add' else 'set' end, was.kind);
   wanted rowbell.subscriptions;
 begin
-  if (was.name ~ '^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$') is not true then
-    perform rowbell.refuse(called, format('%L cannot be a name: letters, digits, . _ -, at most 100',
-                                          left(was.name, 200)));
-  end if;
+  perform rowbell.refuse(called, rowbell.subscription_name_problem(was.name));
   changes := rowbell.options_read(changes);
   if was.id is null then   -- a missing scope must not mean all scopes
     changes := '{"types": null, "scope": null}' || coalesce(changes, '{}');
@@ -184,7 +191,7 @@ begin
 
   case was.kind
   when 'webhook' then perform rowbell.webhook_check(called, was, wanted, changes);
-  when 'broker' then perform rowbell.broker_check(called, caller, was, wanted, changes);
+  when 'broker' then perform rowbell.broker_check(called, caller, was, wanted, changes, planning);
   when 'worker' then wanted := rowbell.worker_checked(caller, wanted, changes, planning);
   when 'index' then wanted := rowbell.index_checked(called, caller, was, wanted, changes, planning);
   end case;

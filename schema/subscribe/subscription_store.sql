@@ -71,6 +71,10 @@ begin
   perform rowbell.refuse(called, 'options must be a JSON object') where jsonb_typeof(options) <> 'object';
   perform rowbell.refuse(called, format('there is no option %L: it is an argument', key))
      from jsonb_object_keys(arguments) key where options ->> key is not null;
+  -- Of the public functions, only add_broker takes the stand-in for a sealed secret.
+  perform rowbell.refuse(called, format('%s is sealed for an existing subscription (rowbell.seal_place)', o.key))
+     from jsonb_each_text(options) o
+    where o.value = 'sealed:' and (o.key = 'client_key' or o.key = 'secret' and kind <> 'broker');
   return options || arguments;
 end $$;
 

@@ -145,6 +145,32 @@ START_TEST(every_kind_refuses_a_missing_name) {
 }
 END_TEST
 
+START_TEST(a_mistake_is_named_and_shows_no_secret) {
+    static const char *const mistakes[][2] = {
+        {"select rowbell.apply_rename_as('w', 'bad name')", "cannot be a name"},
+        {"select rowbell.apply_rename_as('w', null)", "cannot be a name"},
+        {"select rowbell.add_broker('b', '127.0.0.1:1', '{*}', null, '{\"max_length\": 10}')", "must begin with"},
+        {"select rowbell.add_webhook('x', 'https://127.0.0.1/', '{*}', null, '{\"secret\": \"sealed:\"}')", "sealed"},
+        {("select rowbell.plan('{\"subscriptions\": {\"w\": {\"kind\": \"webhook\", \"types\": [\"*\"], "
+          "\"url\": \"https://127.0.0.1/\", \"add_headers\": {\"a\": \"whsec_\"}}}}')"),
+         "no key add_headers"},
+    };
+    sql_run(fixture_connect(), "select rowbell.add_webhook('w', 'https://127.0.0.1/', '{*}'), "
+                               "rowbell.add_index('i', '{*}', null, '{\"target\": \"postgres\"}')");
+    PGconn *conn = PQconnectdb(fixture_login("rowbell_operator"));
+    for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
+        PQclear(PQexec(conn, mistakes[i][0]));
+        const char *message = PQerrorMessage(conn);
+        ck_assert_msg(strstr(message, mistakes[i][1]) && !strstr(message, "whsec_"), "%s: %s", mistakes[i][0], message);
+    }
+    // An operator may plan a change that only the owner of the index may apply.
+#define DOCUMENT "jsonb_set(rowbell.export(), '{subscriptions,i,language}', '\"german\"')"
+    ck_assert_str_eq(sql_text(conn, "select action from rowbell.plan(" DOCUMENT ")"), "change");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.apply(" DOCUMENT ")"), "42501");
+    PQfinish(conn);
+}
+END_TEST
+
 START_TEST(help_and_files_offer_a_kind_only_what_sql_takes) {
     PGconn *conn = fixture_connect();
     for (const char *const *kind = option_kinds; *kind; kind++) {
@@ -198,6 +224,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, migrations_declare_our_event_types);
     tcase_add_test(tcase, add_set_plan_and_c_accept_the_same_options);
     tcase_add_test(tcase, every_kind_refuses_a_missing_name);
+    tcase_add_test(tcase, a_mistake_is_named_and_shows_no_secret);
     tcase_add_test(tcase, help_and_files_offer_a_kind_only_what_sql_takes);
     tcase_add_test(tcase, a_login_changes_its_index_with_the_range_of_an_index);
     tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
