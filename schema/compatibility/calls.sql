@@ -34,7 +34,7 @@ declare
   given    constant jsonb := new.arguments;
   step     constant text := given ->> 'step';
   relation constant regclass := (given ->> 'relation')::oid;
-  called   constant regproc := format('rowbell.%I', new.name);
+  called   constant regproc := format('rowbell.%I', new.name)::regproc;
 begin
   if new.name = 'publish' and step in ('lend', 'return') then
     perform rowbell.publish_lend_as((given ->> 'id')::int, step = 'lend');

@@ -57,7 +57,7 @@ return case when jsonb_typeof(value) <> 'number' then false
 create or replace function rowbell.option_array_problem(key text, rule jsonb, value jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
-  most  constant int := rowbell.option_limits() -> (rule ->> 'type');
+  most  constant int := (rowbell.option_limits() -> (rule ->> 'type'))::int;
   items constant jsonb := case when jsonb_typeof(value) = 'array' then value end;
   size  constant int := coalesce(jsonb_array_length(items), -1);
 begin
@@ -81,7 +81,7 @@ end $$;
 create or replace function rowbell.option_header_problem(name text, value jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
-  most_bytes constant int := rowbell.option_limits() -> 'header_bytes';
+  most_bytes constant int := (rowbell.option_limits() -> 'header_bytes')::int;
   shown      constant text := left(regexp_replace(name, '(: *).+', '\1***'), 60);
 begin
   return case
@@ -98,7 +98,7 @@ end $$;
 create or replace function rowbell.option_object_problem(key text, rule jsonb, value jsonb) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
-  most     constant int := rowbell.option_limits() -> (rule ->> 'type');
+  most     constant int := (rowbell.option_limits() -> (rule ->> 'type'))::int;
   patterns constant jsonb := rowbell.option_limits() -> 'property_patterns';
   member   record;
   problem  text;
@@ -131,7 +131,7 @@ language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
   json_type constant text := jsonb_typeof(value);
   text      constant text := value #>> '{}';
-  pem_bytes constant int := rowbell.option_limits() -> 'pem_bytes';
+  pem_bytes constant int := (rowbell.option_limits() -> 'pem_bytes')::int;
   expected  text;
 begin
   case rule ->> 'type'
