@@ -59,16 +59,16 @@ START_TEST(a_wrong_setting_is_refused_with_its_reason) {
         {"kafka", "a", "--topic", "{tabel}", "the placeholders of a topic are"},
         {"kafka", "a", "--topic", "rows.{key}", "a Kafka topic for each row"},
         {"kafka", "a", "--user", "app", "a user needs a password"},
-        {"kafka", "a", "--mechanism", "jwt", "the mechanism of kafka is one of plain, scram"},
-        {"kafka", "a", "--max-length", "5", "kafka has no option max_length"},
+        {"kafka", "a", "--mechanism", "jwt", "--mechanism jwt: expected one of plain, scram"},
+        {"kafka", "a", "--max-length", "5", "no option 'max_length' for kafka"},
         {"kafka", "a", "--format", "hasura", "name their columns with include"},
         {"kafka", "redis://a", "--json", "--json", "this URL is for redis"},
         {"nats", "a", "--topic", "rowbell.>", "no wildcard"},
         {"nats", "a", "--topic", "a..{type}", "between single dots"},
-        {"nats", "a", "--tombstones", "--json", "nats has no option tombstones"},
+        {"nats", "a", "--tombstones", "--json", "no option 'tombstones' for nats"},
         {"nats", "a", "--credentials-file", "/dev/null", "expected a user's JWT and seed"},
         {"redis", "redis://:hunter2@a", "--json", "--json", "give them as --user and --password-file"},
-        {"webhook", "https://a.example", "--format", "debezium", "is for brokers"},
+        {"webhook", "https://a.example", "--format", "debezium", "--format debezium: expected one of rowbell"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         expect_status(
