@@ -142,6 +142,9 @@ static void fake_time(bool on) {
 }
 
 START_TEST(a_dispatcher_whose_clock_is_wrong_does_no_harm) {
+#ifdef SANITIZED // a sanitized program hangs at its start when libfaketime is preloaded
+    fixture_skip("not under the sanitizers");
+#endif
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start();
     int subscription = webhook(conn, "w", receiver, ", \"max_in_flight\": 1");
