@@ -155,8 +155,8 @@ START_TEST(a_mistake_is_named_and_shows_no_secret) {
           "\"url\": \"https://127.0.0.1/\", \"add_headers\": {\"a\": \"whsec_\"}}}}')"),
          "no key add_headers"},
     };
-    sql_run(fixture_connect(), "select rowbell.add_webhook('w', 'https://127.0.0.1/', '{*}'), "
-                               "rowbell.add_index('i', '{*}', null, '{\"target\": \"postgres\"}')");
+    sql_run(fixture_connect(), "select rowbell.add_webhook('w', 'https://127.0.0.1/', '{*}');"
+                               "select rowbell.add_index('i', '{*}', null, '{\"target\": \"postgres\"}')");
     PGconn *conn = PQconnectdb(fixture_login("rowbell_operator"));
     for (size_t i = 0; i < sizeof mistakes / sizeof *mistakes; i++) {
         PQclear(PQexec(conn, mistakes[i][0]));
