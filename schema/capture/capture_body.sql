@@ -153,11 +153,10 @@ begin
     return rowbell.capture_cursors_sql(p) || rowbell.capture_context_sql(p, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, v.scope, null, 'update', %L
-      from rowbell.capture_pairs(old_rows, new_rows) p
-     cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
-     where p.changed is distinct from false
-        or p.old_scope is distinct from p.new_scope
-        or p.old_gone is distinct from p.new_gone$sql$,
+      from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope),$sql$
+      || $sql$ (p.new_scope)) as v(scope)
+     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope$sql$
+      || $sql$ or p.old_gone is distinct from p.new_gone$sql$,
       rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p))) || $sql$
     close old_rows;
     close new_rows;$sql$;
@@ -247,8 +246,8 @@ begin
 declare
   kept bigint;%s%s
 begin
-  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L
-     or rowbell.capture_covers(%s, tg_relid) then%s
+  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L$body$
+      || $body$ or rowbell.capture_covers(%s, tg_relid) then%s
   end if;
   if found then%s
   end if;

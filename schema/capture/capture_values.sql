@@ -272,8 +272,8 @@ return concat(
           else E'\n  old_rows refcursor;\n  new_rows refcursor;' end,
   case when (p).include is not null then format($sql$
   marked constant text := split_part(split_part(current_setting('rowbell.marks', true), %1$L, 2), ';', 1);
-  others constant text :=
-    set_config('rowbell.marks', replace(current_setting('rowbell.marks', true), %1$L || marked, ''), true);$sql$,
+  others constant text := set_config('rowbell.marks', replace(current_setting('rowbell.marks', true),$sql$
+      || $sql$ %1$L || marked, ''), true);$sql$,
     format(';%s:', rowbell.version_tag((p).id, op))) end);
 
 -- Writes the list of the values that all rows of a statement share in event_values: published_id, mark, place, context,
@@ -370,8 +370,8 @@ begin
       from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
     if changed and array_position(old_values || new_values, null) is null then
     with made as (
-      insert into rowbell.events (type_id, scope, key, op, subject)
-      values (%s, row_scope, row_key, 'update', %L || row_key) returning seq)
+      insert into rowbell.events (type_id, scope, key, op, subject)$sql$
+      || $sql$ values (%s, row_scope, row_key, 'update', %L || row_key) returning seq)
     insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, old, new)
     select m.seq, %s, old_values, new_values from made m;
     elsif found and changed is not false then%s
