@@ -77,6 +77,9 @@ begin
       elsif (was.settings ? change.key) is not true then
         raise warning '%: %', called, rowbell.option_unknown_problem(kind, change.key);
       end if;
+    elsif change.key = 'client_key' and was.id is null and change.value not in ('null', '"sealed:"') then
+      perform rowbell.refuse(called, format(
+        'client_key is given to set_%s, sealed for the subscription (rowbell.seal_place)', was.kind));
     elsif change.traits ? 'add_only' and was.id is not null then
       perform rowbell.refuse(called, case
         when change.traits ? 'secret' then format('the %s is changed by rotate_secret', change.key)
@@ -159,8 +162,6 @@ declare
 begin
   if wanted.id is null and secret like 'sealed:%' then
     return 'a sealed secret is given to rotate_secret, sealed for the subscription (rowbell.seal_place)';
-  elsif wanted.id is null and client_key is not null then
-    return format('client_key is given to set_%s, sealed for the subscription (rowbell.seal_place)', wanted.kind);
   end if;
   return coalesce(rowbell.given_secret_problem(wanted, secret), rowbell.given_form_problem(client_key));
 end $$;
