@@ -132,6 +132,8 @@ static void take_row(struct batch *batch, const PGresult *rows, int row) {
 
 static void on_read(void *arg, const struct db_reply *reply, const struct error *error) {
     struct batch *batch = arg;
+    batch->queue->batch_is_reading = false;
+    batch->queue->io->queues_changed = true;
     if (error) {
         struct attempt_outcome outcome = index_outcome_of_error(error);
         index_queue_pace(batch->queue, &outcome);
@@ -164,6 +166,7 @@ void index_batch_start(struct index_queue *queue, struct index_item *items) {
                             .started_ms = clock_ms(),
                             .reading = index_io_begin_reading(queue->io)};
     queue->uses++;
+    queue->batch_is_reading = true;
     struct buffer seqs = {0};
     db_array_begin(&seqs);
     for (const struct index_item *item = items; item; item = item->next) {

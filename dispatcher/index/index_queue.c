@@ -63,6 +63,9 @@ static bool is_serial(const struct index_item *item) {
 }
 
 struct index_item *index_queue_take_batch(struct index_queue *queue) {
+    if (queue->batch_is_reading) {
+        return NULL;
+    }
     struct index_item *batch = NULL, *item, *next;
     size_t count = 0;
     queue->batch_number++;

@@ -2,6 +2,9 @@
 //
 // Invariants: each item is finished exactly once. A subject is in one batch at a time. For a serial engine, only the
 // batch or walk step that holds the write lock reads rows and writes documents.
+//
+// One batch reads at a time, and the next collects what arrives meanwhile. Statements share a session, so a second
+// would only wait there. It would also keep its few slots apart for good, and a small batch costs as much as a large one.
 #pragma once
 #include "common/base/backoff.h"
 #include "dispatcher/index/index_io.h"
@@ -21,6 +24,7 @@ struct index_queue {
     int uses;                         // versions of the subscription, and running batches
     struct index_io *io;              // borrows; NULL after the sink has closed
     struct index_item *rows, *tables; // waiting for a batch and for a walk, in order of arrival
+    bool batch_is_reading;            // its statement is in flight
     bool write_locked;
     bool walk_wrote_last; // the write lock goes to the walk and to batches in turns
     int64_t batch_number;

@@ -37,7 +37,8 @@ static void queue_advance(struct index_queue *queue) {
     if (!queue->walk_wrote_last) {
         index_walk_advance(queue);
     }
-    for (struct index_item *items; (items = index_queue_take_batch(queue));) {
+    struct index_item *items = index_queue_take_batch(queue);
+    if (items) {
         index_batch_start(queue, items);
     }
     index_walk_advance(queue);

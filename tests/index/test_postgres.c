@@ -71,6 +71,24 @@ START_TEST(a_lock_timeout_poisons_no_job) { // the trigger saves waiting 10 s fo
 }
 END_TEST
 
+START_TEST(changes_that_arrive_during_a_batch_share_the_next) {
+    PGconn *conn = fresh(), *locker = fixture_connect();
+    add_index(conn, POSTGRES, "null", "");
+    start_relay();
+    start_dispatcher();
+    sql_wait(conn, WAIT_MS, QUIET);
+    sql_run(locker, "begin; lock table rowbell.search in share mode");
+    for (int row = 0; row < 5; row++) {
+        sql_run(conn, "insert into posts select count(*), 'title' from posts; notify rowbell_events");
+        sql_wait(conn, WAIT_MS, "select count(lease_until) = (select count(*) from posts) from rowbell.jobs");
+    }
+    sql_run(locker, "commit");
+    wait_documents(conn, POSTGRES, NULL, 5);
+    // The answer to the last claim may still have been on its way.
+    ck_assert_int_le(sql_int(conn, "select count(distinct xmin::text) from rowbell.search"), 3);
+}
+END_TEST
+
 START_TEST(keys_of_every_type_find_their_row) {
     PGconn *conn = fresh();
     sql_run(conn,
@@ -204,6 +222,7 @@ void postgres_tests(Suite *suite) {
     tcase_add_test(postgres, search_finds_ranks_and_escapes);
     tcase_add_test(postgres, a_missing_grant_is_named_and_healed);
     tcase_add_test(postgres, a_lock_timeout_poisons_no_job);
+    tcase_add_test(postgres, changes_that_arrive_during_a_batch_share_the_next);
     tcase_add_test(postgres, keys_of_every_type_find_their_row);
     tcase_add_test(postgres, who_read_first_never_writes_last);
     tcase_add_test(postgres, bad_options_are_refused);
