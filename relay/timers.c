@@ -3,11 +3,10 @@
 #include "common/base/log.h"
 #include "common/base/metrics.h"
 #include "common/db/db_conn.h"
+#include "common/db/db_error.h"
 #include "common/db/db_row.h"
 #include "relay/metrics.h"
 #include "relay/sql.h"
-#include <stdio.h>
-#include <string.h>
 #include <sys/param.h>
 
 enum {
@@ -22,20 +21,15 @@ enum {
     BUSY_REST_FACTOR = 5,
     BUSY_REST_LEAST_MS = 25,
     BUSY_REST_MOST_MS = 250,
-    // Until vacuum removes them, fired timers lie in front of the due ones. A round reads past them only after a
-    // multiple of the time that this took. It then finds the timers that a long transaction has committed late.
-    FRONT_FACTOR = 100,
-    FRONT_REST_MOST_MS = 60000,
+    // Rounds cover these last seconds again, because their timers may not be committed yet.
+    COMMIT_S = 2,
     WAIT_MOST_MS = 3600000,
 };
 
-enum { FIRED, FAILED, LAST_ERROR, RESUME_AT, SETTLED, SEEK_MS, WAIT_MS, WORK_MS }; // the columns of timers_fire.sql
+// The columns of timers_fire.sql.
+enum { FIRED, FAILED, LAST_ERROR, RESUME_AT, FIRST_SECOND, SEEK_MS, ENTRIES, NOW_S, WORK_MS };
 
 static void step(struct timers *timers);
-
-static const char *or_null(const char *time) {
-    return *time ? time : NULL;
-}
 
 static void on_timer(uv_timer_t *timer) {
     step(timer->data);
@@ -50,10 +44,10 @@ static void on_failed(struct timers *timers, const struct error *error) {
     if (error->code == ERROR_CANCELLED) {
         return;
     }
-    if (!*timers->since) {
-        timers->front_due_ms = clock_ms() + FRONT_REST_MOST_MS;
+    if (db_error_is_timeout(error)) {
+        queue_scan_timed_out(&timers->scan);
     }
-    timers->resume[0] = '\0';
+    timers->resume = 0;
     if (db_conn_is_up(timers->conn)) {
         log_warn("timers_failed", LOG_TEXT("error", error->text), LOG_TEXT("sqlstate", error->sqlstate));
         metric_add(METRIC_TIMER_ERRORS, NULL, NULL, 1);
@@ -71,35 +65,42 @@ static void account(const PGresult *row) {
 }
 
 static void follow_round(struct timers *timers, const PGresult *row) {
-    if (!*timers->resume) {
-        snprintf(timers->settled, sizeof timers->settled, "%s", PQgetvalue(row, 0, SETTLED));
-        if (!*timers->since) {
-            double seek_ms = MAX(db_double(row, 0, SEEK_MS), 0);
-            timers->front_due_ms = clock_ms() + (uint64_t)MIN(FRONT_FACTOR * seek_ms, FRONT_REST_MOST_MS);
-        }
+    if (timers->resume == 0) {
+        int64_t settled = (int64_t)db_double(row, 0, NOW_S) - COMMIT_S;
+        int64_t first = PQgetisnull(row, 0, FIRST_SECOND) ? settled : db_int64(row, 0, FIRST_SECOND);
+        timers->round = (struct scan_result){.next = MIN(first, settled),
+                                             .took_ms = (uint64_t)MAX(db_double(row, 0, SEEK_MS), 0),
+                                             .cost.newest = settled - 1};
     }
-    snprintf(timers->resume, sizeof timers->resume, "%s", PQgetvalue(row, 0, RESUME_AT));
+    timers->round.cost.entries += db_int64(row, 0, ENTRIES);
+    timers->resume = PQgetisnull(row, 0, RESUME_AT) ? 0 : db_int64(row, 0, RESUME_AT);
     int handled = db_int(row, 0, FIRED) + db_int(row, 0, FAILED);
     if (handled > 0) {
         double fitting = handled * STEP_MS / MAX(db_double(row, 0, WORK_MS), 0.001);
         timers->step_size = (int)MIN(MAX(fitting, STEP_LEAST), STEP_MOST);
-        timers->found = true;
+        timers->round.more = true;
+    }
+    if (timers->resume == 0) {
+        queue_scan_done(&timers->scan, &timers->round, clock_ms());
     }
 }
 
 static void plan_next_step(struct timers *timers, const PGresult *row) {
-    bool more = timers->found || *timers->resume;
+    bool more = timers->round.more || timers->resume != 0;
+    uint64_t rest_ms = MIN(BUSY_REST_FACTOR * (clock_ms() - timers->began_ms), BUSY_REST_MOST_MS);
     if (timers->on_drained && !more) {
         timers->on_drained(timers->arg);
     } else if (timers->on_drained) {
         rest(timers, 0, 0);
     } else if (more) {
-        uint64_t took_ms = clock_ms() - timers->began_ms;
-        uint64_t rest_ms = MIN(MAX(BUSY_REST_FACTOR * took_ms, BUSY_REST_LEAST_MS), BUSY_REST_MOST_MS);
+        rest(timers, MAX(rest_ms, BUSY_REST_LEAST_MS), MAX(rest_ms, BUSY_REST_LEAST_MS));
+    } else if (queue_scan_due_ms(&timers->scan) == 0) {
         rest(timers, rest_ms, rest_ms);
     } else {
         // Not above 0: that second has begun, and its timers are locked or a moment ahead.
-        double wait_ms = PQgetisnull(row, 0, WAIT_MS) ? WAIT_MOST_MS : db_double(row, 0, WAIT_MS);
+        double wait_ms = PQgetisnull(row, 0, FIRST_SECOND)
+                             ? WAIT_MOST_MS
+                             : 1000 * (db_double(row, 0, FIRST_SECOND) - db_double(row, 0, NOW_S));
         rest(timers, IDLE_REST_MS, wait_ms > 0 ? (uint64_t)MIN(wait_ms + 1, WAIT_MOST_MS) : IDLE_REST_MS);
     }
 }
@@ -126,14 +127,14 @@ static void step(struct timers *timers) {
     }
     timers->in_flight = true;
     timers->began_ms = clock_ms();
-    if (!*timers->resume) {
-        bool from_front = timers->on_drained || timers->began_ms >= timers->front_due_ms;
-        snprintf(timers->since, sizeof timers->since, "%s", from_front ? "" : timers->settled);
-        timers->found = false;
+    if (timers->resume == 0) {
+        queue_scan_next(&timers->scan, timers->began_ms);
     }
+    struct scan_range range = timers->on_drained ? (struct scan_range){0, INT64_MAX} : timers->scan.range;
     db_query(timers->conn, &sql_timers_fire,
-             DB_VALUES(or_null(timers->since), or_null(timers->resume), DB_INT(timers->step_size)), DEADLINE_MS,
-             on_step, timers);
+             DB_VALUES(DB_INT(range.lowest), DB_INT(range.highest), timers->resume ? DB_INT(timers->resume) : NULL,
+                       DB_INT(timers->step_size)),
+             DEADLINE_MS, on_step, timers);
 }
 
 void timers_init(struct timers *timers, uv_loop_t *loop, struct db_conn *conn) {
@@ -162,7 +163,8 @@ static void on_measured(void *arg, const struct db_reply *reply, const struct er
 }
 
 void timers_measure(struct timers *timers) {
-    db_query(timers->conn, &sql_timers_backlog, DB_VALUES(or_null(timers->settled)), DEADLINE_MS, on_measured, timers);
+    db_query(timers->conn, &sql_timers_backlog, DB_VALUES(DB_INT(MIN(timers->scan.from, timers->round.next))),
+             DEADLINE_MS, on_measured, timers);
 }
 
 void timers_close(struct timers *timers, struct closing *closing) {

@@ -1,17 +1,18 @@
-// timers: when this relay fires the due timers. rowbell.fire_timers (schema/timers/fire.sql) decides which.
+// timers: when this relay fires the due timers. rowbell.timers_step (schema/timers/fire.sql) decides which.
 //
 // Writers never announce a timer. The relay takes a step beside each pass, at most ten times a second, and in the
 // second of the next timer that it knows. While timers are due, steps follow each other with pauses, so that their
 // events leave room for the others.
+//
+// A round through the due timers is one claim of a queue_scan, whose seqs are seconds since 1970.
 #pragma once
 #include "common/base/closing.h"
+#include "common/queue/queue_scan.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
 
 struct db_conn;
-
-enum { TIMERS_TIME_BYTES = 48 };
 
 struct timers {
     // The owner sets these before timers_init.
@@ -23,12 +24,11 @@ struct timers {
     uv_timer_t timer;
     bool in_flight;
     int step_size;
-    bool found;              // the round has found timers
     uint64_t began_ms;       // the last step
     uint64_t rests_until_ms; // no step begins earlier
-    uint64_t front_due_ms;   // until then, rounds begin at `settled`
-    // Times of the database, as text; "" is NULL.
-    char since[TIMERS_TIME_BYTES], resume[TIMERS_TIME_BYTES], settled[TIMERS_TIME_BYTES];
+    struct queue_scan scan;
+    struct scan_result round; // so far. more: it has found timers
+    int64_t resume;           // the second at which the round goes on; 0 between rounds
 };
 
 // Borrows conn. The memory of timers must live until conn has closed.

@@ -6,13 +6,15 @@ function_files = files(
   'base/text.sql',
   'base/typed.sql',
   'base/urls.sql',
+  'base/templates.sql',
+  'base/errors.sql',
   'base/event_id.sql',
+  'base/event_kinds.sql',
   'base/processes.sql',
 
   'access/caller.sql',
   'access/owners.sql',
   'access/unowned.sql',
-  'access/table_rights.sql',
 
   'options/kinds.sql',
   'options/option_table.sql',
@@ -33,6 +35,11 @@ function_files = files(
   'capture/publish_triggers.sql',
   'capture/alerts.sql',
 
+  'rows/table_rights.sql',
+  'rows/table_open.sql',
+  'rows/row_sql.sql',
+  'rows/walks.sql',
+
   'subscriptions/routes.sql',
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',
@@ -43,6 +50,8 @@ function_files = files(
 
   'jobs/attempt_storage.sql',
   'jobs/moves.sql',
+  'jobs/queue_rules.sql',
+  'jobs/direct.sql',
   'jobs/held.sql',
   'jobs/queue_start.sql',
   'jobs/ordering.sql',
@@ -53,6 +62,9 @@ function_files = files(
   'jobs/views.sql',
   'jobs/backlog.sql',
   'jobs/attempts.sql',
+
+  'backfill/backfills.sql',
+  'backfill/backfill_step.sql',
 
   'index/index_read.sql',
   'index/join_read.sql',
@@ -66,11 +78,9 @@ function_files = files(
   'index/join_parents.sql',
   'index/search.sql',
 
-  'backfill/backfills.sql',
-  'backfill/backfill_step.sql',
-
   'workers/worker_finish.sql',
   'workers/worker_fetch.sql',
+  'workers/worker_next.sql',
 
   'timers/cron.sql',
   'timers/timers.sql',
@@ -126,6 +136,7 @@ function_files = files(
   'apply/apply.sql',
 
   'compatibility/calls.sql',
+  'compatibility/processes_35.sql',
 
   # These two define nothing, and name objects of every layer.
   'base/comments.sql',

@@ -94,7 +94,7 @@ create table rowbell.events (
   op              text,                                 -- create, update or delete; NULL for a domain event and in a backfill. A CHECK
                                                         -- would slow every write.
   subject         text,                                 -- What it is about: table/key for a row. Order and coalescing are by subject.
-  data            jsonb,                                -- The payload of a domain event; NULL for a row change, unless it repairs an index.
+  data            jsonb,                                -- The payload; NULL for a captured change. See rowbell.event_kind.
   fanned_out_at   timestamptz,                          -- When its jobs were created; NULL until then. With poisoned_at: it was cancelled.
   fanout          int[],                                -- The subscriptions that got a job.
   fanout_via      bigint[],                             -- The later events whose jobs stand for it in coalescing subscriptions.
@@ -174,7 +174,9 @@ create table rowbell.jobs (
   subscription_id int not null,                         -- The subscription to deliver to.
   event_seq       bigint not null,                      -- The event to deliver.
   lease_until     timestamptz,                          -- The job is running until then. NULL or in the past: it is ready.
-  lease_token     bigint,                               -- Identifies the claim. Only its holder can end the attempt.
+  lease_token     bigint,                               -- Identifies the claim. Only its holder can end the attempt. A dispatcher's names
+                                                        -- its process, and is odd if nothing else was in flight. A worker's is the time of
+                                                        -- the fetch in microseconds.
   attempts        smallint not null default 0,          -- How many attempts have begun.
   uncounted       smallint not null default 0,          -- How many of them use up no retry, such as lost and manual ones.
   lost            smallint not null default 0,          -- How many attempts in a row ended with an expired lease.
@@ -442,8 +444,8 @@ alter table rowbell.managed replica identity full;
 -- The row values and the context of events. No role is granted access: functions give each subscription its share.
 create table rowbell.event_values (
   event_seq       bigint not null,                      -- See events.
-  subscription_id int not null default 0,               -- 0: as captured. Otherwise the values of several events, for this coalescing
-                                                        -- subscription.
+  subscription_id int not null default 0,               -- 0: as captured. Otherwise for this subscription alone: coalesced values, or a row
+                                                        -- of its backfill.
   published_id    int,                                  -- The table whose rights apply; NULL for a domain event.
   mark            bigint,                               -- The first part of the version: the newest seq when the statement had changed its
                                                         -- rows.
@@ -506,6 +508,15 @@ create index timers_failing on rowbell.timers (planned_at) where error is not nu
 create unique index timers_key on rowbell.timers (key, coalesce(scope, ''), owner) where key is not null;
 create index timers_schedules on rowbell.timers (owner) where cron is not null;
 create index timers_turn on rowbell.timers (turn, owner, due_at);
+
+-- What the joins of an index remember about a job. No role is granted access, because links are row values.
+create table rowbell.join_steps (
+  event_seq       bigint not null,                      -- See events.
+  subscription_id int not null,                         -- The index.
+  links           jsonb[],                              -- The links whose parents a continuation must find. NULL: the job's parents are
+                                                        -- queued.
+  primary key (event_seq, subscription_id)
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

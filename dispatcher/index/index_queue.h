@@ -4,7 +4,8 @@
 // batch or walk step that holds the write lock reads rows and writes documents.
 //
 // One batch reads at a time, and the next collects what arrives meanwhile. Statements share a session, so a second
-// would only wait there. It would also keep its few slots apart for good, and a small batch costs as much as a large one.
+// would only wait there. It would also keep its few slots apart for good, and a small batch costs as much as a large
+// one.
 #pragma once
 #include "common/base/backoff.h"
 #include "dispatcher/index/index_io.h"

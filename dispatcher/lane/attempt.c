@@ -1,13 +1,13 @@
 // One attempt at a job: whether a claimed job may be sent, and what its outcome changes.
 #include "common/base/log.h"
 #include "common/base/metrics.h"
+#include "common/rules/jobs.h"
 #include "dispatcher/lane/lane_state.h"
 #include "dispatcher/metrics.h"
 #include <stdio.h>
 #include <string.h>
 
 enum {
-    MOST_LOST = 3,         // after this many lost attempts a job is sent alone; after as many alone, it is poisoned
     QUARANTINE_REST = 2,   // after a quarantine, other jobs get this many times its duration
     ANSWER_AGE_MS = 7000,  // a session whose last answer is older may be gone already
     SEND_MARGIN_MS = 1000, // must be left of the lease after the longest request
@@ -59,7 +59,7 @@ static bool may_send(const struct lane *lane, const struct queue *queue) {
 // True if the job must wait until it can be sent alone. Its subscription waits with it.
 static bool hold_suspect(struct lane *lane, struct queue *queue, const struct job *job) {
     struct quarantine *quarantine = &lane->quarantine;
-    if (job->claim.lost < MOST_LOST || quarantine->state == QUARANTINE_CLAIMING) {
+    if (job->claim.lost < JOB_MOST_LOST || quarantine->state == QUARANTINE_CLAIMING) {
         return false;
     }
     bool resting = lane->now_ms < quarantine->rest_until_ms;
@@ -114,7 +114,7 @@ void attempt_begin(struct lane *lane, struct job *job) {
         snprintf(text, sizeof text, "the event's data has %lld bytes; at most %d can be delivered",
                  (long long)job->claim.too_large, JOB_DATA_MOST_BYTES);
         reject(lane, job, VERDICT_REJECTED, text);
-    } else if (job->claim.lost_alone >= MOST_LOST) {
+    } else if (job->claim.lost_alone >= JOB_MOST_LOST) {
         reject(lane, job, VERDICT_REJECTED, "the dispatcher that sent it, and nothing else, died three times");
     } else if (!job->version->prepared) {
         // The operator can supply a missing key, so that is no reason to give the job up.

@@ -27,10 +27,8 @@ examined as materialized (
             join claimed c on c.type_id = m.type_id and coalesce(c.scope, '') = m.scope
            cross join lateral (
              select v.subject, v.op, coalesce(pg_column_size(v.data), 0) as bytes,
-                    coalesce(v.data, jsonb_build_object(
-                      'table', (select left(t.type, -1 - length(v.op))
-                                  from rowbell.event_types t where t.id = v.type_id),
-                      'key', coalesce(v.key, ''), 'op', v.op)) as data
+                    coalesce(v.data, rowbell.event_address(
+                      (select t.type from rowbell.event_types t where t.id = v.type_id), v.key, v.op)) as data
                from rowbell.events v where v.ctid = c.row_id) e
            where not m.all_simple) l
    where l.bytes_before < 1048576
@@ -104,18 +102,12 @@ coalesced as (
   having count(*) > 0
 ),
 alerted as (
-  -- An alert never causes another alert. A condition that is aside has already caused one.
-  select rowbell.alert('rowbell.job.poisoned', 'subscription/' || s.name,
-                       jsonb_build_object('subscription', s.name, 'jobs', count(*), 'class', 'condition',
-                                          'seqs', to_jsonb((array_agg(a.seq order by a.seq))[1:20])))::text as done
+  -- A condition that is aside has already caused an alert.
+  select rowbell.jobs_alert_poisoned(a.subscription_id, 'condition', array_agg(a.seq)) as done
     from fanned_special a
-   -- offset 0 forces a lookup by index.
-   cross join lateral (select x.name, x.condition_aside from rowbell.subscriptions x
-                        where x.id = a.subscription_id offset 0) s
-   where a.outcome = 'poisoned' and not s.condition_aside
-     and not exists (select from claimed c join rowbell.event_types t on t.id = c.type_id
-                      where c.seq = a.seq and starts_with(t.type, 'rowbell.'))
-   group by s.name
+   where a.outcome = 'poisoned'
+     and (select not s.condition_aside from rowbell.subscriptions s where s.id = a.subscription_id)
+   group by a.subscription_id
 ),
 queue as (
   select unnest(k.simple) as subscription_id, k.seq from fanned k
@@ -131,7 +123,7 @@ special_counts as (
   select count(*) filter (where s.outcome = 'ready') as jobs,
          count(*) filter (where s.outcome = 'poisoned') as poisoned,
          -- `0 *` reads `coalesced`, which runs only if it is read.
-         (select count(l.done) from alerted l) + 0 * (select count(c.jobs) from coalesced c) as alerts,
+         (select count(*) from alerted l where l.done) + 0 * (select count(c.jobs) from coalesced c) as alerts,
          (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
     from fanned_special s
 ),

@@ -42,11 +42,15 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
 -- Every receipt shows the source, and workers need it whatever their grants are.
 grant execute on function rowbell.source to public;
 -- They only read the catalog. A dispatcher's login from before the upgrade reaches them, and may have no group role.
-grant execute on function rowbell.index_risks, rowbell.capture_gone_sql to public;
+grant execute on function rowbell.capture_gone_sql, rowbell.columns_denied, rowbell.table_denied, rowbell.role_is_trusted,
+  rowbell.table_tree, rowbell.table_code, rowbell.table_risks, rowbell.table_unreadable, rowbell.table_rows_expected, rowbell.type_base,
+  rowbell.type_is_built_in, rowbell.type_element, rowbell.row_key_columns_sql, rowbell.key_values_sql, rowbell.row_alive_sql,
+  rowbell.row_scope_sql, rowbell.column_json_sql, rowbell.column_bytes_sql, rowbell.table_page_sql, rowbell.writers_ended to public;
 -- The same holds for these. They compute, or read with the caller's rights.
-grant execute on function rowbell.index_bytes_sql, rowbell.index_covers, rowbell.type_matches, rowbell.index_documents_sql, rowbell.index_fields,
-  rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.join_table, rowbell.join_sources, rowbell.join_follow to public;
-grant execute on function rowbell.index_walk_estimate, rowbell.index_walk_sql to public;
+grant execute on function rowbell.index_covers, rowbell.type_matches, rowbell.index_documents_sql, rowbell.index_fields,
+  rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.published_named, rowbell.join_sources, rowbell.join_follow to public;
+grant execute on function rowbell.table_lock, rowbell.table_open, rowbell.walk_open, rowbell.walk_save, rowbell.index_batch_tables,
+  rowbell.join_links_sql, rowbell.join_parents_sql to public;
 -- These run with the caller's rights, so they work only for those who may publish.
 grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.publish_or_set to public;
 grant execute on procedure rowbell.publish_tables to public;
@@ -56,7 +60,12 @@ grant execute on function rowbell.publish_check_json, rowbell.publish_option_typ
 -- PostgreSQL evaluates the WHEN of a trigger with the writer's rights. The second function only tests a text.
 grant execute on function rowbell.version_mark, rowbell.condition_may_read_values to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.
-grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside to public;
+grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbell.jobs_unblock, rowbell.jobs_alert_poisoned,
+  rowbell.job_next_attempt, rowbell.job_next_uncounted, rowbell.first_pending, rowbell.subject_first_waiting,
+  rowbell.subject_first_failed, rowbell.fire_timers to public;
+-- These only compute.
+grant execute on function rowbell.event_kind, rowbell.event_table, rowbell.event_address, rowbell.fill,
+  rowbell.error_spares_no_row, rowbell.error_spares_no_table to public;
 -- These run with the caller's rights, so they work only for those who may call receipt_status.
 grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid, text, interval) to public;
 

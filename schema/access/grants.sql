@@ -136,14 +136,11 @@ grant execute on function rowbell.index_read(int, bigint[]), rowbell.index_read_
   rowbell.index_problem(text, text, rowbell.published), rowbell.search_vector(regconfig, jsonb, text[]),
   rowbell.published_tables(), rowbell.published_candidates(rowbell.published) to rowbell_dispatcher;
 -- Reading rows, for an index and for `index verify`. These functions run with the caller's rights.
-grant execute on function rowbell.index_read_rows(rowbell.subscriptions, rowbell.published, text[]),
+grant execute on function rowbell.index_read_rows,
   rowbell.index_next_keys(rowbell.subscriptions, rowbell.published, text, int),
-  rowbell.index_lock(rowbell.subscriptions, rowbell.published), rowbell.index_denied(name, rowbell.published, text[]),
-  rowbell.index_trusts(oid), rowbell.index_code(oid), rowbell.index_tree(oid), rowbell.index_base_type(oid), rowbell.index_own_type(oid),
-  rowbell.index_element_type(oid), rowbell.index_column_sql(oid, text), rowbell.index_key_values_sql(rowbell.published, text),
-  rowbell.index_key_columns_sql(rowbell.published), rowbell.index_alive_sql(rowbell.published), rowbell.index_scope_sql(rowbell.published),
+  rowbell.index_lock(rowbell.subscriptions, rowbell.published),
   rowbell.index_document_max_bytes(), rowbell.index_reading_max_bytes(), rowbell.index_rows_sql(rowbell.published, text[], text),
-  rowbell.index_next_keys_sql(rowbell.published, boolean, text), rowbell.index_columns(jsonb), rowbell.index_fault_of_system(text),
+  rowbell.index_columns(jsonb),
   rowbell.percent_decode(text), rowbell.percent_encode(text), rowbell.percent_encode_slow(text), rowbell.scope_of(text), rowbell.scope_digest(text),
   rowbell.capture_key_sql(oid, name[], text), rowbell.capture_plain_type(oid), rowbell.capture_text_sql(pg_attribute, text, text),
   rowbell.text_of(anyelement), rowbell.type_is(anyelement, oid)
@@ -169,6 +166,6 @@ grant execute on function rowbell.record_at, rowbell.add_schedule to rowbell_rec
 grant execute on function rowbell.cancel_timer, rowbell.find_timer, rowbell.run_timer, rowbell.cron_times to rowbell_record, rowbell_operator;
 grant select (id, planned_at, due_at, due_second, turn, created_at, owner, scope, key, type, subject, data, cron, zone, catch_up, file, error)
   on rowbell.timers to rowbell_operator;
-grant execute on function rowbell.fire_timers to rowbell_relay;
+grant execute on function rowbell.timers_step to rowbell_relay;
 grant execute on function rowbell.timer_backlog to rowbell_relay, rowbell_operator;
 grant execute on function rowbell.apply_schedule to rowbell_record, rowbell_operator;

@@ -2,12 +2,12 @@
 
 -- Returns true if a subscription is an endpoint that the application added for one of its tenants. A file must not take
 -- over such a subscription by accident.
-create or replace function rowbell.subscription_is_customers(caller name, s rowbell.subscriptions) returns boolean
+create or replace function rowbell.subscription_is_customers(caller name, target rowbell.subscriptions) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (s).scope is not null and (s).owner <> caller
-         and not exists (select from pg_roles r where r.rolname = (s).owner and rowbell.is_operator(r.rolname))
-         and not exists (select from rowbell.managed m where m.subscription_id = (s).id);
+  return (target).scope is not null and (target).owner <> caller
+         and not exists (select from pg_roles r where r.rolname = (target).owner and rowbell.is_operator(r.rolname))
+         and not exists (select from rowbell.managed m where m.subscription_id = (target).id);
 end $$;
 
 -- Does the work of rowbell.export.

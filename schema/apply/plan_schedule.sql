@@ -1,13 +1,13 @@
 -- The schedules of a document: their declared form, their step of a plan, and how it is applied.
 
 -- Returns the options of a schedule for a document. Defaults are left out, so that equal schedules have equal options.
-create or replace function rowbell.schedule_declared(s rowbell.timers) returns jsonb
+create or replace function rowbell.schedule_declared(timer rowbell.timers) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_strip_nulls(jsonb_build_object(
-           'cron', s.cron, 'zone', nullif(s.zone, 'UTC'), 'type', s.type, 'subject', nullif(s.subject, s.key),
-           'scope', s.scope, 'catch_up', nullif(s.catch_up, 1)))
-         || case when s.data = '{}' then '{}' else jsonb_build_object('data', s.data) end;
+           'cron', timer.cron, 'zone', nullif(timer.zone, 'UTC'), 'type', timer.type,
+           'subject', nullif(timer.subject, timer.key), 'scope', timer.scope, 'catch_up', nullif(timer.catch_up, 1)))
+         || case when timer.data = '{}' then '{}' else jsonb_build_object('data', timer.data) end;
 end $$;
 
 -- Returns the section `schedules` of an export. A schedule that has a scope and that no file manages belongs to a

@@ -63,32 +63,36 @@ begin
 end $$;
 
 -- Returns an effect that says how many subscriptions lose a table's events when its publication changes from `was` to
--- `p`, or an empty array if none does. `p` is NULL if the table is unpublished.
-create or replace function rowbell.plan_lost_subscribers(was rowbell.published, p rowbell.published) returns text[]
+-- `publication`, or an empty array if none does. `publication` is NULL if the table is unpublished.
+create or replace function rowbell.plan_lost_subscribers(was rowbell.published, publication rowbell.published)
+returns text[]
 language sql stable
 return array(select format('%s subscription%s no more of its events',
                            count(*), case count(*) when 1 then ' gets' else 's get' end)
                from rowbell.subscriptions s
               where s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
-                and s.id not in (select j.id from rowbell.join_indexes((p).name) j)
+                and s.id not in (select j.id from rowbell.join_indexes((publication).name) j)
                 and not exists (select from unnest(s.types) t, unnest('{.create,.update,.delete}'::text[]) op
-                                 where rowbell.type_matches(t, (p).name || op)
-                                   and (s.scope is null or coalesce((p).scope, (p).tenant) is not null)
-                                   and ((p).webhook or rowbell.kind_events(s.kind) <> 'exported'))
+                                 where rowbell.type_matches(t, (publication).name || op)
+                                   and (s.scope is null
+                                        or coalesce((publication).scope, (publication).tenant) is not null)
+                                   and ((publication).webhook or rowbell.kind_events(s.kind) <> 'exported'))
              having count(*) > 0);
 
--- Returns one effect for each way in which the publication `p` gives wider access than the stored publication `was`.
-create or replace function rowbell.plan_table_wider(was rowbell.published, p rowbell.published) returns text[]
+-- Returns one effect for each way in which `publication` gives wider access than the stored publication `was`.
+create or replace function rowbell.plan_table_wider(was rowbell.published, publication rowbell.published) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array_remove(array[
-    case when coalesce((was).scope, (was).tenant) is not null and coalesce((p).scope, (p).tenant) is null
+    case when coalesce((was).scope, (was).tenant) is not null
+          and coalesce((publication).scope, (publication).tenant) is null
          then 'wider access: without a scope, its changes reach subscribers of all tenants'
-         when cardinality((was).subscope) > coalesce(cardinality((p).subscope), 0)
+         when cardinality((was).subscope) > coalesce(cardinality((publication).subscope), 0)
          then 'wider access: its scope has fewer columns' end,
-    case when (was).id is not null and not (p).include <@ coalesce((was).include, '{}')
+    case when (was).id is not null and not (publication).include <@ coalesce((was).include, '{}')
          then 'wider access: its events carry the values of more columns' end,
-    case when (p).webhook and not (was).webhook then 'wider access: its events may be sent to webhooks' end], null);
+    case when (publication).webhook and not (was).webhook
+         then 'wider access: its events may be sent to webhooks' end], null);
 end $$;
 
 -- Returns the step for a table, or NULL if there is nothing to do. `given` has the table's options from the document.

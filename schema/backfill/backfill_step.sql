@@ -1,5 +1,5 @@
--- One step of a backfill, which the housekeeper calls. A backfill is the walk of an index (index/index_write.sql), with
--- jobs in place of documents:
+-- One step of a backfill, which the housekeeper calls. A backfill walks each of its tables (rows/walks.sql), and makes
+-- a job of each row:
 --
 --   waiting (for older transactions) --> rows --> sweep (waits until the jobs are delivered) --> done
 --
@@ -12,22 +12,20 @@
 -- arrives as a live event.
 --
 -- Only backfill_read touches the application's table. It runs as the dispatcher, with the checks of
--- index/index_read.sql.
-
--- Returns the id of the event type rowbell.backfill.NAME.
-create or replace function rowbell.backfill_type(name text) returns int
-language sql stable
-return (select t.id from rowbell.event_types t where t.type = 'rowbell.backfill.' || name);
+-- rows/table_open.sql.
 
 -- Returns a text of everything that a walk's position and its choice of rows depend on. If this text changes, the walk
 -- starts again.
-create or replace function rowbell.backfill_shape(s rowbell.subscriptions, p rowbell.published) returns text
+create or replace function rowbell.backfill_shape(target rowbell.subscriptions, publication rowbell.published)
+returns text
 language sql stable
-return jsonb_build_array((p).relation::oid, (p).name, (p).key,
-                         (p).scope, (p).subscope, (p).scope_lost, (p).tenant, (p).soft_delete,
+return jsonb_build_array((publication).relation::oid, (publication).name, (publication).key,
+                         (publication).scope, (publication).subscope, (publication).scope_lost,
+                         (publication).tenant, (publication).soft_delete,
                          array(select a.atttypid || ' ' || a.attcollation from pg_attribute a
-                                where a.attrelid = (p).relation and a.attname = any ((p).key) order by a.attnum),
-                         (s).scope, (s).condition::text, rowbell.backfill_columns(s, p))::text;
+                                where a.attrelid = (publication).relation and a.attname = any ((publication).key)
+                                order by a.attnum),
+                         (target).scope, (target).condition::text, rowbell.backfill_columns(target, publication))::text;
 
 -- Notes what a backfill waits for. The longer it has waited, the less often it looks.
 create or replace function rowbell.backfill_wait(subscription int, reason text) returns void
@@ -44,7 +42,7 @@ end;
 -- Jobs are claimed in order, so a live event waits for the rows that were queued before it. Therefore only one step is
 -- queued at a time, and steps shrink until the receiver takes one within a second. Waiting for an empty queue instead
 -- would starve the backfill of a busy subscription.
-create or replace function rowbell.backfill_room(b rowbell.backfills, w rowbell.index_walks) returns int
+create or replace function rowbell.backfill_room(backfill rowbell.backfills, walk rowbell.index_walks) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   least_rows  constant int := 5;
@@ -52,65 +50,62 @@ declare
 begin
   -- Unlike `=`, `= any` keeps subscription_id in the order, so only one index fits (docs/decisions/0006-plans.md).
   if (select count(*) from (select from rowbell.jobs_waiting j
-                             where j.subscription_id = any (array[b.subscription_id])
-                               and j.event_seq > w.version_mark and j.state <> 'cancelled'
+                             where j.subscription_id = any (array[backfill.subscription_id])
+                               and j.event_seq > walk.version_mark and j.state <> 'cancelled'
                              order by j.subscription_id, j.event_seq limit most_failed) few) = most_failed then
-    perform rowbell.backfill_wait(b.subscription_id,
+    perform rowbell.backfill_wait(backfill.subscription_id,
                                   format('%s jobs or more that are waiting, held or poisoned', most_failed));
     return 0;
   end if;
   if exists (select from rowbell.jobs j
-              where j.subscription_id = b.subscription_id and j.event_seq between b.first_seq and b.last_seq
+              where j.subscription_id = backfill.subscription_id
+                and j.event_seq between backfill.first_seq and backfill.last_seq
                 and (j.lease_until is null or j.lease_until < now())) then
     update rowbell.backfills o set step_rows = greatest(o.step_rows / 2, least_rows)
-     where o.subscription_id = b.subscription_id and o.stepped_at < now() - interval '1 s';
-    perform rowbell.backfill_wait(b.subscription_id, 'the receiver to take its jobs');
+     where o.subscription_id = backfill.subscription_id and o.stepped_at < now() - interval '1 s';
+    perform rowbell.backfill_wait(backfill.subscription_id, 'the receiver to take its jobs');
     return 0;
   end if;
-  return least(b.step_rows, ceil(b.rate / 4));
+  return least(backfill.step_rows, ceil(backfill.rate / 4));
 end $$;
 
 -- Ends a walk with the event rowbell.backfill.done, once none of its rows has an open or poisoned job. So that event
 -- arrives last, and a receiver can remove the rows that it did not get.
 create or replace function rowbell.backfill_end(
-  s rowbell.subscriptions, p rowbell.published, b rowbell.backfills, w rowbell.index_walks)
+  target rowbell.subscriptions, publication rowbell.published, backfill rowbell.backfills, walk rowbell.index_walks)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  jobs  record;
-  event bigint;
+  jobs record;
 begin
   select count(*) filter (where j.state = 'open') as open, count(*) filter (where j.state = 'poisoned') as poisoned,
          count(*) filter (where j.state = 'cancelled') as cancelled
     into jobs
     from (select k.event_seq, 'open' as state from rowbell.jobs k
-           where k.subscription_id = s.id and k.event_seq > w.version_mark and k.event_seq <= b.last_seq
+           where k.subscription_id = target.id and k.event_seq > walk.version_mark and k.event_seq <= backfill.last_seq
           union all
           select k.event_seq, case when k.state in ('poisoned', 'cancelled') then k.state else 'open' end
             from rowbell.jobs_waiting k
-           where k.subscription_id = s.id and k.event_seq > w.version_mark and k.event_seq <= b.last_seq) j
-   where (select e.type_id from rowbell.events e where e.seq = j.event_seq) = (select rowbell.backfill_type('read'));
+           where k.subscription_id = target.id
+             and k.event_seq > walk.version_mark and k.event_seq <= backfill.last_seq) j
+   where (select rowbell.event_kind(e) from rowbell.events e where e.seq = j.event_seq) = 'backfill';
   if jobs.open + jobs.poisoned > 0 then
-    perform rowbell.backfill_wait(s.id, case when jobs.poisoned > 0
-                                             then format('%s poisoned jobs: requeue or cancel them', jobs.poisoned)
-                                             else 'the last rows to be delivered' end);
+    perform rowbell.backfill_wait(target.id, case when jobs.poisoned > 0
+                                                  then format('%s poisoned jobs: requeue or cancel them', jobs.poisoned)
+                                                  else 'the last rows to be delivered' end);
     return;
   end if;
   update rowbell.index_walks o set refused = o.refused + jobs.cancelled, rows_sent = o.rows_sent - jobs.cancelled
-   where o.subscription_id = s.id and o.name = w.name;
-  w := rowbell.index_walk_save(s.id, w.name, w.mark, 'done', null, 0);
-  insert into rowbell.events as e (type_id, scope, subject, data, fanned_out_at, fanout)
-    values (rowbell.backfill_type('done'), coalesce(s.scope, rowbell.scope_of(p.tenant::text)),
-            rowbell.published_subject(p),
-            jsonb_build_object('table', p.name, 'rows', w.rows_sent, 'skipped', w.refused,
-                               'version', rowbell.row_version(w.version_mark, 0, 0),
-                               'tables_left', (select count(*) from rowbell.index_walks o
-                                                where o.subscription_id = s.id and o.phase <> 'done')),
-            now(), array[s.id])
-    returning e.seq into event;
-  insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
-  perform rowbell.jobs_announce(s, event);
-  perform rowbell.backfill_go_on(s.id);
+   where o.subscription_id = target.id and o.name = walk.name;
+  walk := rowbell.walk_save(target.id, walk.name, walk.mark, 'done', null, 0);
+  perform rowbell.queue_direct(
+    target, 'rowbell.backfill.done', array[rowbell.published_subject(publication)],
+    array[jsonb_build_object('table', publication.name, 'rows', walk.rows_sent, 'skipped', walk.refused,
+                             'version', rowbell.row_version(walk.version_mark, 0, 0),
+                             'tables_left', (select count(*) from rowbell.index_walks o
+                                              where o.subscription_id = target.id and o.phase <> 'done'))],
+    scopes => array[coalesce(target.scope, rowbell.scope_of(publication.tenant::text))]);
+  perform rowbell.backfill_go_on(target.id);
 end $$;
 
 -- Begins a step: it starts, restarts or ends the current walk, or notes what the backfill waits for. If the step should
@@ -152,7 +147,7 @@ begin
     update rowbell.backfills o set due_at = now(), stepped_at = now(), waits_for = null, error = null
      where o.subscription_id = target.id;
   else
-    walk := rowbell.index_walk_open(target.id, walk.version_mark, walk.name);
+    walk := rowbell.walk_open(target.id, walk.version_mark, walk.name, publication);
     if walk.phase = 'waiting' then
       perform rowbell.backfill_wait(target.id, 'older transactions to end');
     elsif walk.phase = 'sweep' then
@@ -173,9 +168,7 @@ end $$;
 create or replace function rowbell.backfill_read(
   subscription int, published_id int, columns text[], most int, inout after_key text,
   out keys text[], out scopes text[], out images text[], out looked int)
-language plpgsql set search_path = pg_catalog, pg_temp
-set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
-set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
   most_looked constant int := 1000;
@@ -192,16 +185,15 @@ declare
 begin
   select * into target from rowbell.subscriptions o where o.id = subscription;
   select * into publication from rowbell.published_tables() o where o.id = published_id;
-  target.settings := jsonb_build_object('columns', columns || array_remove(publication.subscope::text[], null));
-  source := rowbell.index_lock(target, publication);
+  source := rowbell.table_open(target.owner, publication, columns || publication.subscope::text[]);
   publication.include := columns;
   wanted := format('%s and ($3::text is null or split_part(%s, chr(31), 1) = $3::text)',
-                   rowbell.index_alive_sql(publication), rowbell.capture_scope_sql(publication, alias));
+                   rowbell.row_alive_sql(publication), rowbell.capture_scope_sql(publication, alias));
   keys := '{}';
   scopes := '{}';
   images := '{}';
   looked := 0;
-  for key, scope, image in execute rowbell.index_walk_sql(publication, after_key is not null, source, format(
+  for key, scope, image in execute rowbell.table_page_sql(publication, after_key is not null, source, format(
         ', %s, case when %s then coalesce(%s, ''{}'')::text end',
         rowbell.capture_scope_sql(publication, alias), wanted, rowbell.capture_values_sql(publication, alias)))
       using after_key, most_looked, target.scope loop
@@ -221,8 +213,29 @@ begin
   end if;
 end $$;
 
+-- Applies a subscription's condition to jobs that this transaction has queued, with the same input and outcomes as
+-- relay/sql/fan_out.sql. It poisons the jobs that have no verdict, removes the unwanted ones, and returns their number.
+create or replace function rowbell.backfill_filter(subscription int, seqs bigint[]) returns int
+language plpgsql as $$
+declare
+  unwanted bigint[];
+  poisoned bigint[];
+begin
+  select array_agg(seq) filter (where verdict <> 'true'), array_agg(seq) filter (where verdict is null)
+    into unwanted, poisoned
+    from unnest(seqs) as seq cross join rowbell.condition_on_values(subscription, seq) as verdict;
+  -- The range serves the index, because the planner may use an array only as a filter.
+  delete from rowbell.jobs j
+   where j.subscription_id = subscription and j.event_seq >= seqs[1] and j.event_seq = any (unwanted);
+  delete from rowbell.event_values v where v.event_seq = any (unwanted);
+  delete from rowbell.events e where e.seq = any (unwanted);
+  perform rowbell.job_fail(j, 'condition', null) from rowbell.jobs j
+    where j.subscription_id = subscription and j.event_seq >= seqs[1] and j.event_seq = any (poisoned);
+  perform rowbell.jobs_alert_poisoned(subscription, 'condition', poisoned);
+  return coalesce(cardinality(unwanted), 0);
+end $$;
+
 -- Makes events and jobs of the rows that backfill_read returned, and saves the walk. Returns the number of jobs.
--- A condition has the same input and the same outcomes as in relay/sql/fan_out.sql.
 create or replace function rowbell.backfill_queue(
   subscription int, columns text[], keys text[], scopes text[], images text[], looked int, after_key text)
 returns bigint
@@ -234,8 +247,6 @@ declare
   target      rowbell.subscriptions;
   publication rowbell.published;
   seqs        bigint[];
-  unwanted    bigint[];
-  poisoned    bigint[];
   sent        bigint;
 begin
   perform from rowbell.backfills b where b.subscription_id = subscription and not b.paused for update;
@@ -250,48 +261,25 @@ begin
     return 0;   -- the shape changed while the rows were read, so the next step starts again
   end if;
 
-  with found as materialized (
-    select nextval('rowbell.events_seq_seq') as seq, u.* from unnest(keys, scopes, images) as u (key, scope, image)
-     where rowbell.key_fits(u.key) and (target.scope is null or split_part(u.scope, chr(31), 1) = target.scope)),
-  stored as (
+  select rowbell.queue_direct(
+           target, 'rowbell.backfill.read', array_agg((select rowbell.published_subject(publication)) || '/' || r.key),
+           array_agg(jsonb_build_object('table', publication.name, 'key', r.key, 'op', 'read')),
+           array_agg(r.key), array_agg(r.scope)),
+         array_agg(r.image)
+    into seqs, images
+    from unnest(keys, scopes, images) as r (key, scope, image)
+   where rowbell.key_fits(r.key) and (target.scope is null or split_part(r.scope, chr(31), 1) = target.scope);
+  if rowbell.values_columns(target) <> '{}' then
     insert into rowbell.event_values (event_seq, subscription_id, published_id, mark, place, columns, new)
-    select f.seq, target.id, publication.id, walk.version_mark, 0, columns, f.image::jsonb[]
-      from found f where (select rowbell.values_columns(target) <> '{}')),
-  made as (
-    insert into rowbell.events (seq, type_id, scope, key, subject, data, fanned_out_at, fanout) overriding system value
-    select f.seq, (select rowbell.backfill_type('read')), f.scope, f.key,
-           (select rowbell.published_subject(publication)) || '/' || f.key,
-           jsonb_build_object('table', publication.name, 'key', f.key, 'op', 'read'), now(), array[target.id]
-      from found f)
-  select coalesce(array_agg(f.seq order by f.seq), '{}') into seqs from found f;
-
-  if target.condition is not null then
-    -- With `offset 0`, the condition is evaluated once for each row, not at each use of its verdict.
-    select array_agg(v.seq) filter (where v.verdict in ('false', 'null')),
-           array_agg(v.seq order by v.seq) filter (where (v.verdict in ('true', 'false', 'null')) is not true)
-      into unwanted, poisoned
-      from (select seq, rowbell.condition_on_values(target.id, seq) as verdict from unnest(seqs) as seq offset 0) v;
-    delete from rowbell.event_values v where v.event_seq = any (unwanted);
-    delete from rowbell.events e where e.seq = any (unwanted);
-  end if;
-  if poisoned is not null then
-    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class, subject)
-      select target.id, e.seq, 'poisoned', 'condition', case when target.ordered then e.subject end
-        from rowbell.events e where e.seq = any (poisoned);
-    perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || target.name,
-                          jsonb_build_object('subscription', target.name, 'jobs', cardinality(poisoned),
-                                             'class', 'condition', 'seqs', poisoned[1:20]));
-  end if;
-  insert into rowbell.jobs (subscription_id, event_seq)
-    select target.id, r.seq from (select unnest(seqs) except select unnest(unwanted || poisoned)) r (seq) order by 2;
-  if found then
-    perform rowbell.jobs_announce(target, seqs[1]);
+      select r.seq, target.id, publication.id, walk.version_mark, 0, columns, r.image::jsonb[]
+        from unnest(seqs, images) as r (seq, image);
   end if;
 
-  sent := cardinality(seqs) - coalesce(cardinality(unwanted), 0);
+  sent := cardinality(seqs)
+          - case when target.condition is null then 0 else rowbell.backfill_filter(target.id, seqs) end;
   update rowbell.index_walks o set rows_sent = o.rows_sent + sent
    where o.subscription_id = target.id and o.name = walk.name;
-  perform rowbell.index_walk_save(
+  perform rowbell.walk_save(
     target.id, walk.name, walk.mark, case when after_key is null then 'sweep' else 'rows' end, after_key, looked,
     array(select left(k, 80) || ': this key cannot be an address' from unnest(keys) k where not rowbell.key_fits(k)));
   update rowbell.backfills b

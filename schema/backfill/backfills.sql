@@ -1,46 +1,54 @@
 -- Starts, pauses, cancels and shows the backfill of a webhook, a broker or a worker (docs/backfill.md).
 -- backfill_step.sql does the work.
 --
--- Each table has a row in index_walks, as for an index. A walk in the phase `done` that covers nothing was cancelled.
+-- Each table has a walk (rows/walks.sql). A walk in the phase `done` that covers nothing was cancelled.
 -- The subscription has a row in backfills while it has walks that are not done. That row is locked before the walks.
 
 -- Returns the tables whose creates or updates a subscription gets.
-create or replace function rowbell.backfill_tables(s rowbell.subscriptions) returns setof rowbell.published
+create or replace function rowbell.backfill_tables(target rowbell.subscriptions) returns setof rowbell.published
 language sql stable
 begin atomic
   select p.* from rowbell.published_tables() p
-   where ((s).scope is null or p.scope is not null or rowbell.scope_of(p.tenant::text) = (s).scope)
+   where ((target).scope is null or p.scope is not null or rowbell.scope_of(p.tenant::text) = (target).scope)
      and exists (select from rowbell.event_types t
-                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
+                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (target).id
                   where t.type in (p.name || '.create', p.name || '.update') and t.published_id in (p.id, 0));
 end;
 
 -- Returns the columns of a table that a subscription receives or filters by.
-create or replace function rowbell.backfill_columns(s rowbell.subscriptions, p rowbell.published) returns text[]
+create or replace function rowbell.backfill_columns(target rowbell.subscriptions, publication rowbell.published)
+returns text[]
 language sql immutable
-return array(select c from unnest(rowbell.values_columns(s)) c where c = any ((p).include) order by c collate "C");
+return array(select c from unnest(rowbell.values_columns(target)) c
+              where c = any ((publication).include) order by c collate "C");
 
 -- Returns true if a user's text names this table: by its published name, or as SCHEMA.TABLE. NULL names all tables.
-create or replace function rowbell.backfill_is_named(p rowbell.published, wanted text) returns boolean
+create or replace function rowbell.backfill_is_named(publication rowbell.published, wanted text) returns boolean
 language sql stable
-return wanted is null or wanted in ((p).name, (p).relation::text, (p).relation_schema || '.' || (p).relation_name);
+return wanted is null
+    or wanted in ((publication).name, (publication).relation::text,
+                  (publication).relation_schema || '.' || (publication).relation_name);
 
 -- Raises an error unless this table may be read for the subscription. Each step checks the owners again.
-create or replace function rowbell.backfill_check(caller name, s rowbell.subscriptions, p rowbell.published)
+create or replace function rowbell.backfill_check(
+  caller name, target rowbell.subscriptions, publication rowbell.published)
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  fault text := rowbell.index_denied(s.owner, p, rowbell.backfill_columns(s, p) || p.subscope::text[]);
+  fault text := rowbell.table_denied(target.owner, publication,
+                                     rowbell.backfill_columns(target, publication) || publication.subscope::text[]);
   code  record;
 begin
   -- Operators see the keys of all events. They must not use another role's rights to learn the keys of a table.
-  if fault is null and not rowbell.acts_as(caller, s.owner) and rowbell.index_denied(caller, p, '{}') is not null then
-    fault := format('must be a member of role %I, or be allowed to read the keys of table %s', s.owner, p.relation);
+  if fault is null and not rowbell.acts_as(caller, target.owner)
+     and rowbell.table_denied(caller, publication, '{}') is not null then
+    fault := format('must be a member of role %I, or be allowed to read the keys of table %s',
+                    target.owner, publication.relation);
   end if;
   if fault is not null then
     raise exception 'rowbell.backfill: %', fault using errcode = 'insufficient_privilege';
   end if;
-  select c.what, c.owner into code from rowbell.index_risks(p.relation) c where not c.accepted limit 1;
+  select c.what, c.owner into code from rowbell.table_risks(publication.relation) c where not c.accepted limit 1;
   if found then
     raise exception 'rowbell.backfill: the owner of % is not trusted', code.what
       using errcode = 'object_not_in_prerequisite_state',
@@ -83,7 +91,7 @@ begin
        and (w.published_id = publication.id or w.name = publication.relation::text);
     insert into rowbell.index_walks (subscription_id, name, published_id, phase, mark, mark_xact, rows_expected)
       values (target.id, publication.relation::text, publication.id, 'waiting', 0, pg_current_xact_id(),
-              rowbell.index_walk_estimate(publication.relation))
+              rowbell.table_rows_expected(publication.relation))
       on conflict do nothing;
     if not found then
       raise exception 'rowbell.backfill: a table that had the name % is still being sent', publication.relation

@@ -89,7 +89,7 @@ begin
       ('events', 'op',
        'create, update or delete; NULL for a domain event and in a backfill. A CHECK would slow every write.'),
       ('events', 'subject', 'What it is about: table/key for a row. Order and coalescing are by subject.'),
-      ('events', 'data', 'The payload of a domain event; NULL for a row change, unless it repairs an index.'),
+      ('events', 'data', 'The payload; NULL for a captured change. See rowbell.event_kind.'),
       ('events', 'fanned_out_at', 'When its jobs were created; NULL until then. With poisoned_at: it was cancelled.'),
       ('events', 'fanout', 'The subscriptions that got a job.'),
       ('events', 'fanout_via', 'The later events whose jobs stand for it in coalescing subscriptions.'),
@@ -104,7 +104,7 @@ begin
        'No role is granted access: functions give each subscription its share.'),
       ('event_values', 'event_seq', 'See events.'),
       ('event_values', 'subscription_id',
-       '0: as captured. Otherwise the values of several events, for this coalescing subscription.'),
+       '0: as captured. Otherwise for this subscription alone: coalesced values, or a row of its backfill.'),
       ('event_values', 'published_id', 'The table whose rights apply; NULL for a domain event.'),
       ('event_values', 'mark',
        'The first part of the version: the newest seq when the statement had changed its rows.'),
@@ -174,7 +174,9 @@ begin
       ('jobs', 'subscription_id', 'The subscription to deliver to.'),
       ('jobs', 'event_seq', 'The event to deliver.'),
       ('jobs', 'lease_until', 'The job is running until then. NULL or in the past: it is ready.'),
-      ('jobs', 'lease_token', 'Identifies the claim. Only its holder can end the attempt.'),
+      ('jobs', 'lease_token',
+       'Identifies the claim. Only its holder can end the attempt. A dispatcher''s names its process, and is odd if '
+       'nothing else was in flight. A worker''s is the time of the fetch in microseconds.'),
       ('jobs', 'attempts', 'How many attempts have begun.'),
       ('jobs', 'uncounted', 'How many of them use up no retry, such as lost and manual ones.'),
       ('jobs', 'lost', 'How many attempts in a row ended with an expired lease.'),
@@ -259,6 +261,12 @@ begin
       ('search', 'content', 'The words that are searched.'),
       ('search', 'event_seq', 'The document includes every change up to this event.'),
       ('search', 'indexed_at', 'When it was written.'),
+
+      ('join_steps', null,
+       'What the joins of an index remember about a job. No role is granted access, because links are row values.'),
+      ('join_steps', 'event_seq', 'See events.'),
+      ('join_steps', 'subscription_id', 'The index.'),
+      ('join_steps', 'links', 'The links whose parents a continuation must find. NULL: the job''s parents are queued.'),
 
       ('index_walks', null,
        'The progress of an index or a backfill through a table. '

@@ -22,71 +22,74 @@ language sql immutable
 return '"rowbell.publish must be called again: ' || which || '"';
 
 -- Returns the id of a table's event type for create, update or delete.
-create or replace function rowbell.capture_type_id(p rowbell.published, event_op text) returns int
+create or replace function rowbell.capture_type_id(publication rowbell.published, event_op text) returns int
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select t.id from rowbell.event_types t
-           where t.published_id in ((p).id, 0) and t.type = (p).name || '.' || event_op);
+           where t.published_id in ((publication).id, 0) and t.type = (publication).name || '.' || event_op);
 end $$;
 
 -- Writes a condition that is true if a row's key may be unfit for a URL (rowbell.key_fits). Returns NULL if no key can
 -- be unfit. The length is estimated without escaping: a byte becomes one %XX, or up to three if the encoding is not
 -- UTF-8. For a key of one text column in UTF-8:
 --   (octet_length(KEY) > 328 or KEY in ('.', '..'))
-create or replace function rowbell.capture_unfit_sql(p rowbell.published, alias text) returns text
+create or replace function rowbell.capture_unfit_sql(publication rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('(%s > %s or %s)', string_agg(format('octet_length(%s)', part), ' + '),
-                        (1024 - 40 * cardinality((p).key)) / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
+                        (1024 - 40 * cardinality((publication).key))
+                          / case getdatabaseencoding() when 'UTF8' then 3 else 9 end,
                         string_agg(part || $sql$ in ('.', '..')$sql$, ' or '))
             from pg_attribute a cross join rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)) as part
-           where a.attrelid = (p).relation and a.attname = any ((p).key) and not rowbell.capture_plain_type(a.atttypid)
+           where a.attrelid = (publication).relation and a.attname = any ((publication).key)
+             and not rowbell.capture_plain_type(a.atttypid)
           having count(*) > 0);
 end $$;
 
 -- Writes a row's image, which is its watched columns as one value: row(ALIAS.title, ALIAS.body)::record. Without the
 -- option watch, the image is the whole row. The key and the scope need not be watched, because a change of them is a
 -- change of the row's address.
-create or replace function rowbell.capture_image_sql(p rowbell.published, alias text) returns text
+create or replace function rowbell.capture_image_sql(publication rowbell.published, alias text) returns text
 language sql stable
-return case when (p).watch is null then alias
+return case when (publication).watch is null then alias
             else format('row(%s)::record',
-                        (select string_agg(format('%s.%I', alias, w), ', ') from unnest((p).watch) as w)) end;
+                        (select string_agg(format('%s.%I', alias, w), ', ') from unnest((publication).watch) as w)) end;
 
 -- Writes a query that renders the rows of the old or the new transition table:
 --   select KEY as key, SCOPE as scope, GONE as gone, IMAGE as image from "rowbell$new" as ALIAS
-create or replace function rowbell.capture_side_sql(p rowbell.published, side text) returns text
+create or replace function rowbell.capture_side_sql(publication rowbell.published, side text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias constant text := rowbell.capture_alias();
 begin
   return format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$%s" as %s',
-                coalesce(rowbell.capture_key_sql(p.relation, p.key, alias) || ' collate "C"', 'null::text'),
-                rowbell.capture_scope_sql(p, alias), rowbell.capture_gone_sql(p, alias),
-                rowbell.capture_image_sql(p, alias), side, alias);
+                coalesce(rowbell.capture_key_sql(publication.relation, publication.key, alias) || ' collate "C"',
+                         'null::text'),
+                rowbell.capture_scope_sql(publication, alias), rowbell.capture_gone_sql(publication, alias),
+                rowbell.capture_image_sql(publication, alias), side, alias);
 end $$;
 
 -- Writes the statements that open the cursors over the old and new rows of an UPDATE, for rowbell.capture_pairs.
-create or replace function rowbell.capture_cursors_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_cursors_sql(publication rowbell.published) returns text
 language sql stable
 return format($sql$
     open old_rows no scroll for %s;
     open new_rows no scroll for %s;$sql$,
-  rowbell.capture_side_sql(p, 'old'), rowbell.capture_side_sql(p, 'new'));
+  rowbell.capture_side_sql(publication, 'old'), rowbell.capture_side_sql(publication, 'new'));
 
 -- Writes the statements that record an event for each row of one transition table. Rows with unfit keys get one
 -- collection event for each scope instead. For an UPDATE, the surrounding code has found that no key is unfit.
-create or replace function rowbell.capture_rows_sql(p rowbell.published, event_op text) returns text
+create or replace function rowbell.capture_rows_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   side      constant text := case event_op when 'delete' then 'old' else 'new' end;
-  unfit_sql constant text := rowbell.capture_unfit_sql(p, rowbell.capture_alias());
+  unfit_sql constant text := rowbell.capture_unfit_sql(publication, rowbell.capture_alias());
   sides     constant text := format($sql$
     with sides as (%s)
-    insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(p, side));
+    insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(publication, side));
   rows_sql  constant text := format($sql$
     select %s, s.scope, s.key, %L, %L || s.key from sides s where not s.gone$sql$,
-    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p) || '/');
+    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication) || '/');
 begin
   if unfit_sql is null or event_op = 'update' then
     return sides || rows_sql || ';';
@@ -98,28 +101,31 @@ begin
     select distinct %s, s.scope, null, %L, %L from sides s where not s.gone and not rowbell.key_fits(s.key);
     else%4$s;
     end if;$sql$,
-    side, rowbell.capture_alias(), unfit_sql, sides || rows_sql, rowbell.capture_type_id(p, event_op), event_op,
-    rowbell.published_subject(p));
+    side, rowbell.capture_alias(), unfit_sql, sides || rows_sql,
+    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication));
 end $$;
 
 -- Writes a condition that is true if a row exists before and after an UPDATE, at the same address, and its key fits.
-create or replace function rowbell.capture_stays_sql(p rowbell.published, old_row text, new_row text) returns text
+create or replace function rowbell.capture_stays_sql(publication rowbell.published, old_row text, new_row text)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select concat_ws(' and ',
                    format('row(%s)::record *= row(%s)::record',
                           string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
                           string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
-                   'not ' || rowbell.capture_gone_sql(p, old_row), 'not ' || rowbell.capture_gone_sql(p, new_row),
-                   'not ' || rowbell.capture_unfit_sql(p, new_row))
+                   'not ' || rowbell.capture_gone_sql(publication, old_row),
+                   'not ' || rowbell.capture_gone_sql(publication, new_row),
+                   'not ' || rowbell.capture_unfit_sql(publication, new_row))
             from pg_attribute a
-           where a.attrelid = (p).relation and a.attname = any ((p).key || (p).scope || (p).subscope));
+           where a.attrelid = (publication).relation
+             and a.attname = any ((publication).key || (publication).scope || (publication).subscope));
 end $$;
 
 -- Writes the statements that record an event for each row that an UPDATE changed.
 --
 -- The usual case, one row that keeps its address, needs no pairing. In every other case, `changed` is NULL.
-create or replace function rowbell.capture_updated_rows_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_updated_rows_sql(publication rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   old_row constant text := rowbell.capture_alias('old row');
@@ -136,59 +142,62 @@ begin
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(p, old_row, new_row),
-    rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
+    rowbell.capture_stays_sql(publication, old_row, new_row),
+    rowbell.capture_image_sql(publication, old_row), rowbell.capture_image_sql(publication, new_row),
     old_row, new_row,
-    rowbell.capture_rows_sql(p, 'update'), rowbell.capture_cursors_sql(p), rowbell.published_subject(p),
-    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
-    rowbell.capture_unfit_sql(p, new_row) is not null);
+    rowbell.capture_rows_sql(publication, 'update'), rowbell.capture_cursors_sql(publication),
+    rowbell.published_subject(publication),
+    rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
+    rowbell.capture_type_id(publication, 'delete'),
+    rowbell.capture_unfit_sql(publication, new_row) is not null);
 end $$;
 
 -- Writes the statements that record a collection event for each scope that a statement touched.
-create or replace function rowbell.capture_scopes_sql(p rowbell.published, event_op text) returns text
+create or replace function rowbell.capture_scopes_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if event_op = 'update' and cardinality(p.key) = 0 then
+  if event_op = 'update' and cardinality(publication.key) = 0 then
     -- A wrong pair can only add an event: if every pair is equal, the table is as it was.
-    return rowbell.capture_cursors_sql(p) || rowbell.capture_context_sql(p, format($sql$
+    return rowbell.capture_cursors_sql(publication) || rowbell.capture_context_sql(publication, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, v.scope, null, 'update', %L
       from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope),$sql$
       || $sql$ (p.new_scope)) as v(scope)
      where p.changed is distinct from false or p.old_scope is distinct from p.new_scope$sql$
       || $sql$ or p.old_gone is distinct from p.new_gone$sql$,
-      rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p))) || $sql$
+      rowbell.capture_type_id(publication, 'update'), rowbell.published_subject(publication))) || $sql$
     close old_rows;
     close new_rows;$sql$;
   end if;
-  return rowbell.capture_context_sql(p, format($sql$
+  return rowbell.capture_context_sql(publication, format($sql$
     with sides as (%s)
     insert into rowbell.events (type_id, scope, key, op, subject)
     select distinct %s, s.scope, null, %L, %L from sides s where not s.gone$sql$,
-    concat_ws(' union all ', case when event_op <> 'create' then rowbell.capture_side_sql(p, 'old') end,
-                             case when event_op <> 'delete' then rowbell.capture_side_sql(p, 'new') end),
-    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p)));
+    concat_ws(' union all ', case when event_op <> 'create' then rowbell.capture_side_sql(publication, 'old') end,
+                             case when event_op <> 'delete' then rowbell.capture_side_sql(publication, 'new') end),
+    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication)));
 end $$;
 
 -- Writes the statements that record one event for the whole collection, in all of its scopes. They handle TRUNCATE, and
 -- for a table that is captured as a collection, every kind of statement (see publish_triggers).
-create or replace function rowbell.capture_truncate_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_truncate_sql(publication rowbell.published) returns text
 language sql stable
 return format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return old;
-    end if;$sql$, (p).id) || rowbell.capture_context_sql(p, format($sql$
+    end if;$sql$, (publication).id) || rowbell.capture_context_sql(publication, format($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
     select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
            case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L$sql$,
-  rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
-  rowbell.published_whole_scope(p), rowbell.published_subject(p)));
+  rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
+  rowbell.capture_type_id(publication, 'delete'),
+  rowbell.published_whole_scope(publication), rowbell.published_subject(publication)));
 
 -- Writes the body of the function that saves lastval(). That function runs with the writer's rights, so every name is
 -- qualified. The next trigger function recognizes the saved value by the publication's id.
-create or replace function rowbell.capture_lastval_body(p rowbell.published) returns text
+create or replace function rowbell.capture_lastval_body(publication rowbell.published) returns text
 language sql stable
-return case when rowbell.keeps_lastval((p).relation, (p).lastval) then format($body$
+return case when rowbell.keeps_lastval((publication).relation, (publication).lastval) then format($body$
 declare
   kept text;
 begin
@@ -200,22 +209,22 @@ begin
     kept := pg_catalog.set_config('rowbell.lastval', '', true);
   end;
   return old;
-end $body$, (p).id) else ' begin return old; end ' end;
+end $body$, (publication).id) else ' begin return old; end ' end;
 
 -- Writes the statements that run after events were recorded: they restore lastval() and wake a relay.
-create or replace function rowbell.capture_end_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_end_sql(publication rowbell.published) returns text
 language sql stable
 return concat(
-  case when rowbell.keeps_lastval((p).relation, (p).lastval) then format($sql$
+  case when rowbell.keeps_lastval((publication).relation, (publication).lastval) then format($sql$
     kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
-    kept := rowbell.lastval_put(kept);$sql$, (p).id) end,
+    kept := rowbell.lastval_put(kept);$sql$, (publication).id) end,
   case when (select i.wake from rowbell.installation i) = 'notify' then $sql$
     if rowbell.relays_sleep() then
       perform rowbell.wake_relay();
     end if;$sql$ end);
 
 -- Writes the body of a table's capture function. `op` is one of rowbell.capture_kinds().
-create or replace function rowbell.capture_body(p rowbell.published, op text) returns text
+create or replace function rowbell.capture_body(publication rowbell.published, op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
@@ -226,19 +235,19 @@ declare
   class     record;
 begin
   if op = 'lastval' then
-    return rowbell.capture_lastval_body(p);
+    return rowbell.capture_lastval_body(publication);
   end if;
-  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(p)
-                       else rowbell.capture_scopes_sql(p, event_op) end;
-  if op <> 'truncate' and cardinality(p.key) > 0 and rowbell.capture_has_values(p) then
-    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(p)
-                        else rowbell.capture_value_rows_sql(p, event_op) end;
-  elsif op <> 'truncate' and cardinality(p.key) > 0 then
-    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(p)
-                        else rowbell.capture_rows_sql(p, event_op) end;
+  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(publication)
+                       else rowbell.capture_scopes_sql(publication, event_op) end;
+  if op <> 'truncate' and cardinality(publication.key) > 0 and rowbell.capture_has_values(publication) then
+    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(publication)
+                        else rowbell.capture_value_rows_sql(publication, event_op) end;
+  elsif op <> 'truncate' and cardinality(publication.key) > 0 then
+    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(publication)
+                        else rowbell.capture_rows_sql(publication, event_op) end;
   end if;
   select c.relname, n.nspname into class
-    from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = p.relation;
+    from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = publication.relation;
 
   -- The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
   -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
@@ -254,12 +263,14 @@ begin
   return old;
 end $body$,
     case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
-         when rowbell.capture_unfit_sql(p, rowbell.capture_alias()) is not null then E'\n  unfit boolean;' end,
-    case when op <> 'truncate' and rowbell.capture_has_values(p) then rowbell.capture_values_declare_sql(p, op) end,
-    p.id, rowbell.capture_type_id(p, 'create'), class.relname, class.nspname, p.id,
+         when rowbell.capture_unfit_sql(publication, rowbell.capture_alias()) is not null
+           then E'\n  unfit boolean;' end,
+    case when op <> 'truncate' and rowbell.capture_has_values(publication)
+         then rowbell.capture_values_declare_sql(publication, op) end,
+    publication.id, rowbell.capture_type_id(publication, 'create'), class.relname, class.nspname, publication.id,
     case when rows_sql is null then whole_sql else format($sql$
     if %s then%s
     else%s
     end if;$sql$, by_row, rows_sql, whole_sql) end,
-    rowbell.capture_end_sql(p));
+    rowbell.capture_end_sql(publication));
 end $$;

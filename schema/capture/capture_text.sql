@@ -39,7 +39,7 @@ set search_path = pg_catalog, pg_temp as $$
 -- bigint column r.id, without `escape`:
 --   (case when rowbell.type_is(case when false then r.id end, 20) then (r.id::text)
 --         else (rowbell.text_of(r.id)) end collate "C")
-create or replace function rowbell.capture_text_sql(a pg_attribute, reference text, escape text default null)
+create or replace function rowbell.capture_text_sql(attribute pg_attribute, reference text, escape text default null)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
@@ -47,13 +47,13 @@ begin
     select case
       when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
       then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")',
-                  reference, (a).atttypid,
-                  case when rowbell.capture_plain_type((a).atttypid) or escape is null then '' else escape end
+                  reference, (attribute).atttypid,
+                  case when rowbell.capture_plain_type((attribute).atttypid) or escape is null then '' else escape end
                     || format('(%s::text)', reference),
                   coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
       else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")',
                   coalesce(escape, ''), reference) end
-      from pg_type t where t.oid = (a).atttypid);
+      from pg_type t where t.oid = (attribute).atttypid);
 end $$;
 
 -- Writes the expression for a row's key: PART || '/' || PART. A missing column stays in the expression, so that the
@@ -70,23 +70,24 @@ end $$;
 
 -- Writes the expression for a row's scope. A scope of several columns is concat(PART, chr(31), PART). There a missing
 -- value is an empty part, which no grant can name. So a NULL or a dropped column never gives a row a wider scope.
-create or replace function rowbell.capture_scope_sql(p rowbell.published, alias text) returns text
+create or replace function rowbell.capture_scope_sql(publication rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if p.tenant is not null then
-    return format('%L::text', rowbell.published_whole_scope(p));
+  if publication.tenant is not null then
+    return format('%L::text', rowbell.published_whole_scope(publication));
   end if;
   return (
     with parts as (
-      select c.i, case when (p).scope_lost and (p).subscope is null
+      select c.i, case when (publication).scope_lost and (publication).subscope is null
                          then 'chr(31)'   -- two empty parts; NULL would mean no scope
-                       when c.attname is null or c.i = 1 and (p).scope_lost then 'null::text'
+                       when c.attname is null or c.i = 1 and (publication).scope_lost then 'null::text'
                        when a.attname is null
                          then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
                        else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of')
                   end as sql
-        from unnest((p).scope || (p).subscope) with ordinality as c(attname, i)
-        left join pg_attribute a on a.attrelid = (p).relation and a.attname = c.attname and not a.attisdropped)
+        from unnest((publication).scope || (publication).subscope) with ordinality as c(attname, i)
+        left join pg_attribute a
+          on a.attrelid = (publication).relation and a.attname = c.attname and not a.attisdropped)
     select format(case count(*) when 1 then '%s' else 'concat(%s)' end, string_agg(s.sql, ', chr(31), ' order by s.i))
       from parts s);
 end $$;
@@ -94,25 +95,26 @@ end $$;
 -- Writes a condition that is true if a row is soft-deleted: the column is neither NULL nor false. There is one form for
 -- boolean columns and one for all others. Both stay right if the column becomes a boolean or stops being one. IS NOT
 -- NULL is avoided, because it would test each field of a composite.
-create or replace function rowbell.capture_gone_sql(p rowbell.published, alias text) returns text
+create or replace function rowbell.capture_gone_sql(publication rowbell.published, alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return case when (p).soft_delete is null then 'false'
+  return case when (publication).soft_delete is null then 'false'
               else coalesce((select format('coalesce(%s not in (''f'', ''false''), false)',
                                            rowbell.capture_text_sql(a, format('%s.%I', alias, a.attname)))
                                from pg_attribute a join pg_type t on t.oid = a.atttypid
-                              where a.attrelid = (p).relation and a.attname = (p).soft_delete and t.typcategory = 'B'),
+                              where a.attrelid = (publication).relation and a.attname = (publication).soft_delete
+                                and t.typcategory = 'B'),
                             format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) '
                                    'then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
                                    'else %1$s.%2$I is distinct from null end)',
-                                   alias, (p).soft_delete, 'bool'::regtype::oid)) end;
+                                   alias, (publication).soft_delete, 'bool'::regtype::oid)) end;
 end $$;
 
 -- True if the soft-delete column marks every row as deleted.
-create or replace function rowbell.capture_all_gone(p rowbell.published) returns boolean
+create or replace function rowbell.capture_all_gone(publication rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return exists (select from pg_attribute a join pg_type t on t.oid = a.atttypid
-                  where a.attrelid = (p).relation and a.attname = (p).soft_delete
+                  where a.attrelid = (publication).relation and a.attname = (publication).soft_delete
                     and (a.attnotnull or t.typnotnull) and t.typcategory <> 'B');
 end $$;

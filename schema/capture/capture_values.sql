@@ -71,7 +71,7 @@ return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
 -- Writes the expression for a row's included values: a jsonb[] in the order of `include`, for event_values.old and new.
 -- An element is NULL if its value is left out. 256 stored bytes cannot decompress to more than the limit of
 -- rowbell.value_of. coalesce with NULL turns a domain into its base type.
-create or replace function rowbell.capture_values_sql(p rowbell.published, alias text) returns text
+create or replace function rowbell.capture_values_sql(publication rowbell.published, alias text) returns text
 language sql stable
 return coalesce('array[' || (
   select string_agg(format($sql$
@@ -83,7 +83,7 @@ return coalesce('array[' || (
                     when rowbell.value_way(case when false then %1$s end) = 'enum' then to_jsonb(concat(%1$s))
                     else rowbell.value_of(coalesce(%1$s, null)) end end$sql$,
            format('%s.%I', alias, c.name)), ',' order by c.i)
-    from unnest((p).include) with ordinality as c (name, i)) || ']', 'null::jsonb[]');
+    from unnest((publication).include) with ordinality as c (name, i)) || ']', 'null::jsonb[]');
 
 -- ---- versions
 --
@@ -259,56 +259,59 @@ end $$;
 -- ---- the generated code; capture_body puts it together
 
 -- True if the events of a table have rows in event_values.
-create or replace function rowbell.capture_has_values(p rowbell.published) returns boolean
+create or replace function rowbell.capture_has_values(publication rowbell.published) returns boolean
 language sql immutable
-return (p).include is not null or (p).context is true;
+return (publication).include is not null or (publication).context is true;
 
 -- Writes the variables that a capture function needs for values, in addition to the variables of capture_body. Their
 -- initializers take the statement's mark out of rowbell.marks.
-create or replace function rowbell.capture_values_declare_sql(p rowbell.published, op text) returns text
+create or replace function rowbell.capture_values_declare_sql(publication rowbell.published, op text) returns text
 language sql stable
 return concat(
   case op when 'update' then E'\n  row_key    text;\n  row_scope  text;\n  old_values jsonb[];\n  new_values jsonb[];'
           else E'\n  old_rows refcursor;\n  new_rows refcursor;' end,
-  case when (p).include is not null then format($sql$
+  case when (publication).include is not null then format($sql$
   marked constant text := split_part(split_part(current_setting('rowbell.marks', true), %1$L, 2), ';', 1);
   others constant text := set_config('rowbell.marks', replace(current_setting('rowbell.marks', true),$sql$
       || $sql$ %1$L || marked, ''), true);$sql$,
-    format(';%s:', rowbell.version_tag((p).id, op))) end);
+    format(';%s:', rowbell.version_tag((publication).id, op))) end);
 
 -- Writes the list of the values that all rows of a statement share in event_values: published_id, mark, place, context,
 -- traceparent and columns.
-create or replace function rowbell.capture_shared_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_shared_sql(publication rowbell.published) returns text
 language sql stable
 return format(
   '%s, %s, %s, %L::text[]',
-  (p).id,
-  case when (p).include is null then 'null::bigint, null::int'
+  (publication).id,
+  case when (publication).include is null then 'null::bigint, null::int'
        else $sql$nullif(split_part(marked, ':', 3), '')::bigint, nullif(split_part(marked, ':', 2), '')::int$sql$ end,
-  case when (p).context then 'rowbell.context_now(), rowbell.traceparent_now()' else 'null::text, null::text' end,
-  (p).include);
+  case when (publication).context then 'rowbell.context_now(), rowbell.traceparent_now()'
+       else 'null::text, null::text' end,
+  (publication).include);
 
 -- Adds the context to an INSERT of collection events, if the table has that option.
-create or replace function rowbell.capture_context_sql(p rowbell.published, insert_sql text) returns text
+create or replace function rowbell.capture_context_sql(publication rowbell.published, insert_sql text) returns text
 language sql stable
-return case when (p).context then format($sql$
+return case when (publication).context then format($sql$
     with made as (%s returning seq)
     insert into rowbell.event_values (event_seq, published_id, context, traceparent)
-    select m.seq, %s, rowbell.context_now(), rowbell.traceparent_now() from made m;$sql$, insert_sql, (p).id)
+    select m.seq, %s, rowbell.context_now(), rowbell.traceparent_now() from made m;$sql$, insert_sql, (publication).id)
             else insert_sql || ';' end;
 
 -- Writes the code that passes the rows of a statement to rowbell.capture_value_updates. The old side of an INSERT and
 -- the new side of a DELETE are empty.
-create or replace function rowbell.capture_value_pairing_sql(p rowbell.published, event_op text) returns text
+create or replace function rowbell.capture_value_pairing_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias constant text := rowbell.capture_alias();
   side  constant text := format(
     'select %s collate "C" as key, %s as scope, %s as gone, %s as image, %s as "values", %s as cells from ',
-    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias),
-    rowbell.capture_gone_sql(p, alias), rowbell.capture_image_sql(p, alias), rowbell.capture_values_sql(p, alias),
+    rowbell.capture_key_sql(publication.relation, publication.key, alias),
+    rowbell.capture_scope_sql(publication, alias),
+    rowbell.capture_gone_sql(publication, alias), rowbell.capture_image_sql(publication, alias),
+    rowbell.capture_values_sql(publication, alias),
     (select format('array[%s]::record[]', string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i))
-       from unnest(p.include) with ordinality as c (name, i)));
+       from unnest(publication.include) with ordinality as c (name, i)));
 begin
   return format($sql$
     open old_rows no scroll for %s;
@@ -320,18 +323,19 @@ begin
                                  else '"rowbell$old" as %s' end, alias),
     side || format(case event_op when 'delete' then '"rowbell$old" as %s limit 0'
                                  else '"rowbell$new" as %s' end, alias),
-    rowbell.published_subject(p),
-    rowbell.capture_type_id(p, 'create'), rowbell.capture_type_id(p, 'update'), rowbell.capture_type_id(p, 'delete'),
-    rowbell.capture_unfit_sql(p, alias) is not null, rowbell.capture_shared_sql(p));
+    rowbell.published_subject(publication),
+    rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
+    rowbell.capture_type_id(publication, 'delete'),
+    rowbell.capture_unfit_sql(publication, alias) is not null, rowbell.capture_shared_sql(publication));
 end $$;
 
 -- Writes the statements that record an event and its values for each row of an INSERT or a DELETE.
-create or replace function rowbell.capture_value_rows_sql(p rowbell.published, event_op text) returns text
+create or replace function rowbell.capture_value_rows_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias     constant text := rowbell.capture_alias();
   side      constant text := case event_op when 'delete' then 'old' else 'new' end;
-  unfit_sql constant text := rowbell.capture_unfit_sql(p, alias);
+  unfit_sql constant text := rowbell.capture_unfit_sql(publication, alias);
   rows_sql  constant text := format($sql$
     with sides as materialized (
       select nextval('rowbell.events_seq_seq') as seq, %s collate "C" as key, %s as scope, %s as "values"
@@ -341,10 +345,11 @@ declare
       select s.seq, %7$s, s.values from sides s)
     insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
     select s.seq, %s, s.scope, s.key, %L, %L || s.key from sides s;$sql$,
-    rowbell.capture_key_sql(p.relation, p.key, alias), rowbell.capture_scope_sql(p, alias),
-    rowbell.capture_values_sql(p, alias),
-    side, alias, rowbell.capture_gone_sql(p, alias), rowbell.capture_shared_sql(p),
-    rowbell.capture_type_id(p, event_op), event_op, rowbell.published_subject(p) || '/');
+    rowbell.capture_key_sql(publication.relation, publication.key, alias),
+    rowbell.capture_scope_sql(publication, alias),
+    rowbell.capture_values_sql(publication, alias),
+    side, alias, rowbell.capture_gone_sql(publication, alias), rowbell.capture_shared_sql(publication),
+    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication) || '/');
 begin
   if unfit_sql is null then
     return rows_sql;
@@ -353,12 +358,12 @@ begin
     select true into unfit from "rowbell$%s" as %s where %s limit 1;
     if found then%s
     else%s
-    end if;$sql$, side, alias, unfit_sql, rowbell.capture_value_pairing_sql(p, event_op), rows_sql);
+    end if;$sql$, side, alias, unfit_sql, rowbell.capture_value_pairing_sql(publication, event_op), rows_sql);
 end $$;
 
 -- Writes the statements that record an event and its values for each row that an UPDATE changed. The usual case needs
 -- no pairing: one row that keeps its address, and has no value left out.
-create or replace function rowbell.capture_value_updated_rows_sql(p rowbell.published) returns text
+create or replace function rowbell.capture_value_updated_rows_sql(publication rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   old_row constant text := rowbell.capture_alias('old row');
@@ -378,10 +383,13 @@ begin
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(p, old_row, new_row),
-    rowbell.capture_image_sql(p, old_row), rowbell.capture_image_sql(p, new_row),
-    rowbell.capture_key_sql(p.relation, p.key, new_row), rowbell.capture_scope_sql(p, new_row),
-    rowbell.capture_values_sql(p, old_row), rowbell.capture_values_sql(p, new_row), old_row, new_row,
-    rowbell.capture_type_id(p, 'update'), rowbell.published_subject(p) || '/', rowbell.capture_shared_sql(p),
-    rowbell.capture_value_pairing_sql(p, 'update'));
+    rowbell.capture_stays_sql(publication, old_row, new_row),
+    rowbell.capture_image_sql(publication, old_row), rowbell.capture_image_sql(publication, new_row),
+    rowbell.capture_key_sql(publication.relation, publication.key, new_row),
+    rowbell.capture_scope_sql(publication, new_row),
+    rowbell.capture_values_sql(publication, old_row), rowbell.capture_values_sql(publication, new_row),
+    old_row, new_row,
+    rowbell.capture_type_id(publication, 'update'), rowbell.published_subject(publication) || '/',
+    rowbell.capture_shared_sql(publication),
+    rowbell.capture_value_pairing_sql(publication, 'update'));
 end $$;

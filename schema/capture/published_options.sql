@@ -12,75 +12,81 @@ end $$;
 
 -- Returns all options of a publication, with the current names of its columns. `lost` lists dropped columns; in
 -- subscope, a dropped column is null.
-create or replace function rowbell.published_settings(p rowbell.published) returns jsonb
+create or replace function rowbell.published_settings(publication rowbell.published) returns jsonb
 language sql stable
 begin atomic
   select jsonb_build_object(
-           'name', (p).name,
-           'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any ((p).key))
-                             then array_agg(c.now::text order by array_position((p).key, c.was))
-                     filter (where c.was = any ((p).key)) end, '{}'),
-           'scope', min(c.now::text) filter (where c.was = (p).scope),
-           'subscope', array(select n.now::text from unnest((p).subscope) with ordinality as s(was, i)
-                               left join rowbell.published_columns(p) n on n.was = s.was order by s.i),
-           'schema_scope', nullif((p).tenant is not null, false),
-           'soft_delete', min(c.now::text) filter (where c.was = (p).soft_delete),
-           'watch', case when (p).watch is not null
-                         then coalesce(array_agg(c.now::text order by array_position((p).watch, c.was))
-                                         filter (where c.was = any ((p).watch) and c.now is not null), '{}') end,
-           'include', array_agg(c.now::text order by array_position((p).include, c.was))
-                        filter (where c.was = any ((p).include) and c.now is not null),
-           'context', nullif((p).context, false),
-           'webhook', (p).webhook, 'capture', (p).capture, 'lastval', (p).lastval,
+           'name', (publication).name,
+           'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any ((publication).key))
+                             then array_agg(c.now::text order by array_position((publication).key, c.was))
+                     filter (where c.was = any ((publication).key)) end, '{}'),
+           'scope', min(c.now::text) filter (where c.was = (publication).scope),
+           'subscope', array(select n.now::text from unnest((publication).subscope) with ordinality as s(was, i)
+                               left join rowbell.published_columns(publication) n on n.was = s.was order by s.i),
+           'schema_scope', nullif((publication).tenant is not null, false),
+           'soft_delete', min(c.now::text) filter (where c.was = (publication).soft_delete),
+           'watch', case when (publication).watch is not null
+                         then coalesce(array_agg(c.now::text order by array_position((publication).watch, c.was))
+                                         filter (where c.was = any ((publication).watch) and c.now is not null),
+                                       '{}') end,
+           'include', array_agg(c.now::text order by array_position((publication).include, c.was))
+                        filter (where c.was = any ((publication).include) and c.now is not null),
+           'context', nullif((publication).context, false),
+           'webhook', (publication).webhook, 'capture', (publication).capture, 'lastval', (publication).lastval,
            'lost', array_agg(c.was::text) filter (where c.now is null))
-    from rowbell.published_columns(p) c;
+    from rowbell.published_columns(publication) c;
 end;
 
 -- Returns the options that differ from their defaults, as rowbell.publish_table takes them.
-create or replace function rowbell.published_options(p rowbell.published) returns jsonb
+create or replace function rowbell.published_options(publication rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   defaults constant jsonb := jsonb_build_object(
-    'name', coalesce((select c.relname from pg_class c where c.oid = p.relation), p.relation_name),
-    'key', rowbell.primary_key(p.relation),
+    'name', coalesce((select c.relname from pg_class c where c.oid = publication.relation), publication.relation_name),
+    'key', rowbell.primary_key(publication.relation),
     'subscope', '[]'::jsonb, 'webhook', rowbell.webhook_default(), 'capture', 'rows');
 begin
   return (select coalesce(jsonb_object_agg(o.key, o.value), '{}')
-            from jsonb_each(rowbell.published_settings(p) - 'lost') o
+            from jsonb_each(rowbell.published_settings(publication) - 'lost') o
            where o.value <> 'null' and o.value is distinct from defaults -> o.key);
 end $$;
 
 -- Returns the command that publishes a table again with its options and current column names. Dropped columns are
 -- omitted, except the scope: without it, addresses would reach other subscribers, so a person must decide.
-create or replace function rowbell.publish_command(p rowbell.published) returns text
+create or replace function rowbell.publish_command(publication rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  target constant text := coalesce(p.relation::text, format('%I.%I', p.relation_schema, p.relation_name));
+  target constant text := coalesce(publication.relation::text,
+                                   format('%I.%I', publication.relation_schema, publication.relation_name));
 begin
-  if p.tenant is not null or rowbell.capture_has_values(p) then   -- publish has no such arguments
+  if publication.tenant is not null or rowbell.capture_has_values(publication) then   -- publish has no such arguments
     return format('select rowbell.publish_table(%L, %L)', target,
-                  rowbell.published_options(p) || jsonb_build_object('name', p.name, 'webhook', p.webhook));
+                  rowbell.published_options(publication)
+                  || jsonb_build_object('name', publication.name, 'webhook', publication.webhook));
   end if;
   return format('select rowbell.publish(%L', target)
          || coalesce(', scope => ' ||
-              quote_literal(coalesce(min(c.now::text) filter (where c.was = (p).scope), (p).scope::text)), '')
+              quote_literal(coalesce(min(c.now::text) filter (where c.was = (publication).scope),
+                                     (publication).scope::text)), '')
          || coalesce(', subscope => ' || quote_literal((
               select array_agg(coalesce(n.now, s.was) order by s.i)
-                from unnest((p).subscope) with ordinality as s(was, i)
-                left join rowbell.published_columns(p) n on n.was = s.was)::text), '')
-         || coalesce(', soft_delete => ' || quote_literal(min(c.now::text) filter (where c.was = (p).soft_delete)), '')
+                from unnest((publication).subscope) with ordinality as s(was, i)
+                left join rowbell.published_columns(publication) n on n.was = s.was)::text), '')
+         || coalesce(', soft_delete => ' ||
+              quote_literal(min(c.now::text) filter (where c.was = (publication).soft_delete)), '')
          || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now)
-                     filter (where c.was = any ((p).watch) and c.now is not null))::text), '')
+                     filter (where c.was = any ((publication).watch) and c.now is not null))::text), '')
          || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null)
-                     filter (where c.was = any ((p).key))
-              then array_agg(c.now::text order by array_position((p).key, c.was))
-                     filter (where c.was = any ((p).key)) end)::text), '')
-         || case when (p).key = '{}'
-                      and exists (select from pg_index i where i.indrelid = (p).relation and i.indisprimary)
+                     filter (where c.was = any ((publication).key))
+              then array_agg(c.now::text order by array_position((publication).key, c.was))
+                     filter (where c.was = any ((publication).key)) end)::text), '')
+         || case when (publication).key = '{}'
+                      and exists (select from pg_index i where i.indrelid = (publication).relation and i.indisprimary)
                  then ', key => ''{}''' else '' end
-         || format(', name => %L', (p).name)
-         || case when (p).webhook and rowbell.webhook_default() then '' else ', webhook => ' || (p).webhook end
-         || case when (p).capture = 'rows' then '' else format(', capture => %L', (p).capture) end
-         || coalesce(', lastval => ' || (p).lastval, '') || ')'
-    from rowbell.published_columns(p) c;
+         || format(', name => %L', (publication).name)
+         || case when (publication).webhook and rowbell.webhook_default() then ''
+                 else ', webhook => ' || (publication).webhook end
+         || case when (publication).capture = 'rows' then '' else format(', capture => %L', (publication).capture) end
+         || coalesce(', lastval => ' || (publication).lastval, '') || ')'
+    from rowbell.published_columns(publication) c;
 end $$;

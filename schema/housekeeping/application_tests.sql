@@ -9,7 +9,7 @@ language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
   select t.type, e.scope, e.key, e.op, rowbell.condition_data(e), e.subject, rowbell.event_id(e.occurred_at, e.seq)
     from rowbell.events e join rowbell.event_types t on t.id = e.type_id
-   where not starts_with(t.type, 'rowbell.') and (e.op is null or e.data -> 'repair' is null)
+   where not starts_with(t.type, 'rowbell.') and rowbell.event_kind(e) in ('row', 'collection', 'domain')
    order by e.seq;
 end;
 
@@ -42,6 +42,7 @@ begin
   delete from rowbell.events e where e.seq <> all (walks);
   get diagnostics cleared = row_count;
   delete from rowbell.event_values;
+  delete from rowbell.join_steps;
   delete from rowbell.events_set_aside;
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);

@@ -1,5 +1,25 @@
 -- Retention: deletes what has expired or has lost its subscription, in bounded steps.
 
+-- Deletes the values and join steps in a range of seqs whose event is gone, also if the event was deleted by hand.
+create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
+language plpgsql as $$
+begin
+  delete from rowbell.event_values v
+   where v.ctid = any (array(
+           select k.ctid from rowbell.event_values k
+            where k.event_seq > after_seq and k.event_seq <= highest
+              and (select e.seq from rowbell.events e
+                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+            order by k.event_seq limit most for update skip locked));
+  delete from rowbell.join_steps v
+   where v.ctid = any (array(
+           select k.ctid from rowbell.join_steps k
+            where k.event_seq > after_seq and k.event_seq <= highest
+              and (select e.seq from rowbell.events e
+                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+            order by k.event_seq limit most for update skip locked));
+end $$;
+
 -- Deletes fanned-out events that are past their retention. Examines at most `most` events after after_seq (0 at first).
 -- Keeps events that are not fanned out (including poisoned ones), that a job refers to, or that are locked. Cancelled
 -- jobs expire with their event and are deleted first. Returns the number of deleted events and the last seq examined
@@ -48,14 +68,7 @@ begin
          case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end,
          case when count(*) = most then max(l.seq) else 9223372036854775807 end
     into pruned, last_seq, highest from looked l;
-  -- Delete the values whose event is gone, also if the event was deleted by hand.
-  delete from rowbell.event_values v
-   where v.ctid = any (array(
-           select k.ctid from rowbell.event_values k
-            where k.event_seq > after_seq and k.event_seq <= highest
-              and (select e.seq from rowbell.events e
-                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
-            order by k.event_seq limit 10::bigint * most for update skip locked));
+  perform rowbell.prune_event_parts(after_seq, highest, 10::bigint * most);
   return next;
 end $$;
 

@@ -2,10 +2,10 @@
 
 -- Returns the reason why the joins of an index cannot work, or cannot find the parents of each change. Returns NULL if
 -- the joins are usable.
-create or replace function rowbell.join_unusable(p rowbell.published, settings jsonb) returns text
+create or replace function rowbell.join_unusable(publication rowbell.published, settings jsonb) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  with sources as materialized (select j.* from rowbell.join_sources(p, settings) j)
+  with sources as materialized (select j.* from rowbell.join_sources(publication, settings) j)
   select f.fault
     from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
    cross join lateral (select array(
@@ -13,9 +13,9 @@ begin atomic
       order by 1)) as lacks (columns)
    cross join lateral (select coalesce(
      rowbell.join_unreadable(j.node, j.source, j.reads, settings),
-     case when (j.source).scope is not null and (p).scope is null
+     case when (j.source).scope is not null and (publication).scope is null
           then format('table %s has a scope and %s has none, so a document would mix the rows of tenants',
-                      (j.source).name, (p).name) end,
+                      (j.source).name, (publication).name) end,
      case when lacks.columns <> '{}' and (j.source).capture = 'rows'
           then format('the events of table %s do not tell which parent a row had: '
                       'run rowbell published set %s --include %s',
@@ -37,26 +37,23 @@ begin atomic
 end;
 
 -- Returns the reason why an index with these settings can never hold a table, whatever the rights, or NULL if it can.
-create or replace function rowbell.index_unusable(p rowbell.published, settings jsonb) returns text
+create or replace function rowbell.index_unusable(publication rowbell.published, settings jsonb) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return coalesce(
-  (select format('table %s has no column %I', (p).relation, c) from unnest(rowbell.index_columns(settings)) c
-    where not exists (select from pg_attribute a where a.attrelid = (p).relation and a.attname = c and a.attnum > 0)
+  (select format('table %s has no column %I', (publication).relation, c) from unnest(rowbell.index_columns(settings)) c
+    where not exists (select from pg_attribute a
+                       where a.attrelid = (publication).relation and a.attname = c and a.attnum > 0)
     limit 1),
-  (select format('column %I of table %s is computed when it is read, so the table is not indexed',
-                 a.attname, a.attrelid::regclass)
-     from rowbell.index_tree((p).relation) t
-     join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's')
-    limit 1),
+  rowbell.table_unreadable((publication).relation),
   (select format('%s does not allow the index name %L: change the option index, or publish the table with another name',
                  settings ->> 'target', name)
-     from replace(coalesce(settings ->> 'index', '{table}'), '{table}', (p).name) as name
+     from replace(coalesce(settings ->> 'index', '{table}'), '{table}', (publication).name) as name
     where case settings ->> 'target'
             when 'postgres' then false
             when 'meilisearch' then name !~ '^[A-Za-z0-9_-]+$' or length(name) > 400
             else name <> lower(name) or name ~ '^[-_+]|^[.][.]?$|[/?"<>|,#:]' or strpos(name, chr(92)) > 0
                  or octet_length(name) > 255 end),
-  case when settings ? 'joined' then rowbell.join_unusable(p, settings) end);
+  case when settings ? 'joined' then rowbell.join_unusable(publication, settings) end);
 
 -- Returns the reasons why indexes may not read their tables: a row for each missing right, and for each object whose
 -- owner (`untrusted`) is not trusted.
@@ -71,7 +68,7 @@ begin atomic
      union all
      select format('the owner of %s, %s, is not trusted', c.what, c.owner), c.owner
        from (select p.relation union select (j.source).relation from rowbell.join_sources(p, s.settings) j) t
-      cross join rowbell.index_risks(t.relation) as c where not c.accepted) f
+      cross join rowbell.table_risks(t.relation) as c where not c.accepted) f
    where s.kind = 'index' and f.fault is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
                   where t.published_id = p.id and r.subscription_id = s.id and not r.joined);

@@ -1,24 +1,16 @@
 -- `rowbell index verify --repair` queues ordinary jobs, so that dispatchers stay the only writers of an index.
 
--- Queues a job for each of these keys. The event of a repair looks like an update of the row, but it goes only to this
--- index. Its data has the member `repair`, so that replay can leave it out. `noted` is added to the data.
-create or replace function rowbell.queue_repairs(s rowbell.subscriptions, p rowbell.published, keys text[], noted jsonb)
+-- Queues a job for each of these keys. The event of a repair looks like an update of the row, but it has data, and goes
+-- only to this index. `noted` is added to the data.
+create or replace function rowbell.queue_repairs(
+  target rowbell.subscriptions, table_name text, keys text[], noted jsonb)
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  update_type constant int := rowbell.capture_type_id(p, 'update');
-  lowest      bigint;
 begin
-  perform pg_current_xact_id();
-  with repairs as (
-    insert into rowbell.events (type_id, key, op, subject, data, fanned_out_at, fanout)
-      select update_type, k, 'update', p.name || '/' || k, noted || jsonb_build_object('repair', s.name),
-             now(), array[s.id]
-        from unnest(keys) as k
-      returning seq),
-  queued as (insert into rowbell.jobs (subscription_id, event_seq) select s.id, r.seq from repairs r)
-  select min(r.seq) into lowest from repairs r;
-  perform rowbell.jobs_announce(s, lowest);
+  perform rowbell.queue_direct(target, table_name || '.update', array_agg(table_name || '/' || key),
+                               array_agg(noted || jsonb_build_object('repair', target.name)), array_agg(key),
+                               op => 'update')
+     from unnest(keys) as key;
 end $$;
 
 -- Does the work of rowbell.repair_index.
@@ -30,9 +22,8 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.repair_index');
   target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
-  source rowbell.published;
 begin
-  select * into source from rowbell.index_tables(target.id) p where p.name = table_name;
+  perform from rowbell.index_tables(target.id) p where p.name = table_name;
   if target.kind <> 'index' or not found then
     raise exception 'rowbell.repair_index: % is not an index of table %', quote_literal(subscription),
       quote_nullable(table_name) using errcode = 'undefined_object';
@@ -41,7 +32,7 @@ begin
   if keys is null then
     perform rowbell.queue_walk(target, table_name);
   else
-    perform rowbell.queue_repairs(target, source, keys, '{}');
+    perform rowbell.queue_repairs(target, table_name, keys, '{}');
   end if;
   perform rowbell.lastval_put(kept);
 end $$;

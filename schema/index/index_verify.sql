@@ -21,24 +21,24 @@ begin
   return target;
 end $$;
 
--- Locks a table and checks that the caller may read it for this index. `trusted` lists the owners whose code may run
--- with the caller's rights. Membership of rowbell_trusted is not enough here, because an operator has more rights than
--- a dispatcher.
-create or replace function rowbell.verify_lock(s rowbell.subscriptions, p rowbell.published, trusted text[])
+-- Opens a table for an index's owner, and checks that the caller may read it too. `trusted` lists the owners whose code
+-- may run with the caller's rights. Membership of rowbell_trusted is not enough here, because an operator has more
+-- rights than a dispatcher.
+create or replace function rowbell.verify_lock(
+  reader name, publication rowbell.published, columns text[], trusted text[])
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   risk record;
 begin
-  if p.relation is not null
-     and rowbell.index_denied(current_user, p, rowbell.index_columns(s.settings)) is not null then
+  if publication.relation is not null and rowbell.table_denied(current_user, publication, columns) is not null then
     raise exception 'rowbell: role % may not read all indexed columns and rows of table %',
-      quote_ident(current_user), p.relation
+      quote_ident(current_user), publication.relation
       using errcode = 'insufficient_privilege',
             hint = 'Connect as an operator who has SELECT on it, and from whom row security hides nothing.';
   end if;
-  perform rowbell.index_lock(s, p);
-  select r.what, r.owner into risk from rowbell.index_risks(p.relation) as r
+  perform rowbell.table_open(reader, publication, columns);
+  select r.what, r.owner into risk from rowbell.table_risks(publication.relation) as r
    where (r.owner = any (trusted)) is not true limit 1;
   if found then
     raise exception 'rowbell: the owner of %, %, could run code with the rights of %',
@@ -47,27 +47,24 @@ begin
   end if;
 end $$;
 
--- Locks and checks the tables that are joined to the table `p`, with verify_lock. Returns the subscription with these
--- tables in settings.checked, so that its reads accept no others (see join_lock).
-create or replace function rowbell.verify_joined(s rowbell.subscriptions, p rowbell.published, trusted text[])
-returns rowbell.subscriptions
+-- Opens the tables that are joined to an index's table, with verify_lock. Returns them, so that the reads accept no
+-- others (see join_lock).
+create or replace function rowbell.verify_joined(target rowbell.subscriptions, root rowbell.published, trusted text[])
+returns oid[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  reader     rowbell.subscriptions := s;
-  node_table record;
-  checked    oid[];
+  node    record;
+  checked oid[];
 begin
-  for node_table in select * from rowbell.join_sources(p, s.settings) loop
-    reader.settings := jsonb_build_object('columns', node_table.reads);
-    perform rowbell.verify_lock(reader, node_table.source, trusted);
-    checked := checked || (node_table.source).relation::oid;
+  for node in select * from rowbell.join_sources(root, target.settings) loop
+    perform rowbell.verify_lock(target.owner, node.source, node.reads, trusted);
+    checked := checked || (node.source).relation::oid;
   end loop;
-  s.settings := s.settings || jsonb_build_object('checked', checked);
-  return s;
+  return checked;
 end $$;
 
 -- Finds a table of an index, and locks and checks it.
-create or replace function rowbell.verify_table(s rowbell.subscriptions, table_name text, trusted text[])
+create or replace function rowbell.verify_table(target rowbell.subscriptions, table_name text, trusted text[])
 returns rowbell.published
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -80,8 +77,8 @@ begin
     raise exception 'rowbell: table % is not published with a key', table_name
       using errcode = 'object_not_in_prerequisite_state';
   end if;
-  perform rowbell.verify_lock(s, publication, trusted);
-  fault := rowbell.index_unusable(publication, s.settings);
+  perform rowbell.verify_lock(target.owner, publication, rowbell.index_columns(target.settings), trusted);
+  fault := rowbell.index_unusable(publication, target.settings);
   if fault is not null then
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
   end if;
@@ -101,7 +98,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   target      constant rowbell.subscriptions := rowbell.verify_subscription(subscription);
   publication constant rowbell.published := rowbell.verify_table(target, table_name, trusted);
-  joined      constant rowbell.subscriptions := rowbell.verify_joined(target, publication, trusted);
+  checked     constant oid[] := rowbell.verify_joined(target, publication, trusted);
   keys        constant text[] := case
     when side = 'rows' then rowbell.index_next_keys(target, publication, after_key, "limit")
     else coalesce(listed, array(
@@ -118,7 +115,7 @@ begin
   return query
   with found as materialized (
     select r.key, r.document is not null or r.postponed as indexed, r.problem
-      from rowbell.index_read_rows(joined, publication, keys) as r)
+      from rowbell.index_read_rows(target, publication, keys, checked) as r)
   select o.key, bool_or(case side when 'rows' then f.indexed or f.problem is not null else not f.indexed end)
     from unnest(keys) with ordinality as o(key, i) left join found f on f.key = o.key group by o.i, o.key order by o.i;
 end $$;
@@ -229,9 +226,9 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
   target      constant rowbell.subscriptions := rowbell.verify_subscription(subscription);
-  ticket      constant text := rowbell.caller_ticket();   -- it comes from a view, and index_lock forbids views
+  ticket      constant text := rowbell.caller_ticket();   -- it comes from a view, and table_open forbids views
   publication constant rowbell.published := rowbell.verify_table(target, table_name, trusted);
-  joined      constant rowbell.subscriptions := rowbell.verify_joined(target, publication, trusted);
+  checked     constant oid[] := rowbell.verify_joined(target, publication, trusted);
   rounds      constant boolean := target.settings ->> 'target' = 'meilisearch';
   -- This field of an engine's document does not come from the row, so it is not compared.
   added       constant text := case when rounds then 'rowbell_id' else 'rowbell_seq' end;
@@ -257,7 +254,7 @@ begin
                 when w.source <> h.source then
                   case when not rounds or not rowbell.verify_rounded(w.source, h.source) then 'stale' end
            end as difference
-      from rowbell.index_read_rows(joined, publication, keys)
+      from rowbell.index_read_rows(target, publication, keys, checked)
            with ordinality as r(key, scope, document, problem, postponed, i)
      cross join lateral (select r.document::jsonb - added
                                 || jsonb_build_object('rowbell_key', r.key, 'rowbell_scope', r.scope) as source) as w

@@ -1,19 +1,9 @@
 -- The tables of an index subscription, and their rebuild.
 
--- Queues a walk of one table for an index subscription, and returns its event.
-create or replace function rowbell.queue_walk(s rowbell.subscriptions, table_name text) returns bigint
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  event bigint;
-begin
-  perform pg_current_xact_id();
-  insert into rowbell.events as e (type_id, subject, data, fanned_out_at, fanout)
-    select t.id, table_name, jsonb_build_object('table', table_name), now(), array[s.id] from rowbell.event_types t where t.type = 'rowbell.index.rebuild'
-    returning e.seq into strict event;
-  insert into rowbell.jobs (subscription_id, event_seq) values (s.id, event);
-  perform rowbell.jobs_announce(s, event);
-  return event;
-end $$;
+-- Queues a walk of one table for an index subscription, and returns its event. `noted` is added to the event's data.
+create or replace function rowbell.queue_walk(s rowbell.subscriptions, table_name text, noted jsonb default '{}') returns bigint
+language sql
+return (rowbell.queue_direct(s, 'rowbell.index.rebuild', array[table_name], array[noted || jsonb_build_object('table', table_name)]))[1];
 
 -- The tables of an index subscription.
 create or replace function rowbell.index_tables(subscription int) returns setof rowbell.published

@@ -154,7 +154,7 @@ declare
   remedy text;
 begin
   for remedy in
-      select distinct format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('%1$I', l.columns))
+      select distinct format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('{name}', l.columns))
         from rowbell.join_sources(root, settings) j join rowbell.join_nodes(settings) n on j.node in (n.id, n.parent)
        cross join lateral (select case j.node when n.id then n.theirs else n.ours end) as l (columns)
        where (j.source).relation is not null and not exists (
@@ -172,18 +172,18 @@ end $$;
 --                       and the tables of earlier settings
 -- An index with joins does not coalesce, because each event of a row can name another parent.
 create or replace function rowbell.join_declare(
-  called text, was rowbell.subscriptions, s rowbell.subscriptions, anew boolean)
+  called text, was rowbell.subscriptions, target rowbell.subscriptions, anew boolean)
 returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   roots     rowbell.published[];
   unindexed text[];
 begin
-  if s.settings ? 'join' and not anew then
-    s.settings := s.settings || jsonb_build_object('joined', was.settings -> 'joined');
-  elsif s.settings ? 'join' then
+  if target.settings ? 'join' and not anew then
+    target.settings := target.settings || jsonb_build_object('joined', was.settings -> 'joined');
+  elsif target.settings ? 'join' then
     roots := array(select p from rowbell.published_tables() p
-                    where p.tenant is null and cardinality(p.key) > 0 and rowbell.index_covers(s.types, p.name)
+                    where p.tenant is null and cardinality(p.key) > 0 and rowbell.index_covers(target.types, p.name)
                     limit 2);
     if cardinality(roots) <> 1 then
       raise exception 'rowbell.%: with joins, the types must match exactly one published table', called
@@ -195,20 +195,20 @@ begin
         using errcode = 'object_not_in_prerequisite_state',
               hint = 'Upgrade it first. rowbell status lists the processes.';
     end if;
-    s.settings := s.settings || jsonb_build_object(
-      'joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(s.settings, 'join')));
-    perform rowbell.join_warn(called, roots[1], s.settings);
+    target.settings := target.settings || jsonb_build_object(
+      'joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join')));
+    perform rowbell.join_warn(called, roots[1], target.settings);
   end if;
-  s."coalesce" := s."coalesce" and not s.settings ? 'join';
+  target."coalesce" := target."coalesce" and not target.settings ? 'join';
   unindexed := array(
-    select t.name from (select n.name from rowbell.join_nodes(s.settings) n
+    select t.name from (select n.name from rowbell.join_nodes(target.settings) n
                         union select unnest(rowbell.call_texts(was.settings, 'unindexed'))
                         union select p.name from rowbell.index_tables(was.id) p) t
-     where not rowbell.index_covers(s.types, t.name) order by 1);
-  if unindexed <> '{}' or s.settings ? 'join' then
-    s.settings := s.settings || jsonb_build_object('unindexed', unindexed);
+     where not rowbell.index_covers(target.types, t.name) order by 1);
+  if unindexed <> '{}' or target.settings ? 'join' then
+    target.settings := target.settings || jsonb_build_object('unindexed', unindexed);
   end if;
-  return s;
+  return target;
 end $$;
 
 -- Returns the indexes that join a table, except the indexes whose root is that table.
@@ -223,17 +223,18 @@ end $$;
 
 -- Rebuilds the indexes that join a table whose publication has changed. If `columns` is given, it rebuilds only the
 -- indexes that read one of these columns.
-create or replace function rowbell.join_follow_table(p rowbell.published, columns text[] default null) returns void
+create or replace function rowbell.join_follow_table(publication rowbell.published, columns text[] default null)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   subscription rowbell.subscriptions;
 begin
   for subscription in
-      select i.* from rowbell.join_indexes(p.name) i
+      select i.* from rowbell.join_indexes(publication.name) i
        where join_follow_table.columns is null or exists (
                select from rowbell.join_nodes(i.settings) n
-                where n.name = p.name and (n.columns || n.theirs) && join_follow_table.columns
-                   or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = p.name
+                where n.name = publication.name and (n.columns || n.theirs) && join_follow_table.columns
+                   or i.settings -> 'joined' -> (n.parent - 1) ->> 'name' = publication.name
                       and n.ours && join_follow_table.columns) loop
     perform rowbell.join_routes(subscription);
     perform rowbell.queue_walk(subscription, t.name) from rowbell.index_tables(subscription.id) t

@@ -5,16 +5,16 @@
 -- An event has the row's link before and after the change, in its key or its values. From there to the root, the
 -- present rows are read. If one of these rows has moved meanwhile, its own event names its former parent.
 --
--- One step queues at most 1,000 parents. If there are more, it queues a continuation behind them: an event with the
--- member `join`, whose key is the last parent and whose values are the links. So the queue stays short, other changes
--- go in between, and a crash repeats one step.
+-- One step queues at most 1,000 parents. If there are more, it queues a continuation behind them: an event whose key is
+-- the last parent, with its links in rowbell.join_steps. So the queue stays short, other changes go in between, and a
+-- crash repeats one step.
 
 -- Returns the largest number of parents that one step queues.
 create or replace function rowbell.join_step_rows() returns int language sql immutable return 1000;
 
 -- Returns the links of an event: the values of these columns before and after the change, each link as a JSON array of
 -- texts. A create or a delete has only one link. A link is NULL if the event lacks one of the columns.
-create or replace function rowbell.join_event_links(e rowbell.events, p rowbell.published, columns text[])
+create or replace function rowbell.join_event_links(event rowbell.events, publication rowbell.published, columns text[])
 returns setof jsonb
 language sql stable
 begin atomic
@@ -22,12 +22,34 @@ begin atomic
     from (values ('old'), ('new')) as side (name) cross join unnest(columns) with ordinality as c (name, i)
     -- `offset 0` keeps this a lookup by the event's seq.
     left join lateral (select o.* from rowbell.event_values o
-                        where o.event_seq = (e).seq and o.subscription_id = 0 offset 0) v on v.published_id = (p).id
+                        where o.event_seq = (event).seq and o.subscription_id = 0 offset 0) v
+      on v.published_id = (publication).id
    cross join lateral (select coalesce(
      (case side.name when 'old' then v.old else v.new end)[array_position(v.columns, c.name)],
-     to_jsonb(rowbell.percent_decode(split_part((e).key, '/', array_position((p).key::text[], c.name)))))) as x (value)
-   where (e).op <> case side.name when 'old' then 'create' else 'delete' end
+     to_jsonb(rowbell.percent_decode(
+       split_part((event).key, '/', array_position((publication).key::text[], c.name)))))) as x (value)
+   where (event).op <> case side.name when 'old' then 'create' else 'delete' end
    group by side.name;
+end;
+
+-- Returns the work that some changes cause for the joins of an index, in the form of join_take: a row for each node.
+create or replace function rowbell.join_work_of_changes(settings jsonb, events rowbell.events[])
+returns table (node int, links jsonb[], after_key text, causes jsonb)
+language sql stable
+begin atomic
+  select n.id,
+         -- A link with a NULL value has no parent.
+         case when bool_and(l.link is not null)
+              then coalesce(array_agg(distinct l.link) filter (where not l.link @> '[null]'), '{}') end,
+         null::text, jsonb_build_array(min(e.seq), max(e.seq))
+    from unnest(events) e
+    join rowbell.join_nodes(settings) n
+      on n.name = (select rowbell.event_table(t.type, e.op) from rowbell.event_types t where t.id = e.type_id)
+    left join lateral (select p as publication from rowbell.published p   -- `offset 0` keeps this a lookup
+                        where p.name = n.name and p.tenant is null offset 0) named on true
+   cross join rowbell.join_event_links(e, named.publication, n.theirs) as l (link)
+   where rowbell.event_kind(e) in ('row', 'collection')
+   group by n.id;
 end;
 
 -- Takes the work that some jobs of an index have for its joins. Of an event's values, it returns only the links.
@@ -35,110 +57,118 @@ end;
 --   links      the links of the changed rows; NULL if they are unknown, so that any row may be a parent
 --   after_key  the parent's key to begin after
 --   causes     the lowest and highest seq of the changes that caused the work
--- A continuation is taken only once. A change of a table that is joined to itself is also taken only once, although its
--- job is repeated while the search engine is down.
 create or replace function rowbell.join_take(subscription int, seqs bigint[])
 returns table (node int, links jsonb[], after_key text, causes jsonb)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  target constant rowbell.subscriptions := (select o from rowbell.subscriptions o where o.id = subscription);
+  settings constant jsonb := (select s.settings from rowbell.subscriptions s where s.id = subscription);
+  untaken  constant rowbell.events[] := array(
+    select x.e from unnest(seqs) as job
+     -- `offset 0` keeps this one lookup for each job (docs/decisions/0006-plans.md).
+     cross join lateral (select e from rowbell.events e where e.seq = job and subscription = any (e.fanout) offset 0) x
+     where (select s.links is null from rowbell.join_steps s
+             where s.event_seq = job and s.subscription_id = subscription) is not true);
 begin
-  -- Each `offset 0` keeps its subquery a lookup of one row, whatever the statistics say (docs/decisions/0006-plans.md).
-  return query
-  with jobs as materialized (
-    select x.e,
-           (select left(t.type, -length((x.e).op) - 1) from rowbell.event_types t where t.id = (x.e).type_id) as name
-      from unnest(seqs) as q
-     cross join lateral (select e from rowbell.events e where e.seq = q and target.id = any (e.fanout) offset 0) x),
-  changes as materialized (
-    select j.e, j.name from jobs j
-     where (j.e).data is null
-       and (select true from rowbell.event_values v
-             where v.event_seq = (j.e).seq and v.subscription_id = target.id) is null),
-  noted as (
-    insert into rowbell.event_values (event_seq, subscription_id)
-      select (c.e).seq, target.id from changes c
-       where c.name = rowbell.join_root(target.settings)
-         and c.name in (select n.name from rowbell.join_nodes(target.settings) n)
-      on conflict do nothing),
-  continued as (
-    delete from rowbell.event_values v
-     where v.event_seq = any (array(select (j.e).seq from jobs j where (j.e).data ? 'join'))
-       and v.subscription_id = target.id
-    returning v.event_seq, v.new)
-  select n.id,
-         case when bool_and(l.link is not null)
-              then coalesce(array_agg(distinct l.link) filter (where not l.link @> '[null]'), '{}') end,
-         null::text, jsonb_build_array(min((c.e).seq), max((c.e).seq))
-    from rowbell.join_nodes(target.settings) n join changes c on c.name = n.name
-    left join lateral (select o as p from rowbell.published o
-                        where o.name = n.name and o.tenant is null offset 0) t on true
-   cross join rowbell.join_event_links(c.e, t.p, n.theirs) as l (link)
-   group by n.id
-  union all
+  return query select * from rowbell.join_work_of_changes(settings, untaken);
   -- Continuations of another tree are dropped: the change of the joins has queued a walk, which replaces them.
-  select ((j.e).data -> 'join')::int, k.new, (j.e).key, (j.e).data -> 'causes'
-    from continued k join jobs j on (j.e).seq = k.event_seq
-   where ((j.e).data -> 'tree')::bigint = hashtextextended(target.settings ->> 'joined', 0);
+  return query
+  select (e.data -> 'join')::int,
+         (select s.links from rowbell.join_steps s where s.event_seq = e.seq and s.subscription_id = subscription),
+         e.key, e.data -> 'causes'
+    from unnest(untaken) e
+   where rowbell.event_kind(e) = 'continuation'
+     and (e.data -> 'tree')::bigint = hashtextextended(settings ->> 'joined', 0);
+  -- Events with the root's types must be taken only once. A continuation that is repeated would start a second chain.
+  -- The job for a row of a table that is joined to itself is repeated for as long as the search engine is down.
+  insert into rowbell.join_steps (event_seq, subscription_id)
+    select e.seq, subscription from unnest(untaken) e
+     where (select rowbell.event_table(t.type, e.op) from rowbell.event_types t where t.id = e.type_id)
+           = rowbell.join_root(settings)
+    on conflict on constraint join_steps_pkey do update set links = null;
+end $$;
+
+-- Writes some links to these columns as a VALUES list. Constants tell the planner whether the links are frequent.
+create or replace function rowbell.join_links_sql(relation oid, columns text[], links jsonb[]) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  types constant text[] := array(
+    select format_type(rowbell.type_base(a.atttypid), -1)
+      from unnest(columns) with ordinality as c (name, place)
+      join pg_attribute a on a.attrelid = relation and a.attname = c.name order by c.place);
+begin
+  return 'values ' || string_agg('(' || v.items || ')', ', ')
+    from unnest(links) as link
+   cross join lateral (select string_agg(format('%L::%s', link ->> (place - 1), types[place]), ', ' order by place)
+                         from generate_subscripts(types, 1) as place) as v (items);
+end $$;
+
+-- Writes the query for the keys of the root's rows that some links of a node lead to. It has a subquery for each table
+-- on the way up: jN has the links of node N, as the columns l1, l2 and so on.
+--   sorted  true: in the order of the keys. False: link by link, whatever the statistics say (docs/decisions/0006)
+--   $1      the index's scope, or NULL
+--   $2      the key to begin after, or NULL
+create or replace function rowbell.join_parents_sql(
+  settings jsonb, sources rowbell.published[], node int, links jsonb[], sorted boolean)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  root    constant rowbell.published := sources[1];
+  fence   constant text := case when sorted then '' else ' offset 0' end;
+  child   record;
+  path    text;
+  parents text;   -- FROM and WHERE for the rows that the child's links name
+begin
+  select * into child from rowbell.join_nodes(settings) n where n.id = node;
+  path := format('(%s) as j%s (%s)', rowbell.join_links_sql((sources[node]).relation, child.theirs, links), node,
+                 rowbell.join_list_sql('l{place}', child.theirs));
+  loop
+    parents := format('from %s as "rowbell$r" where (%s) = (%s)', (sources[child.parent]).relation,
+                      rowbell.join_list_sql('"rowbell$r".{name}', child.ours),
+                      rowbell.join_list_sql('j' || child.id || '.l{place}', child.ours));
+    exit when child.parent = 1;
+    select * into child from rowbell.join_nodes(settings) n where n.id = child.parent;
+    path := path || format(' cross join lateral (select %s %s) as j%s',
+                           rowbell.join_list_sql('"rowbell$r".{name} as l{place}', child.theirs),
+                           parents || fence, child.id);
+  end loop;
+  return rowbell.fill($sql$
+    select array(
+      select root.key
+        from {path}
+       cross join lateral (
+         select {key}, {key columns}
+           {parents} and {alive}
+            and ($1::text is null or {scope} = $1::text)
+            and ($2::text is null or ({key columns}) > ({after})){fence}) as root (key, {key names})
+       {order}limit {most})$sql$,
+    'path', path,
+    'key', rowbell.capture_key_sql(root.relation, root.key, '"rowbell$r"'),
+    'key columns', rowbell.row_key_columns_sql(root),
+    'parents', parents,
+    'alive', rowbell.row_alive_sql(root),
+    'scope', rowbell.row_scope_sql(root),
+    'after', rowbell.key_values_sql(root, '$2::text'),
+    'fence', fence,
+    'key names', rowbell.join_list_sql('k{place}', root.key),
+    'order', case when sorted then format('order by %s ', rowbell.join_list_sql('root.k{place}', root.key)) end,
+    'most', rowbell.join_step_rows()::text);
 end $$;
 
 -- Returns the keys of the root's rows that some links of a node lead to. `more` is true if the step is full, so that
 -- other keys may follow the last one. `keys` is NULL if a link does not fit the type of its column.
 create or replace function rowbell.join_parents(
-  s rowbell.subscriptions, sources rowbell.published[], node int, links jsonb[], after_key text,
+  target rowbell.subscriptions, sources rowbell.published[], node int, links jsonb[], after_key text,
   out keys text[], out more boolean)
-language plpgsql set search_path = pg_catalog, pg_temp
-set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
-set extra_float_digits = 1 set lc_monetary = 'C' set row_security = off set constraint_exclusion = off as $$
-declare
-  root      constant rowbell.published := sources[1];
-  this_node record;
-  given     text;
-  joins     text[];
-  wanted    text;
+language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  select * into this_node from rowbell.join_nodes(s.settings) o where o.id = node;
-  -- The links are written as constants, so that the planner knows whether they are frequent.
-  select format('select x.* from (values %s) as j%s (%s)',
-                string_agg(v.link, ', '), this_node.id, rowbell.join_list_sql('l%2$s', this_node.theirs))
-    into given
-    from unnest(links) as l cross join lateral (
-      select format('(%s)', string_agg(
-               format('%L::%s', l ->> (c.i::int - 1), format_type(rowbell.index_base_type(a.atttypid), -1)),
-               ', ' order by c.i))
-        from unnest(this_node.theirs) with ordinality as c (name, i)
-        join pg_attribute a on a.attrelid = (sources[node]).relation and a.attname = c.name) as v (link);
-  -- Add a subquery for each table on the way to the root. A NULL in `joins` marks the end of each subquery.
-  loop
-    wanted := format('from %s as "rowbell$r" where (%s) = (%s)', (sources[this_node.parent]).relation,
-                     rowbell.join_list_sql('"rowbell$r".%1$I', this_node.ours),
-                     rowbell.join_list_sql('j' || this_node.id || '.l%2$s', this_node.ours));
-    exit when this_node.parent = 1;
-    select * into this_node from rowbell.join_nodes(s.settings) o where o.id = this_node.parent;
-    joins := joins || array[
-      format(' cross join lateral (select %s %s',
-             rowbell.join_list_sql('"rowbell$r".%1$I as l%2$s', this_node.theirs), wanted),
-      null, ') as j' || this_node.id];
-  end loop;
-  joins := joins || array[
-    format(' cross join lateral (select %s, %s %s and %s '
-           'and ($1::text is null or %s = $1::text) and ($2::text is null or (%2$s) > (%6$s))',
-           rowbell.capture_key_sql(root.relation, root.key, '"rowbell$r"'), rowbell.index_key_columns_sql(root),
-           wanted, rowbell.index_alive_sql(root),
-           rowbell.index_scope_sql(root), rowbell.index_key_values_sql(root, '$2::text')),
-    null, format(') as x (key, %s)', rowbell.join_list_sql('k%2$s', root.key))];
-  -- The first query expects few parents. It replaces each NULL in `joins` with `offset 0`, so that they are looked up
-  -- link by link, whatever the statistics say (docs/decisions/0006-plans.md). If the parents fill a step, the second
-  -- query reads them in the order of their keys, so that the next step can continue.
+  -- Most changes have few parents. Only those that fill a step are sorted, so that the next step can continue.
   if after_key is null then
-    execute format('select array(select y.key from (%s%s limit $3) as y)',
-                   given, array_to_string(joins, '', ' offset 0'))
-      into keys using s.scope, after_key, rowbell.join_step_rows();
+    execute rowbell.join_parents_sql(target.settings, sources, node, links, sorted => false)
+      into keys using target.scope, after_key;
   end if;
   if after_key is not null or cardinality(keys) = rowbell.join_step_rows() then
-    execute format('select array(select y.key from (%s%s order by %s limit $3) as y)',
-                   given, array_to_string(joins, ''), rowbell.join_list_sql('x.k%2$s', root.key))
-      into keys using s.scope, after_key, rowbell.join_step_rows();
+    execute rowbell.join_parents_sql(target.settings, sources, node, links, sorted => true)
+      into keys using target.scope, after_key;
   end if;
   more := cardinality(keys) = rowbell.join_step_rows();
 exception when data_exception then   -- the column had another type when the link was captured
@@ -156,33 +186,29 @@ declare
     (select o from rowbell.published o where o.name = rowbell.join_root(target.settings) and o.tenant is null);
   noted  constant jsonb :=
     jsonb_build_object('causes', jsonb_build_array((causes -> 0)::bigint, (causes -> 1)::bigint));
-  event  bigint;
+  seqs   bigint[];
 begin
   if root.id is null then
     return;
   elsif keys is null or exists (select from unnest(keys) as k where not rowbell.key_fits(k)) then
-    event := rowbell.queue_walk(target, root.name);
-    update rowbell.events e set data = e.data || noted where e.seq = event;
+    perform rowbell.queue_walk(target, root.name, noted);
     return;
   end if;
-  perform rowbell.queue_repairs(target, root, array(select distinct k from unnest(keys) as k), noted);
+  perform rowbell.queue_repairs(target, root.name, array(select distinct k from unnest(keys) as k), noted);
   if links is not null then
-    insert into rowbell.events as e (type_id, key, op, subject, data, fanned_out_at, fanout)
-      values (rowbell.capture_type_id(root, 'update'), keys[cardinality(keys)], 'update',
-              (target.settings -> 'joined' -> (node - 1) ->> 'name') || '/*',
-              noted || jsonb_build_object('repair', target.name, 'join', node,
-                                          'tree', hashtextextended(target.settings ->> 'joined', 0)),
-              now(), array[target.id])
-      returning e.seq into event;
-    insert into rowbell.event_values (event_seq, subscription_id, new) values (event, target.id, links);
-    insert into rowbell.jobs (subscription_id, event_seq) values (target.id, event);
+    seqs := rowbell.queue_direct(
+      target, root.name || '.update', array[(target.settings -> 'joined' -> (node - 1) ->> 'name') || '/*'],
+      array[noted || jsonb_build_object('repair', target.name, 'join', node,
+                                        'tree', hashtextextended(target.settings ->> 'joined', 0))],
+      array[keys[cardinality(keys)]], op => 'update');
+    insert into rowbell.join_steps (event_seq, subscription_id, links) values (seqs[1], target.id, links);
   end if;
 end $$;
 
 -- Queues the parents for each of these jobs that is a change of a joined table, or a continuation. Returns a row for
 -- each job that must not write a document now. Its state is `done` if the job has no document of its own. If the
 -- parents could not be queued, the state is a SQLSTATE as in index_read, and `problem` is the message.
-create or replace function rowbell.join_follow(s rowbell.subscriptions, seqs bigint[])
+create or replace function rowbell.join_follow(target rowbell.subscriptions, seqs bigint[])
 returns table (seq bigint, state text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -194,33 +220,35 @@ declare
   parents record;
 begin
   select array_agg(q) filter (where j.continues
-                                 or j.is_change and j.name in (select n.name from rowbell.join_nodes(s.settings) n)),
-         array_agg(q) filter (where j.continues or not rowbell.index_covers(s.types, j.name))
+                                 or j.is_change
+                                    and j.name in (select n.name from rowbell.join_nodes(target.settings) n)),
+         array_agg(q) filter (where j.continues or not rowbell.index_covers(target.types, j.name))
     into joined, others
     from unnest(seqs) as q cross join lateral (
-      select e.data ? 'join' as continues, e.data is null as is_change,
-             coalesce((select left(t.type, -length(e.op) - 1) from rowbell.event_types t where t.id = e.type_id),
+      select rowbell.event_kind(e) = 'continuation' as continues,
+             rowbell.event_kind(e) in ('row', 'collection') as is_change,
+             coalesce((select rowbell.event_table(t.type, e.op) from rowbell.event_types t where t.id = e.type_id),
                       e.subject) as name
         from rowbell.events e where e.seq = q offset 0) j;   -- `offset 0` keeps this one lookup for each seq
   if joined is not null then
     select * into root from rowbell.published_tables() o
-     where o.name = rowbell.join_root(s.settings) and o.tenant is null and cardinality(o.key) > 0;
+     where o.name = rowbell.join_root(target.settings) and o.tenant is null and cardinality(o.key) > 0;
   end if;
   if root.id is not null then   -- otherwise the root is walked when it is published again
     begin
-      sources := rowbell.join_lock(s, root);
-      for work in select * from rowbell.join_take(s.id, joined) t where t.links is distinct from '{}' loop
+      sources := rowbell.join_lock(target, root, null);
+      for work in select * from rowbell.join_take(target.id, joined) t where t.links is distinct from '{}' loop
         if work.links is null then
-          perform rowbell.join_queue(s.id, null, work.causes, null, null);
+          perform rowbell.join_queue(target.id, null, work.causes, null, null);
         else
-          parents := rowbell.join_parents(s, sources, work.node, work.links, work.after_key);
-          perform rowbell.join_queue(s.id, parents.keys, work.causes, work.node,
+          parents := rowbell.join_parents(target, sources, work.node, work.links, work.after_key);
+          perform rowbell.join_queue(target.id, parents.keys, work.causes, work.node,
                                      case when parents.more then work.links end)
             where parents.keys is distinct from '{}';
         end if;
       end loop;
     exception when others then
-      if sqlstate in ('40001', '40P01', '57014') or left(sqlstate, 2) = '53' then
+      if rowbell.error_spares_no_table(sqlstate) then
         raise;
       end if;
       return query select q, sqlstate, sqlerrm from unnest(joined) as q;

@@ -1,4 +1,4 @@
--- Reads the joined tables of an index. The rules of index_read.sql hold for each of them.
+-- Reads the joined tables of an index. The rules of rows/table_open.sql hold for each of them.
 --
 -- join_declare.sql stores a tree in settings.joined, as an array of nodes. The first node is the root: the table whose
 -- rows are the documents. A node has these members:
@@ -15,42 +15,32 @@ create or replace function rowbell.join_root(settings jsonb) returns text
 language sql immutable
 return settings -> 'joined' -> 0 ->> 'name';
 
--- Returns the published table with this name. If there is no such table, only the name is set in the result.
-create or replace function rowbell.join_table(table_name text) returns rowbell.published
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  publication rowbell.published;
-begin
-  select * into publication from rowbell.published_tables() o where o.name = table_name and o.tenant is null;
-  publication.name := table_name;
-  return publication;
-end $$;
-
 -- Returns each node's table, and the columns that the joins read from it, in the order of the nodes. Returns no rows
--- unless the table `p` is the root.
-create or replace function rowbell.join_sources(p rowbell.published, settings jsonb)
+-- unless the published table is the root.
+create or replace function rowbell.join_sources(publication rowbell.published, settings jsonb)
 returns table (node int, source rowbell.published, reads text[])
 language sql stable rows 5 set search_path = pg_catalog, pg_temp
 begin atomic
-  select t.id, case when t.name = (p).name then p else rowbell.join_table(t.name) end,
+  select t.id, case when t.name = (publication).name then publication else rowbell.published_named(t.name) end,
          array(select distinct c from rowbell.join_nodes(settings) n
                 cross join unnest(case t.id when n.id then n.columns || n.theirs when n.parent then n.ours end) as c)
     from jsonb_to_recordset(settings -> 'joined') as t (id int, name text)
-   where rowbell.join_root(settings) = (p).name
+   where rowbell.join_root(settings) = (publication).name
    order by t.id;
 end;
 
 -- Returns the reason why a role may not read all that the documents of a table contain, or NULL if it may.
-create or replace function rowbell.documents_denied(reader name, p rowbell.published, settings jsonb) returns text
+create or replace function rowbell.documents_denied(reader name, publication rowbell.published, settings jsonb)
+returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  denied text := rowbell.index_denied(reader, p, rowbell.index_columns(settings));
+  denied text := rowbell.table_denied(reader, publication, rowbell.index_columns(settings));
 begin
   if denied is null and settings ? 'joined' then
     select case when (j.source).relation is null then rowbell.join_unreadable(j.node, j.source, j.reads, settings)
                 else d end
       into denied
-      from rowbell.join_sources(p, settings) j cross join rowbell.index_denied(reader, j.source, j.reads) as d
+      from rowbell.join_sources(publication, settings) j cross join rowbell.table_denied(reader, j.source, j.reads) as d
      where d is not null limit 1;
   end if;
   return denied;
@@ -72,31 +62,30 @@ return case
           from unnest(reads) as c
           left join pg_attribute a on a.attrelid = (source).relation and a.attname = c and a.attnum > 0
          where a.attname is null
-            or (not rowbell.index_own_type(a.atttypid) or rowbell.index_element_type(a.atttypid) is not null)
+            or (not rowbell.type_is_built_in(a.atttypid) or rowbell.type_element(a.atttypid) is not null)
                and exists (select from rowbell.join_nodes(settings) n
                             where n.id = node and c = any (n.theirs) or n.parent = node and c = any (n.ours))
          limit 1) end;
 
 -- Locks and checks the table of each node, and returns the tables. Queries must be made from this result: a second
--- lookup could find another table under the same name. settings.checked, which only verify_joined sets, has the tables
--- that a caller has examined before.
-create or replace function rowbell.join_lock(s rowbell.subscriptions, p rowbell.published) returns rowbell.published[]
+-- lookup could find another table under the same name. For that reason, a caller that has examined the tables before
+-- passes them as `checked`; others pass NULL.
+create or replace function rowbell.join_lock(target rowbell.subscriptions, publication rowbell.published, checked oid[])
+returns rowbell.published[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  reader     rowbell.subscriptions := s;
   sources    rowbell.published[];
   node_table record;
   fault      text;
 begin
-  for node_table in select * from rowbell.join_sources(p, s.settings) loop
+  for node_table in select * from rowbell.join_sources(publication, target.settings) loop
     if (node_table.source).relation is not null then
-      reader.settings := jsonb_build_object('columns', node_table.reads);
-      perform rowbell.index_lock(reader, node_table.source);
+      perform rowbell.table_open(target.owner, node_table.source, node_table.reads);
     end if;
-    fault := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, s.settings);
+    fault := rowbell.join_unreadable(node_table.node, node_table.source, node_table.reads, target.settings);
     if fault is not null then
       raise exception '%', fault using errcode = 'invalid_table_definition';
-    elsif (s.settings -> 'checked' ->> (node_table.node - 1))::oid <> (node_table.source).relation::oid then
+    elsif checked[node_table.node] <> (node_table.source).relation::oid then
       raise exception 'table % was replaced meanwhile', (node_table.source).name
         using errcode = 'serialization_failure';
     end if;
@@ -120,11 +109,11 @@ begin
   return true;
 end $$;
 
--- Returns a comma-separated list with an item for each column. In the template, %1$I is the column's name and %2$s its
--- place. For the columns {a,b}, the template `r.%1$I as l%2$s` gives `r.a as l1, r.b as l2`.
+-- Returns a comma-separated list with an item for each column. In the template, {name} is the column's name and {place}
+-- its place. For the columns {a,b}, the template `r.{name} as l{place}` gives `r.a as l1, r.b as l2`.
 create or replace function rowbell.join_list_sql(template text, columns text[]) returns text
 language sql stable
-return (select string_agg(format(template, c.name, c.i), ', ' order by c.i)
+return (select string_agg(rowbell.fill(template, 'name', quote_ident(c.name), 'place', c.i::text), ', ' order by c.i)
           from unnest(columns) with ordinality as c (name, i));
 
 -- Returns the SQL expression for the object of a node's row, which has the alias "rowbell$r". A child's subquery uses
@@ -140,8 +129,8 @@ declare
   rows    text;
   value   text;
 begin
-  select array_agg(format('%s as %I', rowbell.index_column_sql(a.atttypid, r.reference), a.attname)),
-         string_agg(rowbell.index_bytes_sql(a.atttypid, r.reference), ' + ') filter (where a.attlen < 0)
+  select array_agg(format('%s as %I', rowbell.column_json_sql(a.atttypid, r.reference), a.attname)),
+         string_agg(rowbell.column_bytes_sql(a.atttypid, r.reference), ' + ') filter (where a.attlen < 0)
     into members, bytes
     from rowbell.join_nodes(settings) n
     join pg_attribute a on a.attrelid = (sources[node]).relation and a.attname = any (n.columns)
@@ -152,18 +141,19 @@ begin
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral ('
       'select %s, %s from %s as "rowbell$r" where (%s) = (%s) and %s and %s %s) as o (value, %s)',
-      rowbell.join_list_sql('"rowbell$r".%1$I as l%2$s', child.ours),
+      rowbell.join_list_sql('"rowbell$r".{name} as l{place}', child.ours),
       rowbell.join_object_sql(settings, sources, child.id),
-      rowbell.index_key_columns_sql(source), source.relation, rowbell.join_list_sql('"rowbell$r".%1$I', child.theirs),
-      rowbell.join_list_sql('"rowbell$p".l%2$s', child.ours), rowbell.index_alive_sql(source),
+      rowbell.row_key_columns_sql(source), source.relation,
+      rowbell.join_list_sql('"rowbell$r".{name}', child.theirs),
+      rowbell.join_list_sql('"rowbell$p".l{place}', child.ours), rowbell.row_alive_sql(source),
       case when source.scope is null then 'true'
-           else rowbell.index_scope_sql(source) || ' is not distinct from "rowbell$d".scope' end,
-      case when child.many then 'offset 0' else 'limit 1' end, rowbell.join_list_sql('k%2$s', source.key));
+           else rowbell.row_scope_sql(source) || ' is not distinct from "rowbell$d".scope' end,
+      case when child.many then 'offset 0' else 'limit 1' end, rowbell.join_list_sql('k{place}', source.key));
     value := case when not child.many then format('(select o.value from %s)', rows) else format(
       '(select coalesce(jsonb_agg(w.value order by %s), ''[]'') '
       'from (select o.*, sum(octet_length(o.value::text)) over (rows unbounded preceding) as bytes from %s) as w '
       'where rowbell.join_fits(w.bytes) and w.value is not null)',
-      rowbell.join_list_sql('w.k%2$s', source.key), rows) end;
+      rowbell.join_list_sql('w.k{place}', source.key), rows) end;
     if settings -> 'joined' -> (node - 1) -> 'through' = 'true' then
       return value;
     end if;
@@ -176,25 +166,34 @@ end $$;
 
 -- Returns the query of index_rows_sql, with the joined tables in its documents, and locks those tables. One statement
 -- reads them all, so a document comes from one snapshot.
-create or replace function rowbell.index_documents_sql(s rowbell.subscriptions, p rowbell.published, source text)
+create or replace function rowbell.index_documents_sql(
+  target rowbell.subscriptions, publication rowbell.published, source text, checked oid[])
 returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  rows_sql constant text := rowbell.index_rows_sql(p, rowbell.index_columns(s.settings), source);
+  rows_sql constant text := rowbell.index_rows_sql(publication, rowbell.index_columns(target.settings), source);
   sources  rowbell.published[];
 begin
-  if rowbell.join_root(s.settings) is distinct from p.name then
+  if rowbell.join_root(target.settings) is distinct from publication.name then
     return rows_sql;
   end if;
-  sources := rowbell.join_lock(s, p);   -- a separate statement: see index_read_rows
-  return format(
-    'select "rowbell$d".i, "rowbell$d".key, "rowbell$d".scope, j.document, "rowbell$d".problem '
-    'from (%s offset 0) as "rowbell$d" left join lateral ('
-    'select w.document from (select "rowbell$d".document || %s as document from %s as "rowbell$r" '
-    'where "rowbell$d".document is not null and (%s) = (%s) and %s = "rowbell$d".key limit 1) as w '
-    'where rowbell.join_fits(octet_length(w.document::text))) as j on true',
-    rows_sql, rowbell.join_object_sql(s.settings, sources, 1), source, rowbell.index_key_columns_sql(p),
-    rowbell.index_key_values_sql(p, '"rowbell$d".key'), rowbell.capture_key_sql(p.relation, p.key, '"rowbell$r"'));
+  sources := rowbell.join_lock(target, publication, checked);   -- a separate statement: see table_open
+  return rowbell.fill($sql$
+    select "rowbell$d".i, "rowbell$d".key, "rowbell$d".scope, joined.document, "rowbell$d".problem
+      from ({rows} offset 0) as "rowbell$d"
+      left join lateral (
+        select whole.document
+          from (select "rowbell$d".document || {joins} as document
+                  from {table} as "rowbell$r"
+                 where "rowbell$d".document is not null and ({key columns}) = ({key values}) and {key} = "rowbell$d".key
+                 limit 1) as whole
+         where rowbell.join_fits(octet_length(whole.document::text))) as joined on true$sql$,
+    'rows', rows_sql,
+    'joins', rowbell.join_object_sql(target.settings, sources, 1),
+    'table', source,
+    'key columns', rowbell.row_key_columns_sql(publication),
+    'key values', rowbell.key_values_sql(publication, '"rowbell$d".key'),
+    'key', rowbell.capture_key_sql(publication.relation, publication.key, '"rowbell$r"'));
 end $$;
 
 -- Returns the fields of a document in the order of their weights, or NULL if all weigh the same.

@@ -61,31 +61,18 @@ end $$;
 
 -- Moves a locked job whose attempt has failed to jobs_waiting, where it waits until run_at. If run_at is NULL, the job
 -- is poisoned. Returns the job's new state.
-create or replace function rowbell.job_fail(job rowbell.jobs, class text, run_at timestamptz, subject text) returns text
+create or replace function rowbell.job_fail(job rowbell.jobs, class text, run_at timestamptz) returns text
 language plpgsql as $$
 declare
   state constant text := case when run_at is null then 'poisoned' else 'waiting' end;
 begin
   delete from rowbell.jobs j where j.subscription_id = job.subscription_id and j.event_seq = job.event_seq;
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
-    values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class, subject)
+    values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class,
+            case when (select s.ordered from rowbell.subscriptions s where s.id = job.subscription_id)
+                 then (select e.subject from rowbell.events e where e.seq = job.event_seq) end)
     on conflict do nothing;
   return state;
-end $$;
-
--- Makes the first job of each of these subjects ready, if it is blocked. The claim checks again for earlier open jobs.
-create or replace function rowbell.jobs_unblock(target int, subjects text[]) returns void
-language plpgsql as $$
-begin
-  perform from rowbell.jobs_make_ready(array(
-    select h.at
-      from (select distinct unnest(subjects) as subject) s
-     cross join lateral (
-       -- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/decisions/0006).
-       select k.ctid as at, k.blocked from rowbell.jobs_waiting k
-        where k.subscription_id = target and k.subject between s.subject and s.subject and k.state <> 'cancelled'
-        order by k.subject, k.event_seq limit 1 for update skip locked) h
-     where s.subject is not null and h.blocked));
 end $$;
 
 -- Tells dispatchers and workers that a subscription has ready jobs, from this seq on.

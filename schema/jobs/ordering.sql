@@ -18,12 +18,8 @@ begin atomic
         order by k.subscription_id, k.subject limit 1) n
      where s.nth < most),
   heads as materialized (
-    select h.at, s.subscription_id, s.subject, h.event_seq
-      from subjects s
-     cross join lateral (
-       select k.ctid as at, k.event_seq, k.blocked from rowbell.jobs_waiting k
-        where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject and k.state <> 'cancelled'
-        order by k.subject, k.event_seq limit 1) h
+    select s.subscription_id, s.subject, h.event_seq
+      from subjects s cross join rowbell.subject_first_waiting(s.subscription_id, s.subject) h
      where s.nth > 0 and h.blocked),
   -- The lowest 1,000 ready or running jobs of each subscription. A head above them waits: it would not be claimed yet anyway.
   fronts as materialized (
@@ -38,14 +34,11 @@ begin atomic
                                                 where t.subscription_id = i.id), 0)
                 order by k.event_seq limit 1000) j) f),
   free as (
-    select from rowbell.jobs_make_ready(array(
-             select l.at from heads h join fronts f on f.id = h.subscription_id
-              cross join lateral (
-                select k.ctid as at from rowbell.jobs_waiting k
-                 where k.ctid = h.at and k.blocked
-                   and h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
-                                           (select a.event_seq from rowbell.events_set_aside a
-                                             where a.subject between h.subject and h.subject order by a.subject, a.event_seq limit 1))
-                   for update skip locked) l)))
-  select (select count(*) from free), (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
+    select rowbell.jobs_unblock(h.subscription_id, array_agg(h.subject)) as jobs
+      from heads h join fronts f on f.id = h.subscription_id
+     where h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
+                               (select a.event_seq from rowbell.subject_first_failed(h.subject) a))
+     group by h.subscription_id)
+  select (select coalesce(sum(f.jobs), 0)::bigint from free f),
+         (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);
 end;

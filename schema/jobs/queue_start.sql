@@ -49,28 +49,29 @@ return coalesce((select rowbell.queue_start(t.subscription_id) from rowbell.stre
 -- Returns a subscription's state with a new top, at most `highest`, and with the parked seqs and writers below that
 -- top. order_mark is the lowest of all these seqs, because dispatchers built for version 23 start there. The function
 -- is STABLE, so work that moves between the tables is seen in one of them.
-create or replace function rowbell.order_raised(h rowbell.subscription_state, highest bigint)
+create or replace function rowbell.order_raised(queue rowbell.subscription_state, highest bigint)
 returns rowbell.subscription_state
 language plpgsql stable set search_path = pg_catalog, pg_temp set enable_sort = off as $$
 declare
   most_parked constant int    := 50;     -- each claim looks them up,
   least_gain  constant int    := 1000;   -- so it must skip at least this many seqs
-  lowest      constant bigint := rowbell.order_start(h);
+  lowest      constant bigint := rowbell.order_start(queue);
   parked      bigint[];
   floor       bigint;
   lowest_event bigint;
 begin
-  parked := array(select p from unnest(h.order_parked) p where p < lowest)
+  parked := array(select p from unnest(queue.order_parked) p where p < lowest)
          || array(select a.event_seq from rowbell.events_set_aside a
                    where a.event_seq between lowest and highest order by a.event_seq limit most_parked + 1)
          || array(select w.event_seq from rowbell.jobs_waiting w
-                   where w.subscription_id = any (array[h.subscription_id]) and w.event_seq between lowest and highest
+                   where w.subscription_id = any (array[queue.subscription_id])
+                     and w.event_seq between lowest and highest
                    order by w.subscription_id, w.event_seq limit most_parked + 1);
   parked := array(select distinct p from unnest(parked) p order by p);
   highest := least(highest, parked[most_parked + 1]);
   highest := least(highest,
     (select j.event_seq from rowbell.jobs j
-      where j.subscription_id = h.subscription_id and j.event_seq between lowest and highest
+      where j.subscription_id = queue.subscription_id and j.event_seq between lowest and highest
       order by j.event_seq limit 1));
   -- Without the stream's start, every subscription would read the same finished events.
   lowest_event := greatest(lowest, rowbell.events_start());
@@ -83,14 +84,16 @@ begin
     highest := least(highest, parked[1]);
   end if;
   -- A writer that is not listed yet began after the previous sample, so its seqs are above the previous top.
-  select coalesce(array_agg(x), '{}'), coalesce(array_agg(f), '{}'), min(f) into h.order_writers, h.order_floors, floor
+  select coalesce(array_agg(x), '{}'), coalesce(array_agg(f), '{}'), min(f)
+    into queue.order_writers, queue.order_floors, floor
     from pg_snapshot_xip(pg_current_snapshot()) x,
-         coalesce(h.order_floors[array_position(h.order_writers, x)], greatest(h.order_top, h.order_mark)) f
-   where x < h.order_sample_xact;
-  h.order_top := highest;
-  h.order_parked := array(select p from unnest(parked) p where p < highest);
-  h.order_mark := least(highest, h.order_parked[1], floor);
-  return h;
+         coalesce(queue.order_floors[array_position(queue.order_writers, x)],
+                  greatest(queue.order_top, queue.order_mark)) f
+   where x < queue.order_sample_xact;
+  queue.order_top := highest;
+  queue.order_parked := array(select p from unnest(parked) p where p < highest);
+  queue.order_mark := least(highest, queue.order_parked[1], floor);
+  return queue;
 end $$;
 
 -- Prepares the starts that exist only while vacuum is behind, or removes them. The stream's start is created first and

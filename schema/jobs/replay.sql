@@ -69,15 +69,15 @@ begin
   end if;
 
   with looked as materialized (
-    select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout
+    select e.seq, e.type_id, e.scope, e.key, e.op, e.subject, e.data, e.occurred_at, e.fanned_out_at, e.fanout,
+           rowbell.event_kind(e) as kind
       from rowbell.events e where e.seq between first_seq and end_seq order by e.seq limit least(most, 10000))
   select max(l.seq), count(*),
          array_agg(l.seq order by l.seq) filter (
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
              and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
-             and (l.op is null or l.data is null)   -- the repair of a document is no change of its row
-             and l.type_id not in (select t.id from rowbell.event_types t
-                                    where t.type in ('rowbell.backfill.read', 'rowbell.backfill.done'))
+             and l.kind in ('row', 'collection', 'domain')
+             and l.type_id not in (select t.id from rowbell.event_types t where t.type = 'rowbell.backfill.done')
              and (types is null
                   or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
                                     where rowbell.type_matches(p, t.type)))
@@ -88,10 +88,8 @@ begin
                                  or l.scope = '*'))
              and case when target.condition is null then true
                       when on_values then rowbell.condition_on_values(target.id, l.seq) is not distinct from 'true'
-                      else rowbell.condition_alone(coalesce(l.data, jsonb_build_object(
-                             'table', (select left(t.type, -1 - length(l.op)) from rowbell.event_types t
-                                        where t.id = l.type_id),
-                             'key', coalesce(l.key, ''), 'op', l.op)),
+                      else rowbell.condition_alone(coalesce(l.data, rowbell.event_address(
+                             (select t.type from rowbell.event_types t where t.id = l.type_id), l.key, l.op)),
                              target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
   queued := coalesce(cardinality(wanted), 0);

@@ -8,11 +8,12 @@
 --                       values are the same.
 --   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and
 --                       TRUNCATE keep the OID of a TOAST table, so they change it only for a table that has none.
-create or replace function rowbell.published_shape(p rowbell.published) returns jsonb
+create or replace function rowbell.published_shape(publication rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_build_object(
-    'relation', p.relation::oid, 'function', to_regprocedure(format('rowbell.capture_%s_insert()', p.id))::oid,
+    'relation', publication.relation::oid,
+    'function', to_regprocedure(format('rowbell.capture_%s_insert()', publication.id))::oid,
     'columns', (select coalesce(jsonb_object_agg(a.attname, (
                          select jsonb_build_object(
                                   'number', a.attnum, 'version', concat(a.xmin, '.', a.cmin),
@@ -21,9 +22,9 @@ begin
                                                    where e.enumtypid in (t.oid, t.typelem, t.typbasetype)
                                                    order by e.enumsortorder))
                            from pg_type t where t.oid = a.atttypid)), '{}')
-                  from pg_attribute a where a.attrelid = p.relation and a.attnum > 0 and not a.attisdropped),
+                  from pg_attribute a where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped),
     'storage', (with recursive tree (oid) as (
-                  select p.relation::oid
+                  select publication.relation::oid
                   union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
                 select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
                                                  from pg_class c where c.oid = t.oid))
@@ -31,33 +32,34 @@ begin
 end $$;
 
 -- True if the values of rows may differ between the stored shape and this one.
-create or replace function rowbell.shape_rewritten(p rowbell.published, shape jsonb) returns boolean
+create or replace function rowbell.shape_rewritten(publication rowbell.published, shape jsonb) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  restored  constant boolean := p.shape -> 'function' <> shape -> 'function';
+  restored  constant boolean := publication.shape -> 'function' <> shape -> 'function';
   has_moved constant boolean := exists (select from jsonb_each(shape -> 'storage') s
-                                         where p.shape -> 'storage' -> s.key <> s.value);
+                                         where publication.shape -> 'storage' -> s.key <> s.value);
 begin
-  if p.shape = shape then
+  if publication.shape = shape then
     return false;
   elsif restored then
     -- A restore makes the triggers after the columns. Only the grants on columns come later.
     perform from pg_attribute a join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
-      where a.attrelid = p.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin);
+      where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin);
     if found then
       return true;
     end if;
-  elsif p.shape -> 'relation' <> shape -> 'relation' then
+  elsif publication.shape -> 'relation' <> shape -> 'relation' then
     return true;
   end if;
   -- A column of the address was missing at the last look, and another has its name now.
-  if exists (select from unnest(p.key || p.scope || p.subscope || p.soft_delete) c
-              where not p.shape -> 'columns' ? c
-                and shape -> 'columns' -> c -> 'number' <> coalesce(p.attnums -> c, '0')) then
+  if exists (select from unnest(publication.key || publication.scope || publication.subscope
+                                || publication.soft_delete) c
+              where not publication.shape -> 'columns' ? c
+                and shape -> 'columns' -> c -> 'number' <> coalesce(publication.attnums -> c, '0')) then
     return true;
   end if;
   return exists (
-    select from jsonb_each(p.shape -> 'columns') as o (name, facts)
+    select from jsonb_each(publication.shape -> 'columns') as o (name, facts)
       join jsonb_each(shape -> 'columns') as n (name, facts)
         on n.name = o.name or not restored and n.facts -> 'number' = o.facts -> 'number'
      where n.facts -> 'type' <> o.facts -> 'type'
@@ -68,31 +70,33 @@ begin
 end $$;
 
 -- Returns the indexes that get events of a publication. A table without a key has no documents.
-create or replace function rowbell.published_indexes(p rowbell.published) returns setof rowbell.subscriptions
+create or replace function rowbell.published_indexes(publication rowbell.published) returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
   select s.* from rowbell.subscriptions s
-   where cardinality(p.key) > 0 and s.kind = 'index'
+   where cardinality(publication.key) > 0 and s.kind = 'index'
      and s.id in (select r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-                   where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete') and not r.joined);
+                   where t.type in (publication.name || '.create', publication.name || '.update',
+                                    publication.name || '.delete')
+                     and not r.joined);
 end $$;
 
 -- Returns the columns that were added, dropped or renamed between the stored shape and this one.
-create or replace function rowbell.shape_changed_columns(p rowbell.published, shape jsonb) returns text[]
+create or replace function rowbell.shape_changed_columns(publication rowbell.published, shape jsonb) returns text[]
 language sql immutable
-return array(select c from jsonb_object_keys(((p).shape -> 'columns') || (shape -> 'columns')) c
-              where ((p).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
+return array(select c from jsonb_object_keys(((publication).shape -> 'columns') || (shape -> 'columns')) c
+              where ((publication).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
 
 -- Returns the indexes whose documents have other fields in this shape.
-create or replace function rowbell.shape_stale_indexes(p rowbell.published, shape jsonb)
+create or replace function rowbell.shape_stale_indexes(publication rowbell.published, shape jsonb)
 returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  changed constant text[] := rowbell.shape_changed_columns(p, shape);
+  changed constant text[] := rowbell.shape_changed_columns(publication, shape);
 begin
   if changed <> '{}' then
-    return query select s.* from rowbell.published_indexes(p) s
+    return query select s.* from rowbell.published_indexes(publication) s
                  where coalesce(rowbell.index_columns(s.settings) && changed, true);
   end if;
 end $$;
@@ -100,69 +104,76 @@ end $$;
 -- Sends a collection event or queues walks if a change of the table's shape needs them, and then stores the new shape.
 -- missed: send the event in any case. The function depends only on the catalog, so any role may trigger it. It never
 -- waits: the next look finds what it skips.
-create or replace function rowbell.published_catch_up(p rowbell.published, missed boolean default false) returns void
+create or replace function rowbell.published_catch_up(publication rowbell.published, missed boolean default false)
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  present constant jsonb := rowbell.published_shape(p);
+  present constant jsonb := rowbell.published_shape(publication);
 begin
-  if present = p.shape and not missed then
+  if present = publication.shape and not missed then
     return;
   end if;
   begin
-    select o.shape into p.shape from rowbell.published o where o.id = p.id for no key update skip locked;
+    select o.shape into publication.shape from rowbell.published o where o.id = publication.id
+       for no key update skip locked;
   exception when serialization_failure then
     return;
   end;
   if not found then
     return;
-  elsif missed or rowbell.shape_rewritten(p, present) then
-    perform rowbell.published_tell(p, 'update');
+  elsif missed or rowbell.shape_rewritten(publication, present) then
+    perform rowbell.published_tell(publication, 'update');
   else
-    perform rowbell.queue_walk(s, p.name) from rowbell.shape_stale_indexes(p, present) s;
-    perform rowbell.join_follow_table(p, rowbell.shape_changed_columns(p, present));
+    perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
+    perform rowbell.join_follow_table(publication, rowbell.shape_changed_columns(publication, present));
   end if;
-  update rowbell.published o set shape = present where o.id = p.id and o.shape is distinct from present;
+  update rowbell.published o set shape = present where o.id = publication.id and o.shape is distinct from present;
 end $$;
 
--- True if the subscribers of p's name may have missed changes, which capture will see from now on. `was` is the table's
+-- True if the subscribers of a name may have missed changes, which capture will see from now on. `was` is the table's
 -- publication until now.
-create or replace function rowbell.publish_missed(was rowbell.published, p rowbell.published) returns boolean
+create or replace function rowbell.publish_missed(was rowbell.published, publication rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   is_followed constant boolean := rowbell.is_following();
 begin
-  if (was.name, was.tenant) is distinct from (p.name, p.tenant) then   -- event types outlive their publication
+  -- Event types outlive their publication.
+  if (was.name, was.tenant) is distinct from (publication.name, publication.tenant) then
     return exists (select from rowbell.event_types t
-                    where t.type = p.name || '.update' and t.published_id <> -1)   -- -1: see seed.sql
-       and (p.tenant is null
-            or exists (select from rowbell.publish_relations(p.relation) r where rowbell.may_have_had_rows(r)));
+                    where t.type = publication.name || '.update' and t.published_id <> -1)   -- -1: see seed.sql
+       and (publication.tenant is null
+            or exists (select from rowbell.publish_relations(publication.relation) r
+                        where rowbell.may_have_had_rows(r)));
   end if;
   -- published_parts_tell reports new partitions. follow_ddl has called that function already, and enables no trigger.
-  return was.scope_lost and not p.scope_lost or rowbell.shape_rewritten(was, rowbell.published_shape(was)) or exists (
-    select from rowbell.publish_relations(p.relation) r
-     where (select count(*) from pg_trigger g
-             where g.tgrelid = r
-               and g.tgname in ('~rowbell_insert', '~rowbell_update', '~rowbell_delete', '~rowbell_truncate')
-               and (g.tgenabled in ('O', 'A') or is_followed)) < 4
-       and (r = p.relation or not is_followed and rowbell.may_have_had_rows(r)
-                              and r not in (select d.part from rowbell.published_parts_changed(was) d)));
+  return was.scope_lost and not publication.scope_lost
+      or rowbell.shape_rewritten(was, rowbell.published_shape(was))
+      or exists (
+        select from rowbell.publish_relations(publication.relation) r
+         where (select count(*) from pg_trigger g
+                 where g.tgrelid = r
+                   and g.tgname in ('~rowbell_insert', '~rowbell_update', '~rowbell_delete', '~rowbell_truncate')
+                   and (g.tgenabled in ('O', 'A') or is_followed)) < 4
+           and (r = publication.relation or not is_followed and rowbell.may_have_had_rows(r)
+                                            and r not in (select d.part from rowbell.published_parts_changed(was) d)));
 end $$;
 
 -- Returns the tables that seem to have replaced a published table, as an online migration does: it makes a copy and
 -- swaps the names. Such a table has a former name of the published one, most of its columns, and no capture triggers.
-create or replace function rowbell.published_heirs(p rowbell.published) returns setof regclass
+create or replace function rowbell.published_heirs(publication rowbell.published) returns setof regclass
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
   select distinct c.oid::regclass
-    from unnest(p.former_names || rowbell.qualified_name(p.relation_schema, p.relation_name)) as f (name)
+    from unnest(publication.former_names
+                || rowbell.qualified_name(publication.relation_schema, publication.relation_name)) as f (name)
    cross join parse_ident(f.name) as i (parts)
     join pg_namespace n on n.nspname = i.parts[1]
     join pg_class c on c.relnamespace = n.oid and c.relname = i.parts[2]
-   where c.oid is distinct from p.relation and c.relkind in ('r', 'p')
+   where c.oid is distinct from publication.relation and c.relkind in ('r', 'p')
      and not exists (select from pg_trigger g where g.tgrelid = c.oid and starts_with(g.tgname, '~rowbell'))
      and (select 2 * count(a.attname) > count(*)
-            from jsonb_object_keys(p.shape -> 'columns') k
+            from jsonb_object_keys(publication.shape -> 'columns') k
             left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
 end $$;
 

@@ -102,63 +102,69 @@ end $$;
 
 -- Checks the options that need no catalog: name, capture, include and the kinds of scope. Warns of options that have no
 -- effect, and of a subscope without a scope.
-create or replace function rowbell.publish_check_options(p rowbell.published) returns void
+create or replace function rowbell.publish_check_options(publication rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 begin
-  if p.name = '' or p.name ~ '[\s*]' or octet_length(p.name) > 190
-     or p.name = 'rowbell' or starts_with(p.name, 'rowbell.') then
+  if publication.name = '' or publication.name ~ '[\s*]' or octet_length(publication.name) > 190
+     or publication.name = 'rowbell' or starts_with(publication.name, 'rowbell.') then
     raise exception 'rowbell.publish: % cannot be a name: 1 to 190 bytes, no white space, no *, not rowbell',
-      quote_literal(p.name)
+      quote_literal(publication.name)
       using errcode = 'invalid_parameter_value', hint = 'Pass name => ''...''.';
   end if;
-  if p.capture not in ('rows', 'collection') then
-    raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(p.capture)
+  if publication.capture not in ('rows', 'collection') then
+    raise exception 'rowbell.publish: capture is rows or collection, not %', quote_literal(publication.capture)
       using errcode = 'invalid_parameter_value';
   end if;
-  if p.capture = 'collection' and (p.watch is not null or p.soft_delete is not null) then
+  if publication.capture = 'collection' and (publication.watch is not null or publication.soft_delete is not null) then
     raise warning 'rowbell.publish: table % is captured as a collection, '
-                  'so watch and soft_delete have no effect on its events', p.relation;
+                  'so watch and soft_delete have no effect on its events', publication.relation;
   end if;
-  if '*' = any (p.include) or array_position(p.include, null) is not null or cardinality(p.include) > 100 then
+  if '*' = any (publication.include) or array_position(publication.include, null) is not null
+     or cardinality(publication.include) > 100 then
     raise exception 'rowbell.publish: include names 1 to 100 columns. There is no *, so that a later column cannot leak'
       using errcode = 'invalid_parameter_value';
-  elsif (select count(distinct c) < count(*) from unnest(p.include) c) then
+  elsif (select count(distinct c) < count(*) from unnest(publication.include) c) then
     raise exception 'rowbell.publish: include names a column twice' using errcode = 'invalid_parameter_value';
-  elsif p.include is not null and (p.capture = 'collection' or cardinality(p.key) = 0) then
-    raise warning 'rowbell.publish: the events of table % name no row, so they have no values', p.relation
+  elsif publication.include is not null
+        and (publication.capture = 'collection' or cardinality(publication.key) = 0) then
+    raise warning 'rowbell.publish: the events of table % name no row, so they have no values', publication.relation
       using hint = 'Values need a key, and capture rows.';
   end if;
-  if p.tenant is not null and (p.scope is not null or p.subscope is not null) then
-    raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', p.relation
+  if publication.tenant is not null and (publication.scope is not null or publication.subscope is not null) then
+    raise exception 'rowbell.publish: table % can have schema_scope or scope columns, not both', publication.relation
       using errcode = 'invalid_parameter_value';
-  elsif p.tenant = '*' then
-    raise exception 'rowbell.publish: the schema of table % cannot be a scope: * means every tenant', p.relation
+  elsif publication.tenant = '*' then
+    raise exception 'rowbell.publish: the schema of table % cannot be a scope: * means every tenant',
+      publication.relation
       using errcode = 'invalid_parameter_value';
   end if;
-  if cardinality(p.subscope) > 3 then
+  if cardinality(publication.subscope) > 3 then
     raise exception 'rowbell.publish: a scope has at most 4 columns' using errcode = 'invalid_parameter_value';
-  elsif p.subscope is not null and p.scope is null then
-    raise warning 'rowbell.publish: table % has a subscope but no scope, so no tenant receives its rows', p.relation
+  elsif publication.subscope is not null and publication.scope is null then
+    raise warning 'rowbell.publish: table % has a subscope but no scope, so no tenant receives its rows',
+      publication.relation
       using hint = 'Pass scope => ''...''.';
   end if;
 end $$;
 
 -- Checks that the columns that the options name exist and are not virtual, that the soft-delete column does not mark
 -- every row as deleted, and that no column of the table has a reserved name.
-create or replace function rowbell.publish_check_columns(p rowbell.published) returns void
+create or replace function rowbell.publish_check_columns(publication rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   column_name name;
 begin
   foreach column_name in array
-      p.key || p.scope || p.subscope || p.soft_delete || coalesce(p.watch, '{}') || p.include loop
+      publication.key || publication.scope || publication.subscope || publication.soft_delete
+      || coalesce(publication.watch, '{}') || publication.include loop
     continue when column_name is null;
-    if not exists (select from pg_attribute a where a.attrelid = p.relation and a.attname = column_name
+    if not exists (select from pg_attribute a where a.attrelid = publication.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
-      raise exception 'rowbell.publish: column % of table % does not exist', quote_ident(column_name), p.relation
+      raise exception 'rowbell.publish: column % of table % does not exist',
+        quote_ident(column_name), publication.relation
         using errcode = 'undefined_column', hint = coalesce(
           (select format('Did you mean %s? Give it without quotes.', a.attname) from pg_attribute a
-            where a.attrelid = p.relation and a.attnum > 0 and not a.attisdropped
+            where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped
               and translate(lower(a.attname), '_ ', '') = translate(lower(column_name), '_ "', '') limit 1),
           'Give each name as the table has it, without quotes.');
     end if;
@@ -166,46 +172,49 @@ begin
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if
   -- a stored column changes.
   select a.attname into column_name from pg_attribute a
-   where a.attrelid = p.relation
-     and a.attname = any (p.key || p.scope || p.subscope || p.soft_delete || p.watch || p.include)
+   where a.attrelid = publication.relation
+     and a.attname = any (publication.key || publication.scope || publication.subscope || publication.soft_delete
+                          || publication.watch || publication.include)
      and a.attgenerated not in ('', 's') limit 1;
   if found then
     raise exception 'rowbell.publish: column % of table % is a virtual generated column',
-      quote_ident(column_name), p.relation
+      quote_ident(column_name), publication.relation
       using errcode = 'feature_not_supported',
             hint = 'Triggers do not see its value: make it STORED, or name the columns that it is made of.';
   end if;
-  if rowbell.capture_all_gone(p) then
+  if rowbell.capture_all_gone(publication) then
     raise exception 'rowbell.publish: column % of table % is NOT NULL and not a boolean, '
                     'so every row would count as deleted',
-      quote_ident(p.soft_delete), p.relation
+      quote_ident(publication.soft_delete), publication.relation
       using errcode = 'invalid_parameter_value', hint = 'A soft-delete column is NULL or false while the row is alive.';
   end if;
-  if exists (select from pg_attribute a where a.attrelid = p.relation and starts_with(a.attname, 'rowbell$')) then
-    raise exception 'rowbell.publish: table % has a column whose name begins with rowbell$', p.relation
+  if exists (select from pg_attribute a
+              where a.attrelid = publication.relation and starts_with(a.attname, 'rowbell$')) then
+    raise exception 'rowbell.publish: table % has a column whose name begins with rowbell$', publication.relation
       using errcode = 'reserved_name';
   end if;
 end $$;
 
 -- Checks that the key, if there is one, has a unique index on exactly its columns, and that they are NOT NULL.
-create or replace function rowbell.publish_check_key(p rowbell.published) returns void
+create or replace function rowbell.publish_check_key(publication rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  if cardinality(p.key) > 0 and not exists (
+  if cardinality(publication.key) > 0 and not exists (
       select from pg_index i
-       where i.indrelid = p.relation and i.indisunique and i.indimmediate and i.indisvalid
+       where i.indrelid = publication.relation and i.indisunique and i.indimmediate and i.indisvalid
          and i.indpred is null and i.indexprs is null
          and (select array_agg(a.attname order by a.attname)
                 from unnest(i.indkey::int2[]) with ordinality as c(attnum, n)
                 join pg_attribute a on a.attrelid = i.indrelid and a.attnum = c.attnum where c.n <= i.indnkeyatts)
-           = (select array_agg(k order by k) from unnest(p.key) as k)) then
-    raise exception 'rowbell.publish: (%) of table % is not unique', array_to_string(p.key, ', '), p.relation
+           = (select array_agg(k order by k) from unnest(publication.key) as k)) then
+    raise exception 'rowbell.publish: (%) of table % is not unique',
+      array_to_string(publication.key, ', '), publication.relation
       using errcode = 'invalid_column_reference',
             hint = 'A key needs a unique constraint on exactly these columns, not deferrable.';
   end if;
   if exists (select from pg_attribute a
-              where a.attrelid = p.relation and a.attname = any (p.key) and not a.attnotnull) then
-    raise exception 'rowbell.publish: a key column of table % may be NULL', p.relation
+              where a.attrelid = publication.relation and a.attname = any (publication.key) and not a.attnotnull) then
+    raise exception 'rowbell.publish: a key column of table % may be NULL', publication.relation
       using errcode = 'not_null_violation', hint = 'Set the key columns NOT NULL.';
   end if;
 end $$;

@@ -56,21 +56,22 @@ end $$;
 
 -- Returns the ids of the subscriptions that get events of a publication. A subscription with a scope gets no events
 -- from a table that has no scope.
-create or replace function rowbell.published_subscribers(p rowbell.published) returns int[]
+create or replace function rowbell.published_subscribers(publication rowbell.published) returns int[]
 language sql stable
 return array(select distinct r.subscription_id from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
-              where t.type in ((p).name || '.create', (p).name || '.update', (p).name || '.delete')
-                and (r.scope is null or (p).scope is not null or (p).tenant is not null));
+              where t.type in ((publication).name || '.create', (publication).name || '.update',
+                               (publication).name || '.delete')
+                and (r.scope is null or (publication).scope is not null or (publication).tenant is not null));
 
 -- Warns of the options that a new publication has dropped, and of the subscribers that it has lost.
 -- Other owners' subscriptions are only counted.
 create or replace function rowbell.publish_tell_losses(
-  caller name, was rowbell.published, p rowbell.published, arguments jsonb, subscribers int[])
+  caller name, was rowbell.published, publication rowbell.published, arguments jsonb, subscribers int[])
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   before   constant jsonb := rowbell.published_settings(was);
-  after    constant jsonb := rowbell.published_settings(p);
+  after    constant jsonb := rowbell.published_settings(publication);
   dropped  text;
   silenced text;
 begin
@@ -79,32 +80,33 @@ begin
     from unnest('{capture,context,include,key,lastval,name,'
                 'schema_scope,scope,soft_delete,subscope,watch,webhook}'::text[]) as o (name)
    where (arguments ->> o.name is null or o.name in ('scope', 'subscope', 'schema_scope')
-          or o.name = 'capture' and p.capture = 'rows')
+          or o.name = 'capture' and publication.capture = 'rows')
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
     raise warning 'rowbell.publish: table % no longer has %. '
                   'Only rowbell published set and rowbell.set_published keep the options that you leave out',
-      p.relation, dropped;
+      publication.relation, dropped;
   end if;
 
   select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                    nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
     into silenced from rowbell.subscriptions s
-   where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(p)));
+   where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(publication)));
   if silenced <> '' then
-    raise warning 'rowbell.publish: these subscriptions get no more events of table %: %', p.relation, silenced;
+    raise warning 'rowbell.publish: these subscriptions get no more events of table %: %',
+      publication.relation, silenced;
   end if;
 
-  if not was.include <@ coalesce(p.include, '{}') then
+  if not was.include <@ coalesce(publication.include, '{}') then
     select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                      nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
       into silenced from rowbell.subscriptions s
      where s.id = any (subscribers)
        and rowbell.values_columns(s) && array(select unnest(was.include::text[])
-                                              except select unnest(p.include::text[]));
+                                              except select unnest(publication.include::text[]));
     if silenced <> '' then
       raise warning 'rowbell.publish: these subscriptions receive or filter by a column '
-                    'that table % no longer includes: %', p.relation, silenced;
+                    'that table % no longer includes: %', publication.relation, silenced;
     end if;
   end if;
 end $$;
@@ -123,25 +125,27 @@ end $$;
 
 -- True if indexes must walk the table, because no event would tell them of its rows: the table is new to them, its rows
 -- have other addresses now, or columns are watched whose updates were ignored.
-create or replace function rowbell.publish_needs_walk(was rowbell.published, p rowbell.published) returns boolean
+create or replace function rowbell.publish_needs_walk(was rowbell.published, publication rowbell.published)
+returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   unrelated constant text[] := '{subscope,watch,webhook,capture,lastval,lost,include,context}'::text[];
 begin
-  return was.relation_oid is distinct from p.relation_oid
-     or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(p) - unrelated
+  return was.relation_oid is distinct from publication.relation_oid
+     or rowbell.published_settings(was) - unrelated <> rowbell.published_settings(publication) - unrelated
      or rowbell.published_settings(was) -> 'lost' ?| array[was.scope, was.soft_delete]::text[]
      or was.watch is not null
-        and (p.watch is null or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(p.watch));
+        and (publication.watch is null
+             or not (rowbell.published_settings(was) -> 'watch') @> to_jsonb(publication.watch));
 end $$;
 
--- Queues walks for the indexes that hold or join the table, if the change from `was` to p needs them.
-create or replace function rowbell.publish_walk(was rowbell.published, p rowbell.published) returns void
+-- Queues walks for the indexes that hold or join the table, if the change from `was` to `publication` needs them.
+create or replace function rowbell.publish_walk(was rowbell.published, publication rowbell.published) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if rowbell.publish_needs_walk(was, p) then
-    perform rowbell.queue_walk(s, p.name) from rowbell.published_indexes(p) s;
-    perform rowbell.join_follow_table(p);
+  if rowbell.publish_needs_walk(was, publication) then
+    perform rowbell.queue_walk(s, publication.name) from rowbell.published_indexes(publication) s;
+    perform rowbell.join_follow_table(publication);
   end if;
 end $$;
 

@@ -138,7 +138,7 @@ begin
       select a.attname as name, a.atttypid::regtype as type, p.relation
         from rowbell.index_tables(stored.id) p
         join pg_attribute a on a.attrelid = p.relation and a.attname = any (p.key)
-       where was.id is null and not rowbell.index_own_type(a.atttypid) loop
+       where was.id is null and not rowbell.type_is_built_in(a.atttypid) loop
     raise warning 'rowbell.add_index: the key column % of table % has the type %, so it cannot use its index: '
                   'each change reads the whole table', quote_ident(slow_key.name), slow_key.relation, slow_key.type;
   end loop;

@@ -184,8 +184,7 @@ create or replace trigger condition_of_subscription before insert or update of c
 -- The data of an event that conditions are evaluated on.
 create or replace function rowbell.condition_data(e rowbell.events) returns jsonb
 language sql stable set search_path = pg_catalog, pg_temp
-return coalesce(e.data, jsonb_build_object('table', (select left(t.type, -1 - length(e.op)) from rowbell.event_types t where t.id = e.type_id),
-                                           'key', coalesce(e.key, ''), 'op', e.op));
+return coalesce(e.data, rowbell.event_address((select t.type from rowbell.event_types t where t.id = e.type_id), e.key, e.op));
 
 -- Evaluates one condition on one event and catches its errors. Used when an event is fanned out alone after its batch failed. Returns
 -- NULL after a data fault. Returns 'held' if the condition itself is broken (an unknown object, an unsupported feature); the job is

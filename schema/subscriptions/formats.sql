@@ -5,7 +5,7 @@
 -- Returns the body of a row change in the subscription's format, supabase or hasura. `data` comes from
 -- rowbell.values_of_job. Members that the other product lacks go into the member `rowbell`.
 create or replace function rowbell.format_body(
-  s rowbell.subscriptions, e rowbell.events, data jsonb, relation oid, attempt int)
+  target rowbell.subscriptions, event rowbell.events, data jsonb, relation oid, attempt int)
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -15,23 +15,24 @@ declare
   -- end
   operation   constant text := case data ->> 'op'
     when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'
-    else case s.settings ->> 'format' when 'hasura' then 'MANUAL' else 'READ' end end;
+    else case target.settings ->> 'format' when 'hasura' then 'MANUAL' else 'READ' end end;
   ours        constant jsonb := data - '{table,op,old,new}'::text[];
   schema_name constant text := coalesce(
     (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = relation),
     (select p.relation_schema from rowbell.published p
-      where p.name = data ->> 'table' and (p.tenant is null or rowbell.scope_of(p.tenant::text) = e.scope) limit 1));
+      where p.name = data ->> 'table' and (p.tenant is null or rowbell.scope_of(p.tenant::text) = event.scope)
+      limit 1));
 begin
   if data is null then
     return null;
-  elsif s.settings ->> 'format' = 'supabase' then
+  elsif target.settings ->> 'format' = 'supabase' then
     return jsonb_build_object('type', operation, 'schema', schema_name, 'table', data -> 'table',
                               'record', data -> 'new', 'old_record', data -> 'old', 'rowbell', ours);
   end if;
   return jsonb_build_object(
-    'id', rowbell.event_id(e.occurred_at, e.seq),
-    'created_at', to_char(e.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
-    'trigger', jsonb_build_object('name', s.name),
+    'id', rowbell.event_id(event.occurred_at, event.seq),
+    'created_at', to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"'),
+    'trigger', jsonb_build_object('name', target.name),
     'table', jsonb_build_object('schema', schema_name, 'name', data -> 'table'),
     'event', jsonb_build_object(
       'op', operation,
@@ -42,6 +43,6 @@ begin
         'span_id', split_part(data ->> 'traceparent', '-', 3)) end),
     'delivery_info', jsonb_build_object(
       'current_retry', attempt - 1,
-      'max_retries', jsonb_array_length(coalesce(s.settings -> 'retry', default_ms))),
+      'max_retries', jsonb_array_length(coalesce(target.settings -> 'retry', default_ms))),
     'rowbell', ours - '{context,traceparent}'::text[]);
 end $$;

@@ -19,13 +19,13 @@ return exists (select from unnest(types) as pattern cross join unnest('{.create,
                 where rowbell.type_matches(pattern, table_name || op));
 
 -- Routes the events of the joined tables to an index. A table without a scope is shared by all tenants.
-create or replace function rowbell.join_routes(s rowbell.subscriptions) returns void
+create or replace function rowbell.join_routes(target rowbell.subscriptions) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   insert into rowbell.routes as r (type_id, subscription_id, scope, joined)
-    select distinct t.id, s.id, case when p.id is null or p.scope is not null then s.scope end,
-           not rowbell.index_covers(s.types, n.name)
-      from rowbell.join_nodes(s.settings) n
+    select distinct t.id, target.id, case when p.id is null or p.scope is not null then target.scope end,
+           not rowbell.index_covers(target.types, n.name)
+      from rowbell.join_nodes(target.settings) n
       join rowbell.event_types t
         on t.type in (n.name || '.create', n.name || '.update', n.name || '.delete') and t.published_id <> 0
       left join rowbell.published p on p.name = n.name and p.tenant is null

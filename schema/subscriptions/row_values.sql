@@ -19,11 +19,11 @@ begin atomic
 end;
 
 -- Returns the columns that a subscription receives or filters by.
-create or replace function rowbell.values_columns(s rowbell.subscriptions) returns text[]
+create or replace function rowbell.values_columns(target rowbell.subscriptions) returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array(select jsonb_array_elements_text(s.settings -> 'include')
-               union select r.name from rowbell.condition_reads(s.condition) r where r.name is not null);
+  return array(select jsonb_array_elements_text(target.settings -> 'include')
+               union select r.name from rowbell.condition_reads(target.condition) r where r.name is not null);
 end $$;
 
 -- Returns the subscriptions that receive columns or filter by them.
@@ -36,13 +36,13 @@ begin
 end $$;
 
 -- Returns the publications whose events a subscription gets.
-create or replace function rowbell.values_tables(s rowbell.subscriptions) returns setof rowbell.published
+create or replace function rowbell.values_tables(target rowbell.subscriptions) returns setof rowbell.published
 language sql stable
 begin atomic
   select p.* from rowbell.published p
-   where (p.tenant is null or (s).scope is null or rowbell.scope_of(p.tenant::text) = (s).scope)
+   where (p.tenant is null or (target).scope is null or rowbell.scope_of(p.tenant::text) = (target).scope)
      and exists (select from rowbell.event_types t
-                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (s).id
+                   join rowbell.routes r on r.type_id = t.id and r.subscription_id = (target).id
                   where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete'));
 end;
 
@@ -64,39 +64,28 @@ begin
   return relation;
 end $$;
 
--- Returns why a role may not receive these columns of a table, or NULL if it may. It applies the rule for indexes, but
--- asks for no rights on the key and the scope.
-create or replace function rowbell.values_denied(reader name, relation oid, columns text[]) returns text
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  publication rowbell.published;
-begin
-  publication.relation := relation;
-  return rowbell.index_denied(reader, publication, columns);
-end $$;
-
 -- ---- checks when a subscription is added or changed
 
 -- Returns why the owner of a subscription may not have its columns, or NULL if it may.
-create or replace function rowbell.values_problem(s rowbell.subscriptions) returns text
+create or replace function rowbell.values_problem(target rowbell.subscriptions) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  columns constant text[] := rowbell.values_columns(s);
+  columns constant text[] := rowbell.values_columns(target);
 begin
   return (select d.problem
             from (select p.id, array(select unnest(p.include::text[]) intersect select unnest(columns)) as columns
-                    from rowbell.values_tables(s) p where p.include::text[] && columns) t
+                    from rowbell.values_tables(target) p where p.include::text[] && columns) t
            cross join rowbell.values_relation(t.id) as r (relation)
-           cross join rowbell.values_denied(s.owner, r.relation, t.columns) as d (problem)
+           cross join rowbell.columns_denied(target.owner, r.relation, t.columns) as d (problem)
            where r.relation is not null and d.problem is not null limit 1);
 end $$;
 
 -- Returns the columns of a subscription that none of its tables includes.
-create or replace function rowbell.values_unknown(s rowbell.subscriptions) returns text[]
+create or replace function rowbell.values_unknown(target rowbell.subscriptions) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array(select unnest(rowbell.values_columns(s))
-               except select unnest(p.include::text[]) from rowbell.values_tables(s) p order by 1);
+  return array(select unnest(rowbell.values_columns(target))
+               except select unnest(p.include::text[]) from rowbell.values_tables(target) p order by 1);
 end $$;
 
 -- Checks the columns that a subscription reads, just after it was stored. `was` is its previous row, or NULL.
@@ -156,19 +145,18 @@ end $$;
 
 -- ---- reading
 
--- Returns the operation of an event about a table, or NULL for a domain event. An event of a backfill stores a key but
--- no operation (backfill/backfill_step.sql), and counts as 'read'.
-create or replace function rowbell.event_op(e rowbell.events) returns text
+-- Returns the operation that subscribers see in an event about a table, or NULL for a domain event.
+create or replace function rowbell.event_op(event rowbell.events) returns text
 language sql immutable
-return coalesce((e).op, case when (e).key is not null then 'read' end);
+return case rowbell.event_kind(event) when 'backfill' then 'read' else (event).op end;
 
 -- Returns the row version of an event. A writer can change the setting that holds the mark, but cannot raise the mark
 -- above its own event.
-create or replace function rowbell.values_version(seq bigint, v rowbell.event_values) returns text
+create or replace function rowbell.values_version(seq bigint, stored rowbell.event_values) returns text
 language sql immutable
-return rowbell.row_version(greatest(least((v).mark, seq - 1), 0),
-                           greatest(coalesce((v).place, 1), 0),
-                           coalesce((v).turn, 0));
+return rowbell.row_version(greatest(least((stored).mark, seq - 1), 0),
+                           greatest(coalesce((stored).place, 1), 0),
+                           coalesce((stored).turn, 0));
 
 -- Parses JSON. Returns NULL if it is invalid, or if jsonb cannot hold it.
 create or replace function rowbell.json_or_null(source text) returns jsonb
@@ -181,75 +169,47 @@ end $$;
 
 -- Returns an event's context and traceparent, as members of its data. The context is null unless it is a small JSON
 -- object. The second pattern refuses large exponents, because jsonb would print such a short number as a long one.
-create or replace function rowbell.values_context(v rowbell.event_values) returns jsonb
+create or replace function rowbell.values_context(stored rowbell.event_values) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
-  return case when v.context is null then '{}'
+  return case when stored.context is null then '{}'
               else jsonb_build_object(
-                'context', case when v.context ~ '^[[:space:]]*[{]'
-                                 and v.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
-                                then rowbell.json_or_null(v.context) end) end
-      || case when v.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
-              then jsonb_build_object('traceparent', v.traceparent) else '{}' end;
+                'context', case when stored.context ~ '^[[:space:]]*[{]'
+                                 and stored.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
+                                then rowbell.json_or_null(stored.context) end) end
+      || case when stored.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
+              then jsonb_build_object('traceparent', stored.traceparent) else '{}' end;
 end $$;
 
--- Returns the data of an event for a subscription, with the values of `columns`.
---   unknown   the columns for which the event cannot tell whether they changed
---   denied    why the subscription's owner may not have the values; data is NULL then
--- A column that the event lacks is named in `omitted`, unless it belongs to other tables of the subscription. The
--- rights on a column that is gone cannot be checked, so it is kept only for an owner who may read the whole table.
-create or replace function rowbell.values_read(s rowbell.subscriptions, seq bigint, columns text[],
-                                               out data jsonb, out unknown text[], out denied text, out relation oid)
-language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
-#variable_conflict use_variable
-declare
-  event    rowbell.events;
-  stored   rowbell.event_values;
-  readable text[] := '{}'::text[];
-  has_old  boolean;
-  has_new  boolean;
-  sides    record;
+-- Returns those of a subscription's columns that an event of this table is expected to have: all but the columns that
+-- only its other tables include.
+create or replace function rowbell.values_expected(
+  target rowbell.subscriptions, table_name text, columns text[], stored text[])
+returns text[]
+language plpgsql stable as $$
 begin
-  select * into event from rowbell.events x where x.seq = seq;
-  select * into stored from rowbell.event_values x
-   where x.event_seq = seq and x.subscription_id = any (array[0, s.id]) order by x.subscription_id desc limit 1;
-  data := rowbell.condition_data(event);
-  event.op := rowbell.event_op(event);
-  if s.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
-    data := rowbell.values_context(stored) || data;
+  if columns <@ stored then
+    return columns;
   end if;
-  if event.op is null or columns = '{}' then
-    return;
-  end if;
+  return array(
+    select c from unnest(columns) c
+     where c = any (stored)
+        or exists (select from rowbell.published p where p.name = table_name and c = any (p.include))
+        or not exists (select from rowbell.values_tables(target) p where c = any (p.include)));
+end $$;
 
-  if stored.columns && columns then
-    relation := rowbell.values_relation(stored.published_id);
-  end if;
-  if relation is not null then
-    denied := case when s.scope is not null and s.scope is distinct from split_part(event.scope, chr(31), 1)
-                   then 'the event is from before the subscription''s scope was changed'
-                   else rowbell.values_denied(
-                     s.owner, relation, array(select unnest(stored.columns) intersect select unnest(columns))) end;
-    if denied is not null then
-      data := null;
-      return;
-    end if;
-    readable := case when has_table_privilege(s.owner, relation, 'select') then stored.columns
-                     else array(select a.attname::text from pg_attribute a
-                                 where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
-  end if;
-  if not columns <@ coalesce(stored.columns, '{}') then
-    columns := array(
-      select c from unnest(columns) c
-       where c = any (stored.columns)
-          or exists (select from rowbell.published p where p.name = data ->> 'table' and c = any (p.include))
-          or not exists (select from rowbell.values_tables(s) p where c = any (p.include)));
-  end if;
-
+-- Returns the members that values add to an event's data: op, old, new, changed and omitted. An expected column that is
+-- not stored, or not readable, is named in `omitted`. unknown: the columns that may or may not have changed.
+create or replace function rowbell.values_members(
+  stored rowbell.event_values, op text, expected text[], readable text[], out members jsonb, out unknown text[])
+language plpgsql stable as $$
+declare
   -- Coalescing can leave other sides than the operation has.
-  has_old := case when stored.subscription_id > 0 then stored.old is not null
-                  else event.op in ('update', 'delete') end;
-  has_new := case when stored.subscription_id > 0 then stored.new is not null else event.op <> 'delete' end;
+  has_old constant boolean := case when stored.subscription_id > 0 then stored.old is not null
+                                   else op in ('update', 'delete') end;
+  has_new constant boolean := case when stored.subscription_id > 0 then stored.new is not null else op <> 'delete' end;
+  sides   record;
+begin
   select coalesce(jsonb_object_agg(w.name, c.old) filter (where c.old is not null), '{}') as old,
          coalesce(jsonb_object_agg(w.name, c.new) filter (where c.new is not null), '{}') as new,
          coalesce(jsonb_agg(w.name order by w.name collate "C") filter (
@@ -257,20 +217,71 @@ begin
              and coalesce(c.old::text <> c.new::text, (c.name = any (stored.unchanged)) is not true)), '[]') as changed,
          jsonb_agg(w.name order by w.name collate "C") filter (
            where has_old and c.old is null or has_new and c.new is null) as omitted,
-         array_agg(w.name) filter (where c.name is null) as unknown
+         array_agg(w.name) filter (where c.name is null and has_old and has_new) as unknown
     into sides
-    from unnest(columns) as w (name)
+    from unnest(expected) as w (name)
     left join unnest(stored.columns, stored.old, stored.new) as c (name, old, new)
       on c.name = w.name and c.name = any (readable);
-  unknown := case when has_old and has_new then sides.unknown end;
-  data := data || (jsonb_build_object(
-                      'op', case when not has_new then 'delete' when event.op = 'delete' then 'create'
-                                 else event.op end,
-                      'old', sides.old, 'new', sides.new, 'changed', sides.changed, 'omitted', sides.omitted,
-                      'version', rowbell.values_version(seq, stored))
-                   - array[case when not has_old then 'old' end, case when not has_new then 'new' end,
-                           case when not (has_old and has_new) or stored.columns is null then 'changed' end,
-                           case when sides.omitted is null then 'omitted' end]);
+  unknown := sides.unknown;
+  members := jsonb_strip_nulls(jsonb_build_object(
+    'op', case when not has_new then 'delete' when op = 'delete' then 'create' else op end,
+    'changed', case when has_old and has_new and stored.columns is not null then sides.changed end,
+    'omitted', sides.omitted));
+  if has_old then
+    members['old'] := sides.old;
+  end if;
+  if has_new then
+    members['new'] := sides.new;
+  end if;
+end $$;
+
+-- Returns the data of an event for a subscription, with the values of `columns`.
+--   unknown   see values_members
+--   denied    why the subscription's owner may not have the values; data is NULL then
+--   relation  the table whose rights were checked; NULL if the data has no values
+create or replace function rowbell.values_read(target rowbell.subscriptions, seq bigint, columns text[],
+                                               out data jsonb, out unknown text[], out denied text, out relation oid)
+language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
+#variable_conflict use_variable
+declare
+  event    rowbell.events;
+  stored   rowbell.event_values;
+  readable text[] := '{}'::text[];
+  added    record;
+begin
+  select * into event from rowbell.events x where x.seq = seq;
+  select * into stored from rowbell.event_values x
+   where x.event_seq = seq and x.subscription_id = any (array[0, target.id]) order by x.subscription_id desc limit 1;
+  data := rowbell.condition_data(event);
+  if target.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
+    data := rowbell.values_context(stored) || data;
+  end if;
+  if rowbell.event_kind(event) = 'domain' or columns = '{}' then
+    return;
+  end if;
+
+  if stored.columns && columns then
+    relation := rowbell.values_relation(stored.published_id);
+  end if;
+  if relation is not null then
+    denied := case when target.scope is not null and target.scope is distinct from split_part(event.scope, chr(31), 1)
+                   then 'the event is from before the subscription''s scope was changed'
+                   else rowbell.columns_denied(
+                     target.owner, relation, array(select unnest(stored.columns) intersect select unnest(columns))) end;
+    if denied is not null then
+      data := null;
+      return;
+    end if;
+    -- The rights on a column that is gone cannot be checked, so only an owner who may read the whole table gets it.
+    readable := case when has_table_privilege(target.owner, relation, 'select') then stored.columns
+                     else array(select a.attname::text from pg_attribute a
+                                 where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
+  end if;
+
+  added := rowbell.values_members(stored, rowbell.event_op(event),
+                                  rowbell.values_expected(target, data ->> 'table', columns, stored.columns), readable);
+  data := data || jsonb_build_object('version', rowbell.values_version(seq, stored)) || added.members;
+  unknown := added.unknown;
 end $$;
 
 -- ---- conditions
@@ -284,26 +295,26 @@ return condition::text ~ '[.]"(old|new|changed|omitted|version|context|tracepare
 -- problem says why. If neither the subscription nor the table includes columns, the condition sees only the row's
 -- address, because it may be meant for domain events that have a member `new`.
 create or replace function rowbell.condition_input(
-  s rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
+  target rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
-  columns constant text[] := rowbell.values_columns(s);
+  columns constant text[] := rowbell.values_columns(target);
   got     record;
 begin
-  got := rowbell.values_read(s, seq, columns);
+  got := rowbell.values_read(target, seq, columns);
   data := got.data;
   problem := got.denied;
   if (data ? 'omitted' or got.unknown is not null)
-     and exists (select from rowbell.events e where e.seq = seq and rowbell.event_op(e) is not null) then
-    if not s.settings ? 'include'
+     and exists (select from rowbell.events e where e.seq = seq and rowbell.event_kind(e) <> 'domain') then
+    if not target.settings ? 'include'
        and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
        and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
-      data := (rowbell.values_read(s, seq, '{}')).data;
+      data := (rowbell.values_read(target, seq, '{}')).data;
       return;
     end if;
     select format('the event lacks the value of %s, which the condition needs', o.name) into problem
-      from rowbell.condition_reads(s.condition) r
+      from rowbell.condition_reads(target.condition) r
       join jsonb_array_elements_text(data -> 'omitted') as o (name) on o.name = coalesce(r.name, o.name)
      where case r.side when 'any' then true
                        when 'changed' then o.name = any (got.unknown)
@@ -395,16 +406,16 @@ return (select string_agg(case when t.token[1] collate "C" ~ '^[-0-9]' then '"' 
 
 -- Returns what a job delivers as the event's data. If it cannot be delivered, data is NULL and denied says why.
 create or replace function rowbell.values_of_job(
-  s rowbell.subscriptions, seq bigint, out data jsonb, out denied text, out relation oid)
+  target rowbell.subscriptions, seq bigint, out data jsonb, out denied text, out relation oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   got record;
 begin
-  got := rowbell.values_read(s, seq, coalesce(rowbell.call_texts(s.settings, 'include'), '{}'));
+  got := rowbell.values_read(target, seq, coalesce(rowbell.call_texts(target.settings, 'include'), '{}'));
   data := got.data;
   denied := got.denied;
   relation := got.relation;
-  if relation is not null and s.settings ->> 'numbers' = 'strings' then
+  if relation is not null and target.settings ->> 'numbers' = 'strings' then
     data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
   end if;
   if getdatabaseencoding() <> 'UTF8' then   -- else one value could fail the statement that claims everybody's jobs
@@ -435,7 +446,7 @@ begin
     return;
   end if;
   got := rowbell.values_of_job(subscription, seq);
-  is_body := rowbell.event_op(event) is not null
+  is_body := rowbell.event_kind(event) <> 'domain'
              and (subscription.settings ->> 'format' in ('supabase', 'hasura')) is true;
   data := case when is_body then rowbell.format_body(subscription, event, got.data, got.relation, attempt)
                else got.data end;

@@ -59,9 +59,10 @@ begin
   return turns;
 end $$;
 
--- Locks and returns about `most` due timers. Each pair of seconds[i] and owners[i] is one visit. The oldest timers of a
--- scope go first, even if the scope was found in a later second.
-create or replace function rowbell.timers_claim(seconds timestamptz[], owners name[], since timestamptz, most int)
+-- Locks and returns about `most` timers that are due between two times. Each pair of seconds[i] and owners[i] is one
+-- visit. The oldest timers of a scope go first, even if the scope was found in a later second.
+create or replace function rowbell.timers_claim(
+  seconds timestamptz[], owners name[], since timestamptz, until timestamptz, most int)
 returns setof rowbell.timers
 language plpgsql as $$
 declare
@@ -77,7 +78,7 @@ begin
       for timer in
           select * from rowbell.timers t
            where t.turn = turns[i] and t.owner = owners[visit]
-             and t.due_at between since and now() and t.id <> all (taken)
+             and t.due_at between since and until and t.id <> all (taken)
            order by t.due_at limit (upto - cardinality(taken)) / (cardinality(turns) - i + 1)
              for update skip locked loop
         taken := taken || timer.id;
@@ -87,52 +88,19 @@ begin
   end loop;
 end $$;
 
--- Runs one step of a round, which fires about `most` timers (relay/timers.c).
---   since       NULL, or a second before which the round does not look, because fired timers lie there
---   resume      NULL to begin a round, otherwise the last step's resume_at
---   failed      how many timers could not fire. Each keeps its error and is tried again. The delay equals the time by
---               which the timer is late, but is at least 10 s and at most an hour
---   resume_at   NULL at the end of the round
---   settled     before this second the step saw no timer, and only a long transaction can add one
---   seek_ms     how long it took to find the first timer
---   wait_ms     until the next second that has timers; NULL if there is none
-create or replace function rowbell.fire_timers(
-  since timestamptz, resume timestamptz, most int, out fired int, out failed int, out error text,
-  out resume_at timestamptz, out settled timestamptz, out seek_ms float8, out wait_ms float8)
-language plpgsql security definer set search_path = pg_catalog, pg_temp
-set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
-set plan_cache_mode = force_generic_plan as $$
+-- Fires the timers that timers_claim chooses. A timer that fails keeps its error and is tried again. The delay equals
+-- the time by which the timer is late, but is at least 10 s and at most an hour.
+create or replace function rowbell.timers_fire_claimed(
+  seconds timestamptz[], owners name[], since timestamptz, until timestamptz, most int,
+  out fired int, out failed int, out error text)
+language plpgsql as $$
 declare
-  began   constant timestamptz := clock_timestamp();
-  seconds timestamptz[] := '{}'::timestamptz[];
-  owners  name[] := '{}'::name[];
-  visit   record;
-  timer   rowbell.timers;
+  timer rowbell.timers;
 begin
   fired := 0;
   failed := 0;
-  since := coalesce(since, '-infinity');
-  select t.due_second, t.owner into visit from rowbell.timers t
-   where t.due_second >= coalesce(resume, since) order by t.due_second, t.owner limit 1;
-  seek_ms := date_part('epoch', clock_timestamp() - began) * 1000;
-  settled := least(visit.due_second, date_trunc('second', now()) - interval '2 seconds');
-  wait_ms := date_part('epoch', visit.due_second - now()) * 1000;
-  while visit.due_second <= now() loop
-    if cardinality(seconds) >= most / 4 and visit.due_second > seconds[cardinality(seconds)] then
-      resume_at := visit.due_second;
-      exit;
-    end if;
-    seconds := seconds || visit.due_second;
-    owners := owners || visit.owner;
-    select t.due_second, t.owner into visit from rowbell.timers t
-     where (t.due_second, t.owner) > (visit.due_second, visit.owner) order by t.due_second, t.owner limit 1;
-  end loop;
-  if cardinality(seconds) = 0 then
-    return;
-  end if;
-
   begin
-    for timer in select * from rowbell.timers_claim(seconds, owners, since, most) loop
+    for timer in select * from rowbell.timers_claim(seconds, owners, since, until, most) loop
       perform rowbell.timer_fire(timer);
       fired := fired + 1;
     end loop;
@@ -142,7 +110,7 @@ begin
   end;
   -- The batch has failed. Fire the timers one by one, so that a bad timer stops no other. More than 64 subtransactions
   -- would slow down every session's snapshots.
-  for timer in select * from rowbell.timers_claim(seconds, owners, since, least(most, 50)) loop
+  for timer in select * from rowbell.timers_claim(seconds, owners, since, until, least(most, 50)) loop
     begin
       perform rowbell.timer_fire(timer);
       fired := fired + 1;
@@ -153,7 +121,7 @@ begin
         failed := failed + 1;
         error := left(regexp_replace(sqlerrm, '^rowbell: ', ''), 500);
         update rowbell.timers t
-           set error = fire_timers.error,
+           set error = timers_fire_claimed.error,
                due_at = now() + least(greatest(now() - greatest(t.planned_at, t.created_at), interval '10 seconds'),
                                       interval '1 hour')
          where t.id = timer.id;
@@ -161,8 +129,51 @@ begin
   end loop;
 end $$;
 
+-- Runs one step of a round, which fires about `most` timers (relay/timers.c). Times are whole seconds since 1970.
+--   lowest, highest  the range of the round, as the relay's scan has chosen it
+--   resume           NULL to begin a round, otherwise the last step's resume_at
+--   resume_at        NULL at the end of the round
+--   first_second     the first second that had a timer, due or not; NULL if the range has none
+--   seek_ms          how long it took to find that second
+--   entries          how many entries of the index timers_due it read, including those of fired timers
+create or replace function rowbell.timers_step(
+  lowest bigint, highest bigint, resume bigint, most int, out fired int, out failed int, out error text,
+  out resume_at bigint, out first_second bigint, out seek_ms float8, out entries bigint)
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  began   constant timestamptz := clock_timestamp();
+  -- A higher number would overflow.
+  since   constant timestamptz := case when lowest > 0 then to_timestamp(least(lowest, 1e11)) else '-infinity' end;
+  until   constant timestamptz := to_timestamp(least(highest, 1e11)) + interval '0.999999 s';
+  seconds timestamptz[] := '{}'::timestamptz[];
+  owners  name[] := '{}'::name[];
+  visit   record;
+begin
+  entries := pg_stat_get_xact_tuples_returned('rowbell.timers_due'::regclass);
+  select t.due_second, t.owner into visit from rowbell.timers t
+   where t.due_second between coalesce(to_timestamp(resume), since) and until order by t.due_second, t.owner limit 1;
+  seek_ms := date_part('epoch', clock_timestamp() - began) * 1000;
+  first_second := date_part('epoch', visit.due_second);
+  while visit.due_second <= now() loop
+    if cardinality(seconds) >= most / 4 and visit.due_second > seconds[cardinality(seconds)] then
+      resume_at := date_part('epoch', visit.due_second);
+      exit;
+    end if;
+    seconds := seconds || visit.due_second;
+    owners := owners || visit.owner;
+    select t.due_second, t.owner into visit from rowbell.timers t
+     where (t.due_second, t.owner) > (visit.due_second, visit.owner) and t.due_second <= until
+     order by t.due_second, t.owner limit 1;
+  end loop;
+  entries := pg_stat_get_xact_tuples_returned('rowbell.timers_due'::regclass) - entries;
+  select * into fired, failed, error
+    from rowbell.timers_fire_claimed(seconds, owners, since, least(until, now()), most);
+end $$;
+
 -- Counts the due and the failing timers, and returns how late the oldest due timer is, for gauges, status and doctor.
--- Each count stops at `most`. since: as for rowbell.fire_timers.
+-- Each count stops at `most`. It does not look before `since`, where fired timers lie.
 create or replace function rowbell.timer_backlog(
   most int, since timestamptz default null, out due bigint, out oldest_due_seconds bigint, out failing bigint)
 language plpgsql stable security definer set search_path = pg_catalog, pg_temp

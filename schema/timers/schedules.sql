@@ -97,17 +97,19 @@ end $$;
 
 -- Moves a schedule that is due and locked to its next time. Returns the data of the run that fires now. If more runs
 -- are due than catch_up allows, the oldest are skipped.
-create or replace function rowbell.schedule_advance(s rowbell.timers) returns jsonb
+create or replace function rowbell.schedule_advance(timer rowbell.timers) returns jsonb
 language plpgsql as $$
 declare
-  run     timestamptz := s.planned_at;
-  next_at timestamptz := (rowbell.cron_search(s.cron, s.zone, run, 1, 1))[1];
+  run     timestamptz := timer.planned_at;
+  next_at timestamptz := (rowbell.cron_search(timer.cron, timer.zone, run, 1, 1))[1];
 begin
   if next_at <= now() then
     run := greatest(
-      run, (rowbell.cron_search(s.cron, s.zone, now() + interval '1 microsecond', -1, s.catch_up))[s.catch_up]);
-    next_at := (rowbell.cron_search(s.cron, s.zone, run, 1, 1))[1];
+      run, (rowbell.cron_search(timer.cron, timer.zone, now() + interval '1 microsecond',
+                                -1, timer.catch_up))[timer.catch_up]);
+    next_at := (rowbell.cron_search(timer.cron, timer.zone, run, 1, 1))[1];
   end if;
-  update rowbell.timers t set planned_at = next_at, due_at = greatest(next_at, now()), error = null where t.id = s.id;
-  return rowbell.schedule_data(s.data, run, nullif(s.planned_at, run));
+  update rowbell.timers t set planned_at = next_at, due_at = greatest(next_at, now()), error = null
+   where t.id = timer.id;
+  return rowbell.schedule_data(timer.data, run, nullif(timer.planned_at, run));
 end $$;

@@ -82,17 +82,10 @@ end $$;
 create or replace function rowbell.worker_set_aside(job rowbell.jobs, class text, run_at timestamptz, kept bigint) returns text
 language plpgsql as $$
 declare
-  state  text;
-  worker record;
-  event  record;
+  state constant text := rowbell.job_fail(job, class, run_at);
 begin
-  select s.name, s.ordered into worker from rowbell.subscriptions s where s.id = job.subscription_id;
-  select e.subject, (select t.type from rowbell.event_types t where t.id = e.type_id) into event
-    from rowbell.events e where e.seq = job.event_seq;
-  state := rowbell.job_fail(job, class, run_at, case when worker.ordered then event.subject end);
-  if state = 'poisoned' and starts_with(event.type, 'rowbell.') is not true then
-    perform rowbell.alert('rowbell.job.poisoned', 'subscription/' || worker.name,
-                          jsonb_build_object('subscription', worker.name, 'jobs', 1, 'class', class, 'seqs', array[job.event_seq]));
+  if state = 'poisoned' then
+    perform rowbell.jobs_alert_poisoned(job.subscription_id, class, array[job.event_seq]);
     perform rowbell.lastval_put(kept);
   end if;
   return state;

@@ -57,6 +57,23 @@ START_TEST(a_writer_in_another_database_delays_no_walk) {
     BACKFILLED("w", "{op: read, key: 2}\n" DONE(1));
 }
 
+START_TEST(a_prepared_transaction_delays_only_the_walks_of_its_database) {
+    existing_orders("", 0);
+    PGconn *writer = _i == 0 ? open_session(fixture_empty_database()) : fixture_connect();
+    sql_run(writer, text("begin; select pg_current_xact_id(); prepare transaction '%s'", PQdb(writer)));
+    const char *later = sql_text(admin, "select pg_current_xact_id()");
+    sql_wait(admin, 10000, text("select rowbell.writers_ended('%s') = %s", later, _i == 0 ? "true" : "false"));
+    sql_run(writer, text("rollback prepared '%s'", PQdb(writer)));
+}
+
+START_TEST(a_poisoned_row_raises_an_alert) {
+    existing_orders("", 2);
+    worker("w", "a", NOW);
+    step_until("select count(*) = 1 from rowbell.jobs");
+    EXPECT(one, "poisoned", "select rowbell.worker_fail(token, 'no', final => true) from rowbell.worker_fetch('w')");
+    EXPECT(admin, "1", "select data -> 'jobs' from rowbell.events where subject = 'subscription/w'");
+}
+
 START_TEST(live_events_wait_for_few_rows) {
     existing_orders("", 6000);
     worker("w", "a", NOW);
@@ -231,6 +248,8 @@ void backfill_tests(Suite *suite) {
     tcase_add_test(tests, rows_of_the_scope_arrive_as_reads_and_then_the_end);
     tcase_add_test(tests, a_walk_waits_for_a_writer_that_has_a_lower_version);
     tcase_add_test(tests, a_writer_in_another_database_delays_no_walk);
+    tcase_add_loop_test(tests, a_prepared_transaction_delays_only_the_walks_of_its_database, 0, 2);
+    tcase_add_test(tests, a_poisoned_row_raises_an_alert);
     tcase_add_test(tests, live_events_wait_for_few_rows);
     add_long_test(tests, a_failing_receiver_stops_the_walk);
     tcase_add_test(tests, the_end_waits_for_every_row_and_counts_those_that_were_not_sent);

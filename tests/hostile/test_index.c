@@ -554,9 +554,8 @@ START_TEST(a_walk_waits_for_writers_and_writes_each_row_once) {
         ck_assert_str_eq(sql_text(admin, "select phase from " WALK_STEP), "waiting");
     }
     // The last step of an earlier walk does not end this one.
-    sql_run(
-        admin,
-        "select rowbell.index_walk_save(subscription_id, name, mark - 1, 'done', null, 0) from rowbell.index_walks");
+    sql_run(admin,
+            "select rowbell.walk_save(subscription_id, name, mark - 1, 'done', null, 0) from rowbell.index_walks");
     ck_assert_str_eq(sql_text(admin, "select phase from rowbell.index_walks"), "waiting");
     sql_run(writer, "commit");
     sql_wait(admin, HANG_MS, "select phase = 'sweep' from " WALK_STEP);

@@ -75,6 +75,21 @@ test('relays: a timer is found although a later one is known, and also after a l
   assert.deepEqual(await subjects(), ['soon', 'late']);
 });
 
+test('relays: a sweep finds timers among many that vacuum cannot remove', { ...HANG, ...LONG }, async t => {
+  const { app, admin, session, start, subjects } = await fleet(t);
+  const [dump, slow] = await Promise.all([session(), session()]);
+  await app(`select rowbell.record_at(now(), 'due', 'first')`);
+  const copies = (/** @type {string} */ ages) => `insert into rowbell.timers (planned_at, due_at, owner, type, subject, data)
+    select at, at, owner, type, 'old', data from rowbell.timers, generate_series(${ages}) age, date_trunc('second', now() - age * interval '1 s') at`;
+  await dump('begin isolation level repeatable read; select');
+  await slow(`begin; ${copies('100, 120000, 2000')}`);
+  await admin(`${copies('1, 120000')}; delete from rowbell.timers where subject = 'old'`);
+  await start();
+  await until('the first timer', async () => (await subjects()).length === 1);
+  await slow('commit');
+  await until('the old timers', async () => (await subjects()).length === 61);
+});
+
 test('relays: one that does not poll wakes for a timer that it knows, and --once fires what is due', HANG, async t => {
   const { app, admin, start, exits } = await fleet(t);
   const fanned = () => admin.one('select count(fanned_out_at)::int from rowbell.events');
@@ -102,7 +117,7 @@ test('relays: the gauges show overdue and failing timers, and events flow while 
   assert.deepEqual([status.timers_due, status.timers_failing, status.timers_overdue_seconds >= 600], [1, 1, true]);
   await app('rollback');
 
-  await admin('revoke execute on function rowbell.fire_timers from rowbell_relay');
+  await admin('revoke execute on function rowbell.timers_step from rowbell_relay');
   await until('a step that fails', async () => /^rowbell_timer_errors_total ([2-9]|\d\d)/m.test(await metrics()));
   await app(`select rowbell.record('due', 'flows')`);
   await until('the event', () => admin.one(`select fanned_out_at is not null from rowbell.events where subject = 'flows'`));

@@ -29,7 +29,7 @@ export async function shop(t) {
   };
   const [admin, app, relay] = await Promise.all([session(), session('shop'), session('relay')]);
   const step = async (/** @type {string | null} */ resume = null) =>
-    (await relay('select fired, failed, error, resume_at::text from rowbell.fire_timers(null, $1, 100)', [resume]))[0];
+    (await relay('select fired, failed, error, resume_at::text from rowbell.timers_step(0, 1e11::bigint, $1, 100)', [resume]))[0];
   return {
     ...p, urlOf, session, admin, app, relay, step,
     // Lets time pass for the timers that match.

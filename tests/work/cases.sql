@@ -39,9 +39,9 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_sample_xid', 1, 0, ''),
   ('relay_start', 1, 10, ''),
   ('relay_time_limit', 1, 0, $$'60000'$$),
-  ('relay_timers_backlog', 1, 10100 + dead(), 'null'),
-  ('relay_timers_fire', 40, 300 + dead(), 'null, null, 20'),
-  ('relay_timers_fire', 1, 10, $$'2001-01-01Z', null, 20$$),   -- none is due
+  ('relay_timers_backlog', 1, 10100 + dead(), '0'),
+  ('relay_timers_fire', 40, 300 + dead(), '0, 9223372036854775807, null, 20'),
+  ('relay_timers_fire', 1, 10, '978307200, 9223372036854775807, null, 20'),   -- none is due
   ('relay_waiting', 1, 10, 'above_dead()'),
   ('relay_cost', 1, 1, ''),
 
@@ -153,7 +153,7 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/worker_fetch.sql', 40, 500, $$'worker', 20, 60000$$),
 
   ($$select rowbell.heartbeat('rowbell-relay', 1, 'host', 1, '1', pg_backend_pid(), 0, '')$$, 2, 50, ''),
-  ($$select rowbell.index_walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),
+  ($$select rowbell.walk_save(7, 'posts', unit(10), 'sweep', '1', 0, '{}'), rowbell.index_walk_step(7, 1, 'posts', 20)$$, 3, 100, ''),
   ($$select rowbell.set_subscription_state('busy', 'paused')$$, 2000, 3500 + dead(), ''),
   ($$select rowbell.worker_next('worker', array(select token from rowbell.worker_fetch('worker', 20)), 20)$$, 80, 1000 + 2 * dead(), ''),
   ($$select rowbell.remove_subscription('ordered')$$, 2000, 2500 + dead(), ''),

@@ -41,9 +41,8 @@ claimed as (
   update rowbell.jobs j
      set lease_until = now() + ($3::bigint[])[f.place] * interval '1 millisecond',
          lease_token = $6::bigint,
-         -- The number stops before smallint overflows. The retry schedule uses attempts - uncounted, which still rises.
-         attempts = least(j.attempts + 1, 32000),
-         uncounted = greatest(j.uncounted + (j.lease_until is not null)::int - greatest(j.attempts + 1 - 32000, 0), 0),
+         attempts = rowbell.job_next_attempt(j.attempts),
+         uncounted = rowbell.job_next_uncounted(j.attempts, j.uncounted, j.lease_until is not null),
          lost = j.lost + (j.lease_until is not null)::int,
          lost_alone = j.lost_alone + (j.lease_until is not null and j.lease_token % 2 = 1)::int
     from sized f

@@ -1,5 +1,5 @@
 -- Claims ready jobs of ordered subscriptions, under a lease.
--- A job is sendable only when every event below it is fanned out and no earlier job or event of its subject is open.
+-- schema/jobs/queue_rules.sql says when a job may run.
 -- Jobs behind an open one move to jobs_waiting, held and blocked; job_unblock brings them back.
 -- Relays commit out of order, so the lowest row still to be fanned out is a bound; rows that were set aside or poisoned
 -- block their own subject only.
@@ -9,10 +9,8 @@
 -- Index: jobs_pkey, events_claim, events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 bound as materialized (
-  select coalesce((select v.seq from rowbell.events v
-                    where v.fanned_out_at is null and v.poisoned_at is null and v.retry_at is null
-                      and v.seq >= (select min(w.mark) from wanted w)
-                    order by v.seq limit 1), 9223372036854775807) as seq
+  select coalesce(p.event_seq, 9223372036854775807) as seq
+    from (select min(w.mark) as mark from wanted w) m left join rowbell.first_pending(m.mark) p on true
 ),
 seen as materialized (
   select w.id as subscription_id, w.slots, w.place,
@@ -29,19 +27,14 @@ seen as materialized (
       order by j.event_seq
       limit 500) l
 ),
--- `between` instead of = leaves only the indexes by subject with the right order (docs/decisions/0006-plans.md).
 judged as materialized (
   select s.*,
          s.lease_until is null or s.lease_until < now() as free,
          s.subject is not null and (
            row_number() over (partition by s.subscription_id, s.subject order by s.event_seq) > 1
-           or (select k.event_seq < s.event_seq from rowbell.jobs_waiting k
-                where k.subscription_id = s.subscription_id and k.subject between s.subject and s.subject
-                  and k.state <> 'cancelled'
-                order by k.subject, k.event_seq limit 1) is true
-           or (select a.event_seq < s.event_seq from rowbell.events_set_aside a
-                where a.subject between s.subject and s.subject
-                order by a.subject, a.event_seq limit 1) is true) as behind
+           or (select w.event_seq < s.event_seq
+                 from rowbell.subject_first_waiting(s.subscription_id, s.subject) w) is true
+           or (select a.event_seq < s.event_seq from rowbell.subject_first_failed(s.subject) a) is true) as behind
     from seen s
 ),
 found as (

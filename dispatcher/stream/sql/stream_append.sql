@@ -36,7 +36,8 @@ added as (
             from taken k
            cross join lateral (
              select v.scope,
-                    left((select t.type from rowbell.event_types t where t.id = v.type_id), -length(v.op) - 1) as name,
+                    rowbell.event_table((select t.type from rowbell.event_types t where t.id = v.type_id), v.op)
+                      as name,
                     v.key, v.op
                from rowbell.events v
               where v.seq = k.event_seq and v.op is not null

@@ -173,6 +173,37 @@ START_TEST(the_many_parents_of_a_joined_row_are_queued_in_steps_that_a_receipt_a
 }
 END_TEST
 
+START_TEST(a_continuation_is_taken_once_and_walks_if_it_has_no_links) {
+    static const char take[] =
+        "select string_agg(coalesce(t.links::text, 'walk'), ' ') from rowbell.events e,"
+        "  rowbell.join_take(e.fanout[1], array[e.seq]) t where rowbell.event_kind(e) = 'continuation'";
+    create_films();
+    expect_status(ADD("--join", "studios.name"), 0);
+    sql_run(conn,
+            "select rowbell.join_queue(id, '{1}', '[1, 1]', 2, '{[1]}') from rowbell.subscriptions where name = 'i'");
+    ck_assert_str_eq(sql_text(conn, take), "{[1]}");
+    ck_assert_str_eq(sql_text(conn, take), "");
+    sql_run(conn, "delete from rowbell.join_steps"); // as for a continuation that schema 35 has queued
+    ck_assert_str_eq(sql_text(conn, take), "walk");
+
+    sql_run(conn, "select rowbell.prune_events(0, 0, 100)");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.join_steps"), 1);
+    sql_run(conn, "delete from rowbell.events; select rowbell.prune_events(0, 0, 100)");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.join_steps"), 0);
+}
+END_TEST
+
+START_TEST(names_that_look_like_parts_of_a_query_stay_names) {
+    create_films();
+    sql_run(conn, "alter table films rename studio to \"{place}%s\"; alter table films rename title to \"{key}%1$s\";"
+                  "alter table films add asked int, add stored int, add found int, add root int, add bytes int");
+    expect_status(ADD("--join", "studios.name"), 0);
+    start();
+    ck_assert_str_eq(field(1, "{key}%1$s"), "\"One\"");
+    ck_assert_str_eq(rewritten_by("update studios set name = 'Huge' where id = 1"), "1 2");
+}
+END_TEST
+
 START_TEST(a_row_with_too_many_joined_rows_is_given_up_alone) {
     create_films();
     expect_status(ADD("--join", "reviews.body"), 0);
@@ -227,6 +258,8 @@ void index_joins_tests(Suite *suite) {
     add_long_test(tcase, a_change_of_a_joined_row_rewrites_exactly_its_parents);
     tcase_add_test(tcase, joins_change_online_and_follow_their_tables);
     add_long_test(tcase, the_many_parents_of_a_joined_row_are_queued_in_steps_that_a_receipt_awaits);
+    tcase_add_test(tcase, a_continuation_is_taken_once_and_walks_if_it_has_no_links);
+    add_long_test(tcase, names_that_look_like_parts_of_a_query_stay_names);
     add_long_test(tcase, a_row_with_too_many_joined_rows_is_given_up_alone);
     add_long_test(tcase, a_join_that_cannot_work_is_refused_with_its_remedy);
 }

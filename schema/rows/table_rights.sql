@@ -1,8 +1,8 @@
 -- Whether a role may read a table of the application, and whose code a reader would run. Indexes, backfills and row
--- values share these rules. index/index_read.sql gives the reasons.
+-- values share these rules. table_open.sql gives the reasons.
 
--- Returns why a role may not read the indexed columns of a table, or NULL if it may. columns NULL means all columns.
-create or replace function rowbell.index_denied(reader name, p rowbell.published, columns text[]) returns text
+-- Returns why a role may not read these columns of a table, or NULL if it may. columns NULL means all columns.
+create or replace function rowbell.columns_denied(reader name, relation oid, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (
@@ -22,24 +22,36 @@ begin
     left join lateral (
       select a.attname from pg_attribute a
        where a.attrelid = c.oid and a.attnum > 0 and not a.attisdropped
-         and (columns is null or a.attname = any (columns) or a.attname = any ((p).key)
-              or a.attname in ((p).scope, (p).soft_delete))
+         and (columns is null or a.attname = any (columns))
          and not has_column_privilege(r.oid, c.oid, a.attnum, 'select') order by a.attnum limit 1) x on true
-   where c.oid = (p).relation
+   where c.oid = relation
   union all
-  select format('table %s is gone', (p).name) where not exists (select from pg_class c where c.oid = (p).relation)
+  select 'the table is gone' where not exists (select from pg_class c where c.oid = relation)
   limit 1);
 end $$;
 
+-- The same for a published table, whose reader also needs the columns of a row's address.
+create or replace function rowbell.table_denied(reader name, publication rowbell.published, columns text[]) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  address constant text[] := publication.key || publication.scope || publication.soft_delete;
+begin
+  if not exists (select from pg_class c where c.oid = publication.relation) then
+    return format('table %s is gone', publication.name);
+  end if;
+  return rowbell.columns_denied(reader, publication.relation,
+                                case when columns is not null then columns || address end);
+end $$;
+
 -- True if code of this role gains nothing by running with the rights of the current user.
-create or replace function rowbell.index_trusts(role oid) returns boolean
+create or replace function rowbell.role_is_trusted(role oid) returns boolean
 language sql stable
 return exists (select from pg_roles r cross join pg_namespace n
                 where r.oid = role and n.nspname = 'rowbell'
                   and (r.rolsuper or r.rolname = current_user or pg_has_role(r.oid, n.nspowner, 'member')));
 
 -- Returns a table with its partitions and children.
-create or replace function rowbell.index_tree(relation oid) returns setof oid
+create or replace function rowbell.table_tree(relation oid) returns setof oid
 language sql stable
 begin atomic
   with recursive below as (
@@ -48,7 +60,7 @@ begin atomic
 end;
 
 -- Returns the objects that could make PostgreSQL run code when this table is read, with their owners.
-create or replace function rowbell.index_code(relation oid) returns table (what text, owner oid)
+create or replace function rowbell.table_code(relation oid) returns table (what text, owner oid)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
@@ -86,17 +98,17 @@ begin
     from named n join pg_type y on n.refclassid = 'pg_type'::regclass and y.oid = n.refobjid;
 end $$;
 
--- Returns the objects of index_code whose owners could gain rights from a reader. accepted: the owner may have the
+-- Returns the objects of table_code whose owners could gain rights from a reader. accepted: the owner may have the
 -- rights of a dispatcher.
-create or replace function rowbell.index_risks(relation oid) returns table (what text, owner name, accepted boolean)
+create or replace function rowbell.table_risks(relation oid) returns table (what text, owner name, accepted boolean)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return query
   select c.what, pg_get_userbyid(o.role), pg_has_role(o.role, to_regrole('rowbell_trusted')::oid, 'member') is true
-    from rowbell.index_code(relation) as c
+    from rowbell.table_code(relation) as c
    -- pg_database_owner stands for a role, and cannot be given a membership itself.
    cross join lateral (select coalesce(nullif(c.owner, 'pg_database_owner'::regrole::oid),
                                        (select d.datdba from pg_database d where d.datname = current_database()))
                              as role) as o
-   where not rowbell.index_trusts(o.role);
+   where not rowbell.role_is_trusted(o.role);
 end $$;

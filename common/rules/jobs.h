@@ -1,0 +1,8 @@
+// jobs: how dispatchers and workers count attempts. SQL names these as :NAME (common/base/embed.py).
+#pragma once
+
+// A job that crashes its process also loses the jobs beside it. So after this many lost attempts in a row it runs
+// alone, and after as many more it is poisoned.
+#define JOB_MOST_LOST 3
+// The number of an attempt stops here, before smallint overflows.
+#define JOB_LAST_ATTEMPT 32000

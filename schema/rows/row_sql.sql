@@ -1,0 +1,98 @@
+-- Writes the parts of queries on a table that table_open has opened. The row has the alias "rowbell$r".
+
+-- Returns a type, or the base type of a domain, however deeply it is nested.
+create or replace function rowbell.type_base(type oid) returns oid
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  base constant oid := (select t.typbasetype from pg_type t where t.oid = type);
+begin
+  return case when base = 0 then type when base is not null then rowbell.type_base(base) end;
+end $$;
+
+-- True for built-in types and domains over them. Users cannot replace their casts or operators.
+create or replace function rowbell.type_is_built_in(type oid) returns boolean
+language sql stable
+return (select t.typnamespace = 'pg_catalog'::regnamespace and t.typtype in ('b', 'r', 'm')
+          from pg_type t where t.oid = rowbell.type_base(type));
+
+-- Returns the element type of an array type, or NULL for other types.
+create or replace function rowbell.type_element(type oid) returns oid
+language sql stable
+return (select t.typelem from pg_type t
+         where t.oid = rowbell.type_base(type) and t.typelem <> 0
+           and t.typsubscript = 'array_subscript_handler'::regproc);
+
+-- Writes a column in a form that to_jsonb may get. That function looks up casts for types that are not built in, also
+-- inside arrays and records, so those are rendered as text first.
+create or replace function rowbell.column_json_sql(type oid, reference text) returns text
+language sql stable
+return case
+  when rowbell.type_is_built_in(coalesce(rowbell.type_element(type), type)) then reference
+  when rowbell.type_element(type) is not null
+    then format('case when num_nonnulls(%1$s) = 1 then ('
+                'select coalesce(jsonb_agg(case when num_nonnulls(e) = 1 then concat(e) end), ''[]'') '
+                'from unnest(%1$s) as e) end', reference)
+  else format('case when num_nonnulls(%1$s) = 1 then concat(%1$s) end', reference) end;
+
+-- Writes the size of a column of varying length. Where possible, it does not fetch the value.
+create or replace function rowbell.column_bytes_sql(type oid, reference text) returns text
+language sql stable
+return format(case when rowbell.type_base(type) in ('text'::regtype, 'varchar'::regtype, 'bytea'::regtype)
+                     then 'coalesce(octet_length(%s), 0)::bigint'
+                   when rowbell.type_base(type) = 'json'::regtype then 'coalesce(octet_length(%s::text), 0)::bigint'
+                   else 'coalesce(pg_column_size(%s), 0)::bigint' end, reference);
+
+-- Writes the list of a row's key columns. Types that are not built in are compared as text.
+create or replace function rowbell.row_key_columns_sql(publication rowbell.published) returns text
+language sql stable
+return (select string_agg(format(case when rowbell.type_is_built_in(a.atttypid) then '"rowbell$r".%I'
+                                      else 'concat("rowbell$r".%I)' end, k.name), ', ' order by k.place)
+          from unnest(publication.key) with ordinality as k (name, place)
+          join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name and not a.attisdropped);
+
+-- Writes the list of values that row_key_columns_sql is compared with. key_sql is an expression for the text of a key.
+-- A domain is cast to its base type, so that its checks do not run.
+create or replace function rowbell.key_values_sql(publication rowbell.published, key_sql text) returns text
+language sql stable
+return (select string_agg(format('rowbell.percent_decode(split_part(%s, ''/'', %s))%s', key_sql, k.place,
+                                 case when rowbell.type_is_built_in(a.atttypid)
+                                      then '::' || format_type(rowbell.type_base(a.atttypid), -1) end),
+                          ', ' order by k.place)
+          from unnest(publication.key) with ordinality as k (name, place)
+          join pg_attribute a on a.attrelid = publication.relation and a.attname = k.name and not a.attisdropped);
+
+-- Writes the condition that a row is not soft-deleted. NOT would turn it into IS NULL, which matches the application's
+-- partial indexes: with poor statistics, the planner would scan such an index for each key (docs/decisions/0006).
+create or replace function rowbell.row_alive_sql(publication rowbell.published) returns text
+language sql stable
+return format('(%s) is not true', rowbell.capture_gone_sql(publication, '"rowbell$r"'));
+
+-- Writes a row's scope, without its subscope.
+create or replace function rowbell.row_scope_sql(publication rowbell.published) returns text
+language sql stable
+return case when publication.scope is null then 'null::text'
+            else format('rowbell.scope_of(%s)', coalesce(
+              (select rowbell.capture_text_sql(a, format('"rowbell$r".%I', publication.scope)) from pg_attribute a
+                where a.attrelid = publication.relation and a.attname = publication.scope and not a.attisdropped),
+              format('"rowbell$r".%I', publication.scope))) end;
+
+-- Writes the query for the next rows of a table in the order of its key. It returns their key, and what `more` adds to
+-- the select list. A row whose key is NULL has no address, and is left out.
+--   $1 text  the key to begin after, if `resumed`
+--   $2 int   how many rows
+create or replace function rowbell.table_page_sql(
+  publication rowbell.published, resumed boolean, table_sql text, more text)
+returns text
+language sql stable
+return rowbell.fill($sql$
+    select {key} as key{more}
+      from {table} as "rowbell$r"
+     where {after} and {key} is not null
+     order by {key columns} limit $2::int$sql$,
+  'key', rowbell.capture_key_sql(publication.relation, publication.key, '"rowbell$r"'),
+  'more', more,
+  'table', table_sql,
+  'after', case when resumed then format('(%s) > (%s)', rowbell.row_key_columns_sql(publication),
+                                         rowbell.key_values_sql(publication, '$1::text'))
+                else 'true' end,
+  'key columns', rowbell.row_key_columns_sql(publication));

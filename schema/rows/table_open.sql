@@ -1,0 +1,103 @@
+-- The one way to read rows of the application, for indexes, joins, backfills and `index verify`. It uses the rights of
+-- the current user: a dispatcher or an operator. It locks the table, so that the table and its types cannot change, and
+-- then makes two checks.
+--
+-- Privileges. The current user may be able to read more than the subscription's owner, so the owner's SELECT is checked
+-- for each column.
+--
+-- Untrusted code. Planning and running a query can run code with the current user's rights: functions in views,
+-- policies, index predicates and expressions, statistics and partition keys, and the casts, operators and functions of
+-- a type. These can change under our lock, which does not block CREATE INDEX. Therefore:
+--   * The owner of the table and of its schema must be trusted, and so must be the owner of each function, operator and
+--     type that the indexes, statistics and partition keys of the table name.
+--   * Views, policies and CHECK constraints are never evaluated.
+--   * Values are rendered by their type's output function, which only a superuser can define. Only built-in types are
+--     converted to JSON or compared directly. Other types are treated as text (row_sql.sql).
+
+-- Returns the published table with this name. If there is no such table, only the name is set in the result.
+create or replace function rowbell.published_named(table_name text) returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  publication rowbell.published;
+begin
+  select * into publication from rowbell.published_tables() o where o.name = table_name and o.tenant is null;
+  publication.name := table_name;
+  return publication;
+end $$;
+
+-- Returns why reading a table would run a view, a foreign server or a column's expression, or NULL if it would not.
+create or replace function rowbell.table_unreadable(relation oid) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return coalesce(
+    (select format('%s is not a table, so its rows are not read', c.oid::regclass)
+       from rowbell.table_tree(relation) as t join pg_class c on c.oid = t where c.relkind not in ('r', 'p') limit 1),
+    (select format('column %I of table %s is computed when it is read, so the rows are not read',
+                   a.attname, a.attrelid::regclass)
+       from rowbell.table_tree(relation) as t
+       join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's') limit 1));
+end $$;
+
+-- Locks a published table, and returns its name for a FROM clause. LOCK takes a name, so the table is checked again
+-- afterwards.
+create or replace function rowbell.table_lock(publication rowbell.published) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  table_sql constant text := publication.relation::oid::regclass;
+  class     pg_class;
+begin
+  if publication.relation is null and exists (select from rowbell.published_candidates(publication)) then
+    raise exception 'table % is not captured: it must be published again, see rowbell doctor', publication.name
+      using errcode = 'undefined_table';
+  elsif to_regclass(table_sql) is null then
+    raise exception 'table % is gone', publication.name using errcode = 'object_not_in_prerequisite_state';
+  end if;
+  select * into class from pg_class c where c.oid = publication.relation;
+  if class.relkind in ('r', 'p') then
+    execute format('lock table only %s in access share mode', table_sql);
+    select * into class from pg_class c where c.oid = publication.relation;
+  end if;
+  if class.oid is null or class.oid::regclass::text <> table_sql
+     or to_regclass(table_sql) is distinct from class.oid::regclass then
+    raise exception 'table % was renamed meanwhile', table_sql using errcode = 'serialization_failure';
+  end if;
+  return table_sql;
+end $$;
+
+-- Locks a table, checks that these columns (NULL: all) may be read for the role `reader`, and returns the table's name
+-- for a FROM clause. The settings last as long as the lock, so no reader can forget one. Call it in a statement of its
+-- own: the next one reads the types of the columns, and needs a snapshot from after the lock.
+create or replace function rowbell.table_open(reader name, publication rowbell.published, columns text[]) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  table_sql text;
+  fault     text;
+begin
+  set local row_security = off;
+  set local constraint_exclusion = off;
+  -- Makes the server refuse a view or foreign table that replaces the table (since 14.13, 15.8, 16.4).
+  if current_setting('restrict_nonsystem_relation_kind', true) is not null then
+    perform set_config('restrict_nonsystem_relation_kind', 'view, foreign-table', true);
+  end if;
+  -- Keys and values must have the text that capture gives them.
+  set local datestyle = 'ISO, YMD';
+  set local timezone = 'UTC';
+  set local intervalstyle = 'iso_8601';
+  set local bytea_output = 'hex';
+  set local extra_float_digits = 1;
+  set local lc_monetary = 'C';
+
+  table_sql := rowbell.table_lock(publication);
+  fault := coalesce(rowbell.table_unreadable(publication.relation), (
+    select format('the owner of %s is not trusted: grant rowbell_trusted to %I, '
+                  'if its code may run with the rights of a dispatcher', r.what, r.owner)
+      from rowbell.table_risks(publication.relation) as r where not r.accepted limit 1));
+  if fault is not null then
+    raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
+  end if;
+  fault := rowbell.table_denied(reader, publication, columns);
+  if fault is not null then
+    raise exception '%', fault using errcode = 'insufficient_privilege';
+  end if;
+  return table_sql;
+end $$;

@@ -1,0 +1,179 @@
+-- The one call of a worker's loop: it ends the jobs that are done, and leases the next ones. The rules at the top of
+-- worker_finish.sql apply here too. Each statement costs a worker several percent, so the steps use few.
+
+-- Finds the caller's worker subscription, or raises an error.
+--   has_held  it has jobs that were held during a pause
+--   reader    its whole row if its jobs carry row values or the context, else NULL
+create or replace function rowbell.worker_find(
+  caller name, subscription text, out id int, out active boolean, out ordered boolean, out max_in_flight int,
+  out has_held boolean, out reader rowbell.subscriptions)
+language plpgsql as $$
+declare
+  takes_values boolean;
+begin
+  select s.id, s.state = 'active', s.ordered, (s.settings -> 'max_in_flight')::int, s.settings ?| '{include,context}',
+         (select true from rowbell.jobs_waiting w   -- held.sql explains this form
+           where w.subscription_id between s.id and s.id and w.state = 'held' and not w.blocked
+           order by w.subscription_id, w.event_seq limit 1)
+    into id, active, ordered, max_in_flight, takes_values, has_held
+    from rowbell.subscriptions s
+   where s.name = subscription and s.kind = 'worker' and (s.owner = caller or rowbell.may_manage(caller, s.owner));
+  if not found then
+    raise exception 'rowbell: role % has no worker subscription named %',
+      quote_ident(caller), quote_nullable(subscription)
+      using errcode = 'undefined_object',
+            hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
+  elsif takes_values then
+    select * into reader from rowbell.subscriptions s where s.id = worker_find.id;
+    if reader.settings ? 'include' and reader.owner <> caller then
+      perform rowbell.acts_as_check('rowbell', caller, reader.owner,
+                                    format('subscription %s reads row values', reader.name));
+    end if;
+  end if;
+end $$;
+
+-- Ends the jobs of these tokens as done, and ignores stale tokens. The usual case is one token of the subscription that
+-- worker_find has checked. It needs no grouping, and no second check of the caller's rights.
+create or replace function rowbell.worker_end_previous(caller name, worker_id int, ordered boolean, done uuid[])
+returns void
+language plpgsql as $$
+declare
+  bits constant varbit := ('x' || encode(uuid_send(done[1]), 'hex'))::varbit;   -- see worker_token
+  seq  constant bigint := (bits << 32)::bit(64)::bigint;
+begin
+  if cardinality(done) = 1 and bits::bit(32)::int = worker_id then
+    perform rowbell.worker_end_jobs(worker_id, ordered, (bits << 96)::bit(32), array[seq], seq, seq);
+  elsif done <> '{}' then
+    perform rowbell.worker_end(caller, done);
+  end if;
+end $$;
+
+-- Returns the share of one fetch that a job fills, where 1 is all of it: 1 MiB of data. A job that was lost too often
+-- fills it all, so that it runs alone. One that is about to be poisoned fills nothing.
+create or replace function rowbell.worker_job_share(lost int, data jsonb, subject text) returns float8
+language sql stable
+return case when lost >= 2 * :JOB_MOST_LOST then 0
+            when lost >= :JOB_MOST_LOST then 1
+            else octet_length(concat(data, subject)) / 1048576::float8 end;
+
+-- Records that the last attempt of a locked job was lost, if its lease has expired. Then it poisons the job if that has
+-- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it poisoned it.
+create or replace function rowbell.worker_give_up(
+  locked tid, lost int, has_event boolean, denied text, stamp bigint, kept bigint)
+returns boolean
+language plpgsql as $$
+declare
+  job   rowbell.jobs := (select j from rowbell.jobs j where j.ctid = locked);
+  class text;
+begin
+  if job.lease_until is not null then
+    perform rowbell.worker_note_failure(job, 'lost', 'the lease expired');
+  end if;
+  if not has_event then
+    class := 'rejected';
+  elsif lost >= 2 * :JOB_MOST_LOST then
+    class := 'lost';
+  elsif denied is not null then   -- an attempt of its own keeps the reason
+    class := 'rejected';
+    job.attempts := rowbell.job_next_attempt(job.attempts);
+    job.lease_token := stamp;
+    perform rowbell.worker_note_failure(job, class, denied);
+  else
+    return false;
+  end if;
+  perform rowbell.worker_set_aside(job, class, null, kept);
+  return true;
+end $$;
+
+-- Begins an attempt of these locked jobs. With max_in_flight, the nth job takes the nth of the locked slots.
+create or replace function rowbell.worker_lease(taken tid[], slots tid[], until timestamptz, stamp bigint) returns void
+language plpgsql as $$
+begin
+  if slots is not null then
+    update rowbell.worker_slots s
+       set lease_token = stamp,
+           event_seq = (select j.event_seq from rowbell.jobs j where j.ctid = taken[array_position(slots, s.ctid)])
+     where s.ctid = any (slots[:cardinality(taken)]);
+  end if;
+  update rowbell.jobs j
+     set lease_until = until, lease_token = stamp, attempts = rowbell.job_next_attempt(j.attempts),
+         uncounted = rowbell.job_next_uncounted(j.attempts, j.uncounted, j.lease_until is not null),
+         lost = j.lost + (j.lease_until is not null)::int
+   where j.ctid = any (taken);
+end $$;
+
+-- PUBLIC
+-- worker_complete(done, strict => false) and then worker_fetch, at the cost of one call. Stale tokens are ignored.
+create or replace function rowbell.worker_next(
+  subscription text, done uuid[], qty int default 1, lease interval default '1 minute',
+  ticket text default rowbell.caller_ticket(), kept bigint default rowbell.lastval_kept())
+returns table (token uuid, id uuid, type text, subject text, scope text, data jsonb, attempt int,
+               lease_until timestamptz, occurred_at timestamptz)
+language plpgsql security definer set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan
+set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set jit = off as $$
+declare
+  caller  constant name := rowbell.caller_of(ticket);
+  worker  record;
+  clock   timestamptz;
+  stamp   bigint;     -- identifies this fetch, in jobs.lease_token and in the tokens
+  slots   tid[];      -- NULL without max_in_flight
+  heads   bigint[];   -- the jobs that are the first of their subjects; NULL unless it is ordered
+  taken   tid[] := '{}'::tid[];
+  filled  float8 := 0;
+  job     tid;
+  lost    int;        -- the job's attempts that were lost in a row
+  denied  text;
+begin
+  if (qty between 1 and 1000) is not true then
+    raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
+  end if;
+  worker := rowbell.worker_find(caller, subscription);
+  perform rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
+  clock := clock_timestamp();
+  stamp := date_part('epoch', clock) * 1e6;
+  lease_until := rowbell.worker_lease_end(lease);
+  if not worker.active then
+    return;
+  end if;
+
+  -- Decide how many jobs may run, and which.
+  if worker.has_held then
+    perform rowbell.release_held(worker.id, 0, case when worker.ordered then 1000 else qty end);
+  end if;
+  if worker.max_in_flight is not null then
+    slots := rowbell.worker_lock_slots(worker.id, worker.max_in_flight, qty, clock);
+    qty := cardinality(slots);
+  end if;
+  if worker.ordered and qty > 0 then
+    heads := rowbell.worker_lock_first(worker.id, qty, clock);
+    qty := cardinality(heads);
+  end if;
+
+  -- Lock them, oldest first. The loop reads each event straight into the columns of the result.
+  for job, lost, token, attempt, id, type, subject, scope, data, occurred_at in
+      select j.ctid, j.lost + j.expired::int, rowbell.worker_token(worker.id, j.event_seq, stamp),
+             rowbell.job_next_attempt(j.attempts), rowbell.event_id(e.occurred_at, j.event_seq),
+             e.type, e.subject, e.scope, coalesce(e.data, rowbell.event_address(e.type, e.key, e.op)), e.occurred_at
+        from (select k.ctid, k.event_seq, k.lease_until is not null as expired, k.lost, k.attempts from rowbell.jobs k
+               where k.subscription_id = worker.id and (k.lease_until is null or k.lease_until < clock)
+                 and k.event_seq >= (select coalesce(heads[1], rowbell.queue_start(worker.id)))
+                 and (heads is null or k.event_seq = any (heads))
+               order by k.event_seq limit qty for update skip locked) j
+        left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at,
+                                  (select t.type from rowbell.event_types t where t.id = v.type_id)
+                             from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
+    if (worker.reader).id is not null and id is not null then
+      select v.data, v.denied into data, denied from rowbell.values_of_job(worker.reader, rowbell.event_seq(id)) v;
+    end if;
+    if qty > 1 then
+      filled := filled + rowbell.worker_job_share(lost, data, subject);
+      exit when filled > 1 and taken <> '{}';
+    end if;
+    if lost > 0 or id is null or denied is not null then
+      continue when rowbell.worker_give_up(job, lost, id is not null, denied, stamp, kept);
+    end if;
+    taken := taken || job;
+    return next;
+  end loop;
+  perform rowbell.worker_lease(taken, slots, lease_until, stamp);
+end $$;
