@@ -10,3 +10,15 @@ test_scripts += {'package_release-e2e': {
   'needs': ['node'],
   'suites': ['package', 'named'],
 }}
+
+test_scripts += {'package_bookworm-e2e': {
+  'sources': files('release/bookworm.test.mjs'),
+  'needs': ['node'],
+  'suites': ['package', 'named'],
+}}
+
+test_scripts += {'package_trixie-e2e': {
+  'sources': files('release/trixie.test.mjs'),
+  'needs': ['node'],
+  'suites': ['package', 'named'],
+}}

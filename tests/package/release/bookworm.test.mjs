@@ -1,0 +1,5 @@
+// Runs only with `dev/test --suite package`: it needs root, the network and several minutes.
+import { test } from 'node:test';
+import { passes } from './script.mjs';
+
+test('release: the package on Debian 12', () => passes('debian.sh', 'bookworm'));
