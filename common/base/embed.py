@@ -4,13 +4,33 @@
 embed.py statements OUT.c OUT.h FILE.sql...   struct db_statement sql_<name> for each file, and <directory>_statements[], all of
                                               them and NULL
 embed.py files ARRAY OUT.c OUT.h FILE...      struct embedded_file ARRAY[], with the SHA-256 of each
+embed.py print FILE.sql                       the statement as the server gets it, on standard output
 
 Before the command come headers of constants. In an SQL file, :NAME stands for the value of `#define NAME`.
+
+A statement declares its parameters in the order in which C passes them. @name then stands for $1, $2 and so on, also in
+the files that it includes:
+
+    -- Parameters:
+    --   @subscription
+    --   @rate          an optional description, whose further lines are indented more than the names
+
+The line `-- Parameters: as in OTHER.sql` begins the list with that of a file in the same directory.
 """
 import hashlib
 import os
 import re
 import sys
+
+PARAMETER_LIST = re.compile(r"^-- Parameters:(?: as in (?P<other>\w+\.sql))?\n(?P<lines>(?:--   .*\n)*)", re.M)
+# Only the last alternative is a parameter. The others consume text in which @ means something else.
+PARAMETER_USE = re.compile(r"""
+      --[^\n]* | /\*.*?\*/
+    | \b[eE]'(?:[^'\\]|\\.|'')*' | '[^']*' | "[^"]*"
+    | (?P<dollar_quote>\$\w*\$).*?(?P=dollar_quote)
+    | [<@^]@
+    | @(?P<name>[A-Za-z_]\w*)
+""", re.S | re.X)
 
 
 def c_string(data: bytes) -> str:
@@ -58,6 +78,39 @@ def read_statement(path):
     return lines
 
 
+def declared_parameters(path: str) -> list[str]:
+    names: list[str] = []
+    for match in PARAMETER_LIST.finditer(read_file(path).decode()):
+        if match["other"]:
+            names += declared_parameters(os.path.join(os.path.dirname(path), match["other"]))
+        for name in re.findall(r"^--   @(\w+)", match["lines"], re.M):
+            if name in names:
+                sys.exit(f"{path}: @{name} is declared twice")
+            names.append(name)
+    return names
+
+
+def statement_text(path: str) -> bytes:
+    """The statement with its parameters numbered."""
+    names = declared_parameters(path)
+    used: set[str] = set()
+
+    def number(match: re.Match[str]) -> str:
+        name = match["name"]
+        if not name:
+            return match[0]
+        if name not in names:
+            sys.exit(f"{path}: @{name} is not declared under `-- Parameters:`")
+        used.add(name)
+        return f"${names.index(name) + 1}"
+
+    text = PARAMETER_USE.sub(number, b"\n".join(read_statement(path)).decode())
+    for name in names:
+        if name not in used:
+            sys.exit(f"{path}: @{name} is declared but not used")
+    return text.encode().strip().rstrip(b";")
+
+
 def statements(out_c, out_h, files):
     header = ['#pragma once', '#include "common/db/db_conn.h"', ""]
     source = [f'#include "{include_name(out_h)}"', ""]
@@ -66,10 +119,9 @@ def statements(out_c, out_h, files):
     directory = os.path.basename(os.path.dirname(os.path.dirname(os.path.abspath(files[0]))))
     for path in files:
         name = re.sub(r"\W", "_", os.path.splitext(os.path.basename(path))[0])
-        lines = read_statement(path)
         names.append(f"sql_{name}")
         header.append(f"extern const struct db_statement sql_{name};")
-        text = c_string(b"\n".join(lines).strip().rstrip(b";"))
+        text = c_string(statement_text(path))
         source.append(f'const struct db_statement sql_{name} = {{\n    "{directory}_{name}",\n{text}}};\n')
     header.append(f"extern const struct db_statement *const {directory}_statements[];")
     source.append(f"const struct db_statement *const {directory}_statements[] = {{")
@@ -101,10 +153,12 @@ def write(path, lines):
         f.write("\n".join(lines) + "\n")
 
 
-first = next(i for i, word in enumerate(sys.argv) if word in ("statements", "files"))
+first = next(i for i, word in enumerate(sys.argv) if word in ("statements", "files", "print"))
 CONSTANTS = read_constants(sys.argv[1:first])
 command, *arguments = sys.argv[first:]
 if command == "statements":
     statements(arguments[0], arguments[1], arguments[2:])
+elif command == "print":
+    sys.stdout.buffer.write(statement_text(arguments[0]) + b"\n")
 else:
     files_array(arguments[0], arguments[1], arguments[2], arguments[3:])

@@ -3,6 +3,7 @@
 test_scripts += {'docs-e2e': {
   'sources': files(
     'brokers.test.mjs',
+    'embed.test.mjs',
     'examples.test.mjs',
     'firewall.test.mjs',
     'links.test.mjs',

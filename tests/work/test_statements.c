@@ -41,11 +41,23 @@ static const char *sql_of(const char *name_or_query) {
     return name_or_query;
 }
 
+// The CLI's statements are not linked, because the processes have statements of the same names.
+static void read_cli_statement(struct buffer *sql, const char *file) {
+    char command[1000], line[1000];
+    snprintf(command, sizeof command, "cd '%s' && python3 common/base/embed.py print cli/sql/%s", SOURCE_ROOT, file);
+    FILE *output = popen(command, "r");
+    ck_assert_ptr_nonnull(output);
+    while (fgets(line, sizeof line, output)) {
+        buffer_text(sql, line);
+    }
+    ck_assert_msg(pclose(output) == 0, "failed: %s", command);
+}
+
 static void prepare_case(PGconn *conn, const char *name) {
     struct buffer sql = {0};
     char file[100];
-    if (sscanf(name, "cli/sql/%99s", file) == 1) { // not linked: the processes have statements of the same names
-        read_sql(&sql, "cli/sql", file);
+    if (sscanf(name, "cli/sql/%99s", file) == 1) {
+        read_cli_statement(&sql, file);
     } else {
         buffer_text(&sql, sql_of(name));
     }

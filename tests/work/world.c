@@ -39,17 +39,13 @@ void prepare_statement(PGconn *conn, const char *name, const char *sql) {
     PQclear(result);
 }
 
-void read_sql(struct buffer *sql, const char *folder, const char *name) { // NOLINT(misc-no-recursion)
-    char path[1000], line[1000], included[100];
+void read_sql(struct buffer *sql, const char *folder, const char *name) {
+    char path[1000], line[1000];
     snprintf(path, sizeof path, SOURCE_ROOT "/%s/%s", folder, name);
     FILE *file = fopen(path, "r");
     ck_assert_msg(file, "cannot read %s", path);
     while (fgets(line, sizeof line, file)) {
-        if (sscanf(line, "\\ir %99s", included) == 1) {
-            read_sql(sql, folder, included);
-        } else {
-            buffer_text(sql, line);
-        }
+        buffer_text(sql, line);
     }
     fclose(file);
 }

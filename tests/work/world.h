@@ -10,7 +10,7 @@ PGconn *own_connect(void); // one more connection to it
 void make_tables_seem_empty(PGconn *conn);
 void use_our_settings(PGconn *conn);
 void prepare_statement(PGconn *conn, const char *name, const char *sql);
-// Appends a file, and those that it includes with psql's \ir.
+// Appends a file of the repository.
 void read_sql(struct buffer *sql, const char *folder, const char *name);
 
 void statements_tests(Suite *suite);
