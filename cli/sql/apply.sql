@@ -1,6 +1,9 @@
--- Applies a document. Parameters as in plan.sql. One row: a JSON array with the action of each change.
+-- Applies a document.
+-- Parameters: as in plan.sql
+-- One row: a JSON array with the action of each change.
 -- Locks: advisory lock LOCK_APPLY, and those of publish or of the subscription's function.
-with path as materialized (select set_config('search_path', $4, true))
+with path as materialized (select set_config('search_path', @search_path, true))
 select pg_catalog.to_json(array(
-         select a.action from rowbell.apply($1::pg_catalog.jsonb, $2::boolean, $3::boolean, path_schemas) a))
+         select a.action
+           from rowbell.apply(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean, path_schemas) a))
   from (select pg_catalog.current_schemas(false) as path_schemas from path) as p;

@@ -1,5 +1,5 @@
--- Failed attempts, grouped by subscription and error.
--- Parameters: filter.sql; it reads the whole period in one step.
+-- Failed attempts, grouped by subscription and error. It reads the whole period in one step.
+-- Parameters: as in filter.sql
 -- Rows: most frequent first, each with its newest event and that event's error text.
 -- Locks: none. Indexes: attempts_started, attempts_event.
 \ir filter.sql
@@ -17,7 +17,7 @@
      and
 \ir filter_event.sql
    group by 1, 2, 3
-   order by attempts desc, last_at desc limit $1
+   order by attempts desc, last_at desc limit @most
 )
 select coalesce((select s.name from rowbell.subscriptions s where s.id = g.subscription_id),
                 '#' || g.subscription_id) as subscription,

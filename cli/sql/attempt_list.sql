@@ -1,5 +1,6 @@
 -- One step of `attempt list`.
--- Parameters: filter.sql. Rows: newest first; if none is found, one with only the cursor. Locks: none.
+-- Parameters: as in filter.sql
+-- Rows: newest first; if none is found, one with only the cursor. Locks: none.
 --
 -- attempts has no index in time order, because every delivery would pay for it. So a step sorts one period, which the
 -- BRIN index attempts_started finds. The period grows while it has few matches, and shrinks when it has too many. The
@@ -24,25 +25,26 @@ examined as materialized (
                                      < ((select p.ends_at from period p), f.after[2], f.after[3], f.after[4]))
              and
 \ir filter_attempt.sql
-           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc limit $2) a
+           order by a.started_at desc, a.event_seq desc, a.subscription_id desc, a.attempt desc limit @step_rows) a
 ),
 found as materialized (
   select a.*, e.type_id, e.subject
     from filter f
-   -- offset 0 keeps the sort below the join, so that events are read only until $1 attempts match.
+   -- offset 0 keeps the sort below the join, so that events are read only until @most attempts match.
    cross join (select * from examined k order by k.place offset 0) a
     left join lateral (select * from rowbell.events v where v.seq = a.event_seq limit 1) e on true
    where (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
      and
 \ir filter_event.sql
-   order by a.place limit $1
+   order by a.place limit @most
 ),
 next as materialized (
   select coalesce(
            (select array[extract(epoch from a.started_at) * 1000000, a.event_seq, a.subscription_id, a.attempt,
                          extract(epoch from (select max(k.started_at) from examined k) - a.started_at)
                            * 1500000]::bigint[]
-              from examined a where a.place = coalesce((select max(k.place) from found k having count(*) = $1), $2)),
+              from examined a
+             where a.place = coalesce((select max(k.place) from found k having count(*) = @most), @step_rows)),
            (select array[extract(epoch from p.begins_at) * 1000000, 0, 0, 0, 4 * p.length_us]::bigint[]
               from filter f, period p where p.begins_at > coalesce(f.since, '-infinity'))) as cursor
 )

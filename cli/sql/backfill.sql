@@ -1,3 +1,8 @@
--- Starts a backfill. $1 subscription, $2 table or NULL, $3 rate or NULL. One row: the number of tables.
+-- Starts a backfill.
+-- Parameters:
+--   @subscription
+--   @table         or NULL
+--   @rate          or NULL
+-- One row: the number of tables.
 -- Locks: the subscription, and the rows it inserts.
-select rowbell.backfill($1, $2, $3::float8) as tables;
+select rowbell.backfill(@subscription, @table, @rate::float8) as tables;

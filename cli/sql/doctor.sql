@@ -1,4 +1,6 @@
--- Problems of the installation and of the caller's clock. $1 the caller's time, in seconds since 1970.
+-- Problems of the installation and of the caller's clock.
+-- Parameters:
+--   @caller_time  in seconds since 1970
 -- Rows: one per problem, the worst first; none when all is well. Locks: none.
 -- commands: for a remedy of the form `rowbell ... && rowbell ...`, the arguments of each command.
 -- The console runs these without a shell.
@@ -14,6 +16,6 @@ select f.severity, f.problem, f.subject, f.detail, f.advice, f.remedy,
         select 'notice', 'clock is wrong', 'this machine',
                to_char(c.ahead, 'FMSG999999999990') || ' s ahead of the database', null,
                'sudo timedatectl set-ntp true', null
-          from (select $1::bigint - extract(epoch from now()) as ahead) c
+          from (select @caller_time::bigint - extract(epoch from now()) as ahead) c
          where abs(c.ahead) > 60) f
  order by f.ordinality

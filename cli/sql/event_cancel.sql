@@ -1,4 +1,6 @@
--- Cancels a poisoned event. $1 the event's seq or UUID, as text. One row: whether it was found. Locks: the event,
--- blocked jobs of its subject.
-select rowbell.cancel_event(case when $1 ~ '^[0-9]+$' then $1::bigint
-                                 else rowbell.event_seq($1::uuid) end) as cancelled;
+-- Cancels a poisoned event.
+-- Parameters:
+--   @event  its seq or UUID, as text
+-- One row: whether it was found. Locks: the event, blocked jobs of its subject.
+select rowbell.cancel_event(case when @event ~ '^[0-9]+$' then @event::bigint
+                                 else rowbell.event_seq(@event::uuid) end) as cancelled;

@@ -1,4 +1,7 @@
--- Where an event went. $1 seq, $2 subscription or NULL.
+-- Where an event went.
+-- Parameters:
+--   @seq
+--   @subscription  or NULL
 -- Rows: one for each subscription that got a job, with the job's present state.
 -- `inferred` is true if no record proves that state.
 -- Locks: none. Indexes: events_pkey, jobs_pkey, jobs_waiting_pkey, attempts_event.
@@ -26,5 +29,5 @@ select coalesce(s.name, '#' || f.id) as subscription, s.kind,
  cross join lateral (
    select max(k.attempt) as attempts, coalesce(bool_or(k.class = 'delivered'), false) as delivered
      from rowbell.attempts_of(e.seq) k where k.subscription_id = f.id) a
- where e.seq = $1::bigint and ($2::text is null or s.name = $2)
+ where e.seq = @seq::bigint and (@subscription::text is null or s.name = @subscription)
  order by f.id;

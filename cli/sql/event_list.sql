@@ -1,5 +1,6 @@
 -- One step of `event list`.
--- Parameters: filter.sql. Rows: newest first; if none is found, one with only the cursor. Locks: none.
+-- Parameters: as in filter.sql
+-- Rows: newest first; if none is found, one with only the cursor. Locks: none.
 \ir event_step.sql
 select e.seq, rowbell.event_id(e.occurred_at, e.seq) as id,
        (select t.type from rowbell.event_types t where t.id = e.type_id),

@@ -1,15 +1,20 @@
--- Why subscriptions did not get an event. $1 seq, $2 subscription or NULL, $3 limit.
+-- Why subscriptions did not get an event.
+-- Parameters:
+--   @seq
+--   @subscription  or NULL
+--   @row_limit
 -- Rows: the closest matches first; none until the event is fanned out. The relay records only which subscriptions got
 -- the event. So most reasons come from the present settings, which may have changed since; such reasons have
--- `inferred`. Locks: none. Indexes: events_pkey, routes_pkey.
+-- `inferred`.
+-- Locks: none. Indexes: events_pkey, routes_pkey.
 with skipped as materialized (
   select s.id, s.name, s.kind, s.types, s.scope, s.condition, s.condition_aside, s."coalesce", s.created_at,
          exists (select from rowbell.routes r where r.type_id = e.type_id and r.subscription_id = s.id) as routed,
          s.scope is null or split_part(coalesce(e.scope, ''), chr(31), 1) in (s.scope, '*') as in_scope
     from rowbell.events e, rowbell.subscriptions s
-   where e.seq = $1::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true
-     and ($2::text is null or s.name = $2)
-   order by in_scope desc, routed desc, s.name limit $3::int
+   where e.seq = @seq::bigint and e.fanned_out_at is not null and (s.id = any (e.fanout)) is not true
+     and (@subscription::text is null or s.name = @subscription)
+   order by in_scope desc, routed desc, s.name limit @row_limit::int
 )
 select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
   from rowbell.events e
@@ -40,5 +45,5 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
        (10, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')
      ) as v (priority, applies, reason, inferred, detail)
     where v.applies order by v.priority limit 1) r
- where e.seq = $1
+ where e.seq = @seq
  order by s.in_scope desc, s.routed desc, s.name;

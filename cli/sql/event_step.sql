@@ -9,7 +9,7 @@
            or e.fanned_out_at is null and e.poisoned_at is null and e.retry_at is null)
       and e.seq between f.lowest_seq and least(f.highest_seq, f.after[1] - 1)
       and (f.seqs is null or e.seq = any (f.seqs))
-    order by e.seq desc limit $2)
+    order by e.seq desc limit @step_rows)
   union all
   (select a.event_seq, e.*
      from filter f, rowbell.events_set_aside a
@@ -17,7 +17,7 @@
     where f.states <@ '{poisoned,retrying}'
       and (f.after is null or a.event_seq < f.after[1])
       and (f.seqs is null or a.event_seq = any (f.seqs))
-    order by a.event_seq desc limit $2)
+    order by a.event_seq desc limit @step_rows)
 ),
 found as materialized (
   select e.seq, e.type_id, e.subject, e.scope, e.occurred_at, e.fanout, d.state
@@ -32,9 +32,9 @@ found as materialized (
      and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, e.last_error)), f.search) > 0)
      and
 \ir filter_event.sql
-   order by e.place desc limit $1
+   order by e.place desc limit @most
 ),
 next as (
-  select coalesce((select array[e.seq] from found e order by e.seq desc offset $1 - 1),
-                  (select array[e.place] from examined e order by e.place desc offset $2 - 1)) as cursor
+  select coalesce((select array[e.seq] from found e order by e.seq desc offset @most - 1),
+                  (select array[e.place] from examined e order by e.place desc offset @step_rows - 1)) as cursor
 )

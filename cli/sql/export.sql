@@ -1,2 +1,5 @@
--- The database as a document. $1 the name of the file, or NULL. One row: jsonb. Locks: none.
-select rowbell.export($1);
+-- The database as a document.
+-- Parameters:
+--   @file  its name, or NULL
+-- One row: jsonb. Locks: none.
+select rowbell.export(@file);

@@ -1,5 +1,6 @@
 -- One step of `job list`.
--- Parameters: filter.sql. Rows: by subscription and seq; if none is found, one with only the cursor. Locks: none.
+-- Parameters: as in filter.sql
+-- Rows: by subscription and seq; if none is found, one with only the cursor. Locks: none.
 \ir job_step.sql
 select (select s.name from rowbell.subscriptions s where s.id = j.subscription_id) as subscription,
        j.event_seq as seq, j.state,

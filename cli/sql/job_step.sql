@@ -7,7 +7,7 @@
   select w.subscription_id, w.event_seq, w.state, w.run_at, null::timestamptz as lease_until, w.attempts, w.last_class
     from filter f, rowbell.jobs_waiting w
    where w.state = any (f.states) and w.state <> 'waiting'
-   order by w.state limit $2 / 5
+   order by w.state limit @step_rows / 5
 ),
 range as not materialized (
   select greatest(f.after, array[coalesce(f.subscription_id, 0)::bigint, 0]) as after,
@@ -21,7 +21,7 @@ examined as not materialized (
      from filter f, range r, rowbell.job_states j
     where not r.all_rare and f.seqs is null
       and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2]) and j.subscription_id <= r.last_id
-    order by j.subscription_id, j.event_seq limit $2)
+    order by j.subscription_id, j.event_seq limit @step_rows)
   union all
   (select j.*
      from filter f, range r, rare j
@@ -35,12 +35,12 @@ examined as not materialized (
         where (k.subscription_id, k.event_seq) >= (s.id, seq) order by k.subscription_id, k.event_seq limit 1) j
     where f.seqs is not null and j.subscription_id = s.id and j.event_seq = seq
       and s.id between r.after[1] and r.last_id and (j.subscription_id, j.event_seq) > (r.after[1], r.after[2])
-    order by j.subscription_id, j.event_seq limit $2)
+    order by j.subscription_id, j.event_seq limit @step_rows)
 ),
 found as materialized (
   select j.*, e.type_id, e.subject, a.code, a.error
     from filter f
-   -- offset 0 keeps the filters and the sort below the joins, so that details are read only until $1 jobs match.
+   -- offset 0 keeps the filters and the sort below the joins, so that details are read only until @most jobs match.
    cross join (select k.* from filter f, examined k
                 where (f.states is null or k.state = any (f.states))
                   and (f.classes is null or k.last_class = any (f.classes))
@@ -58,13 +58,13 @@ found as materialized (
      and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, a.error, a.response_head)), f.search) > 0)
      and
 \ir filter_event.sql
-   order by j.subscription_id, j.event_seq limit $1
+   order by j.subscription_id, j.event_seq limit @most
 ),
 next as (
   select coalesce((select array[j.subscription_id, j.event_seq] from found j
-                    order by j.subscription_id, j.event_seq offset $1 - 1),
+                    order by j.subscription_id, j.event_seq offset @most - 1),
                   (select array[j.subscription_id, j.event_seq] from examined j
-                    order by j.subscription_id, j.event_seq offset $2 - 1)) as cursor
+                    order by j.subscription_id, j.event_seq offset @step_rows - 1)) as cursor
 ),
 found_by_subscription as (
   select s.name, s.kind, array_agg(j.event_seq) as seqs

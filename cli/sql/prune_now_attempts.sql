@@ -1,3 +1,5 @@
--- A step of pruning. $1 retention in milliseconds.
+-- A step of pruning.
+-- Parameters:
+--   @retention_ms
 -- One row: the number deleted. Locks: the rows it deletes. Index: attempts_started.
-select rowbell.prune_attempts($1::bigint);
+select rowbell.prune_attempts(@retention_ms::bigint);

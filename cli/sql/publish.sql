@@ -1,3 +1,7 @@
--- Captures a table. $1 oid, $2 jsonb its options. One row: whether anything changed.
+-- Captures a table.
+-- Parameters:
+--   @table
+--   @options
+-- One row: whether anything changed.
 -- Locks: SHARE ROW EXCLUSIVE on the table (triggers are created) until the statement ends.
-select rowbell.publish_table($1::oid::regclass, $2::jsonb);
+select rowbell.publish_table(@table::oid::regclass, @options::jsonb);

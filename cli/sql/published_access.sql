@@ -1,5 +1,8 @@
--- Who may see the events of one of the caller's tables. $1 oid. One row: scoped, webhook, included columns.
+-- Who may see the events of one of the caller's tables.
+-- Parameters:
+--   @table
+-- One row: scoped, webhook, included columns.
 -- Locks: none. Index: none, the table is small.
 select coalesce(n ->> 'scope', n ->> 'schema_scope') is not null, (n -> 'webhook')::boolean,
        array_to_string(rowbell.call_texts(n, 'include'), ', ')
-  from rowbell.published_now_json(array[$1::oid]) n where (n ->> 'relation')::oid = $1::oid;
+  from rowbell.published_now_json(array[@table::oid]) n where (n ->> 'relation')::oid = @table::oid;

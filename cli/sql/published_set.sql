@@ -1,3 +1,7 @@
--- Changes the given options of a published table. $1 oid, $2 jsonb the changes. One row.
+-- Changes the given options of a published table.
+-- Parameters:
+--   @table
+--   @changes
+-- One row.
 -- Locks: as publish.sql, if triggers must change.
-select rowbell.set_published($1::oid::regclass, $2::jsonb);
+select rowbell.set_published(@table::oid::regclass, @changes::jsonb);

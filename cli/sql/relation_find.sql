@@ -1,5 +1,8 @@
--- Resolves a table name. $1 its name as psql would take it, $2 the search_path to use.
+-- Resolves a table name.
+-- Parameters:
+--   @name         as psql would take it
+--   @search_path
 -- One row: oid (NULL: not found) and its full name. Locks: none.
-with path as materialized (select set_config('search_path', $2, true))
+with path as materialized (select set_config('search_path', @search_path, true))
 select c.oid, quote_ident(n.nspname) || '.' || quote_ident(c.relname) as relation
-  from path left join pg_class c on c.oid = to_regclass($1)::oid left join pg_namespace n on n.oid = c.relnamespace;
+  from path left join pg_class c on c.oid = to_regclass(@name)::oid left join pg_namespace n on n.oid = c.relnamespace;

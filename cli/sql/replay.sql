@@ -1,10 +1,21 @@
--- One step of `replay`. $1 subscription, $2 since, $3 until or NULL, $4 the last seq of the step before (0: none),
--- $5 dry run, $6 again, $7 text[] type patterns or NULL, $8 jobs per second or NULL, $9 when the first step began or
--- NULL, $10 jobs queued so far.
--- One row: queued, last_seq (NULL: the end), $9 for the next step. Events after that time are left out, because they
--- are being delivered anyway. Locks: the events that get a job. Index: events_pkey.
+-- One step of `replay`.
+-- Parameters:
+--   @subscription
+--   @since
+--   @until          or NULL
+--   @last_seq       of the step before (0: none)
+--   @dry_run
+--   @again
+--   @type_patterns  or NULL
+--   @rate           jobs per second, or NULL
+--   @start          when the first step began, or NULL
+--   @queued_jobs    so far
+-- One row: queued, last_seq (NULL: the end), @start for the next step. Events after that time are left out, because
+-- they are being delivered anyway.
+-- Locks: the events that get a job. Index: events_pkey.
 select r.queued, r.last_seq, began_at
-  from coalesce($9::timestamptz, now()) as began_at,
-       rowbell.replay($1, $2::timestamptz, least($3::timestamptz, began_at), $4::bigint,
-                      dry_run => $5::boolean, again => $6::boolean, types => $7::text[], rate => $8::float8,
-                      start_at => began_at + $10::bigint / $8::float8 * interval '1 second') as r;
+  from coalesce(@start::timestamptz, now()) as began_at,
+       rowbell.replay(@subscription, @since::timestamptz, least(@until::timestamptz, began_at), @last_seq::bigint,
+                      dry_run => @dry_run::boolean, again => @again::boolean,
+                      types => @type_patterns::text[], rate => @rate::float8,
+                      start_at => began_at + @queued_jobs::bigint / @rate::float8 * interval '1 second') as r;

@@ -1,5 +1,7 @@
 -- Sends the named events to one subscription now, including delivered ones.
--- Parameters: filter.sql, of which it uses the subscription and the seqs. One row: how many, no cursor.
+-- Of the filters, it uses the subscription and the seqs.
+-- Parameters: as in filter.sql
+-- One row: how many, no cursor.
 -- Locks: the jobs, and the events of delivered ones. Index: events_pkey.
 \ir filter.sql
 select count(*) filter (where case when f.dry_run then true else rowbell.retry_job(s.name, e.seq) is not null end),

@@ -1,4 +1,6 @@
--- The schedules, by their next time. Parameters: see timer_filter.sql. Locks: none. Index: timers_schedules.
+-- The schedules, by their next time.
+-- Parameters: as in timer_filter.sql
+-- Locks: none. Index: timers_schedules.
 select t.key as name, t.cron, t.zone, t.planned_at, t.type, t.scope, t.owner, t.error, t.id
   from rowbell.timers t
  where t.cron is not null

@@ -1,2 +1,5 @@
--- Removes a subscription and its jobs. $1 name. One row: whether it was found. Locks: its rows.
-select rowbell.remove_subscription($1) as removed;
+-- Removes a subscription and its jobs.
+-- Parameters:
+--   @name
+-- One row: whether it was found. Locks: its rows.
+select rowbell.remove_subscription(@name) as removed;

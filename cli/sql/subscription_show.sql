@@ -1,5 +1,7 @@
 -- One subscription in full. Shows only how its secrets are stored, and omits header values, which may be credentials.
--- $1 name. One row or none. Locks: none. Index: subscriptions_name_key.
+-- Parameters:
+--   @name
+-- One row or none. Locks: none. Index: subscriptions_name_key.
 select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.condition::text, h.owner, h.ordered, h."coalesce",
        h.settings, h.created_at,
        (select string_agg(case when c.key_id is null then 'plain' else 'sealed under ' || c.key_id end
@@ -9,4 +11,4 @@ select h.name, h.id, h.kind, h.state, b.health, h.types, h.scope, h.condition::t
        h.jobs_open as open, h.jobs_waiting as waiting, h.jobs_held as held, h.jobs_poisoned as poisoned,
        h.last_success_at, h.last_failure_at, h.failing_since, b.next_try_at, h.last_error
   from rowbell.subscription_health h join rowbell.subscription_backlog(10000) b on b.id = h.id
- where h.name = $1;
+ where h.name = @name;

@@ -1,6 +1,9 @@
--- The data needed to send a test event. $1 name. One row or none: kind, settings, secrets as stored (JSON array, newest
--- first; NULL where this login may not read one), id and time of the event, whether this login may read all that a
--- request needs, seal_id, the time in seconds since 1970, source, a subject in the first table that it gets.
+-- The data needed to send a test event.
+-- Parameters:
+--   @name
+-- One row or none: kind, settings, secrets as stored (JSON array, newest first; NULL where this login may not read
+-- one), id and time of the event, whether this login may read all that a request needs, seal_id, the time in seconds
+-- since 1970, source, a subject in the first table that it gets.
 -- Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        (select json_agg(case when c.ends_at is null then ''
@@ -17,4 +20,4 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
                   where r.subscription_id = s.id
                   order by starts_with(t.type, 'rowbell.'), t.id limit 1),
                 'rowbell') || '/rowbell-test' as subject
-  from rowbell.subscriptions s where s.name = $1;
+  from rowbell.subscriptions s where s.name = @name;

@@ -1,5 +1,8 @@
--- One timer or schedule. $1 its id. Rows: one or none. Locks: none. Index: timers_pkey.
+-- One timer or schedule.
+-- Parameters:
+--   @id
+-- Rows: one or none. Locks: none. Index: timers_pkey.
 select t.id, t.planned_at, t.type, t.subject, t.scope, t.key, t.owner, t.data,
        t.cron, t.zone, t.catch_up, t.file, t.created_at, t.error,
        case when t.error is not null then t.due_at end as next_try_at
-  from rowbell.timers t where t.id = $1::uuid;
+  from rowbell.timers t where t.id = @id::uuid;

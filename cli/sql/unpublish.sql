@@ -1,2 +1,5 @@
--- Stops capturing a table. $1 oid. One row: was it published? Locks: ACCESS EXCLUSIVE on the table, briefly.
-select rowbell.unpublish($1::oid::regclass) as unpublished;
+-- Stops capturing a table.
+-- Parameters:
+--   @table
+-- One row: was it published? Locks: ACCESS EXCLUSIVE on the table, briefly.
+select rowbell.unpublish(@table::oid::regclass) as unpublished;

@@ -1,4 +1,10 @@
--- Completes ($1), releases ($2) and extends ($3) leases, each a uuid[] of tokens. $4 the lease in milliseconds.
+-- Completes, releases and extends leases.
+-- Parameters:
+--   @completed_tokens
+--   @released_tokens
+--   @extended_tokens
+--   @lease_ms
 -- One row: the tokens whose lease is lost. Locks: those jobs.
-select rowbell.worker_complete($1::uuid[], strict => false) || rowbell.worker_release($2::uuid[])
-       || rowbell.worker_extend($3::uuid[], $4::bigint * interval '1 millisecond');
+select rowbell.worker_complete(@completed_tokens::uuid[], strict => false)
+       || rowbell.worker_release(@released_tokens::uuid[])
+       || rowbell.worker_extend(@extended_tokens::uuid[], @lease_ms::bigint * interval '1 millisecond');
