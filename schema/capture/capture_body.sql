@@ -62,11 +62,15 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias constant text := rowbell.capture_alias();
 begin
-  return format('select %s as key, %s as scope, %s as gone, %s as image from "rowbell$%s" as %s',
-                coalesce(rowbell.capture_key_sql(publication.relation, publication.key, alias) || ' collate "C"',
-                         'null::text'),
-                rowbell.capture_scope_sql(publication, alias), rowbell.capture_gone_sql(publication, alias),
-                rowbell.capture_image_sql(publication, alias), side, alias);
+  return rowbell.fill(
+    'select {key} as key, {scope} as scope, {gone} as gone, {image} as image from "rowbell${side}" as {row}',
+    'key', coalesce(rowbell.capture_key_sql(publication.relation, publication.key, alias) || ' collate "C"',
+                    'null::text'),
+    'scope', rowbell.capture_scope_sql(publication, alias),
+    'gone', rowbell.capture_gone_sql(publication, alias),
+    'image', rowbell.capture_image_sql(publication, alias),
+    'side', side,
+    'row', alias);
 end $$;
 
 -- Writes the statements that open the cursors over the old and new rows of an UPDATE, for rowbell.capture_pairs.
@@ -94,15 +98,20 @@ begin
   if unfit_sql is null or event_op = 'update' then
     return sides || rows_sql || ';';
   end if;
-  return format($sql$
-    select true into unfit from "rowbell$%s" as %s where %s limit 1;
-    if found then%s and rowbell.key_fits(s.key)
+  return rowbell.fill($sql$
+    select true into unfit from "rowbell${side}" as {row} where {unfit} limit 1;
+    if found then{insert rows} and rowbell.key_fits(s.key)
     union all
-    select distinct %s, s.scope, null, %L, %L from sides s where not s.gone and not rowbell.key_fits(s.key);
-    else%4$s;
+    select distinct {type}, s.scope, null, {op}, {name} from sides s where not s.gone and not rowbell.key_fits(s.key);
+    else{insert rows};
     end if;$sql$,
-    side, rowbell.capture_alias(), unfit_sql, sides || rows_sql,
-    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication));
+    'side', side,
+    'row', rowbell.capture_alias(),
+    'unfit', unfit_sql,
+    'insert rows', sides || rows_sql,
+    'type', rowbell.capture_type_id(publication, event_op)::text,
+    'op', quote_nullable(event_op),
+    'name', quote_nullable(rowbell.published_subject(publication)));
 end $$;
 
 -- Writes a condition that is true if a row exists before and after an UPDATE, at the same address, and its key fits.
@@ -131,25 +140,32 @@ declare
   old_row constant text := rowbell.capture_alias('old row');
   new_row constant text := rowbell.capture_alias('new row');
 begin
-  return format($sql$
-    select case when %s and not exists (select from "rowbell$old" offset 1) then %s *<> %s end into changed
-      from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
-    if changed then%s
-    elsif found and changed is null then%s
-    perform where rowbell.capture_updates(old_rows, new_rows, %L, %s, %s, %s, %L);
+  return rowbell.fill($sql$
+    select case when {stays} and not exists (select from "rowbell$old" offset 1)$sql$
+      || $sql$ then {old image} *<> {new image} end into changed
+      from "rowbell$old" as {old row} left join "rowbell$new" as {new row} on true limit 1;
+    if changed then{insert row}
+    elsif found and changed is null then{open cursors}
+    perform where rowbell.capture_updates(old_rows, new_rows, {name},$sql$
+      || $sql$ {create type}, {update type}, {delete type}, {unfit keys});
     close old_rows;
     close new_rows;
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(publication, old_row, new_row),
-    rowbell.capture_image_sql(publication, old_row), rowbell.capture_image_sql(publication, new_row),
-    old_row, new_row,
-    rowbell.capture_rows_sql(publication, 'update'), rowbell.capture_cursors_sql(publication),
-    rowbell.published_subject(publication),
-    rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
-    rowbell.capture_type_id(publication, 'delete'),
-    rowbell.capture_unfit_sql(publication, new_row) is not null);
+    'stays', rowbell.capture_stays_sql(publication, old_row, new_row),
+    'old image', rowbell.capture_image_sql(publication, old_row),
+    'new image', rowbell.capture_image_sql(publication, new_row),
+    'old row', old_row,
+    'new row', new_row,
+    'insert row', rowbell.capture_rows_sql(publication, 'update'),
+    'open cursors', rowbell.capture_cursors_sql(publication),
+    'name', quote_nullable(rowbell.published_subject(publication)),
+    'create type', rowbell.capture_type_id(publication, 'create')::text,
+    'update type', rowbell.capture_type_id(publication, 'update')::text,
+    'delete type', rowbell.capture_type_id(publication, 'delete')::text,
+    'unfit keys', quote_nullable(case when rowbell.capture_unfit_sql(publication, new_row) is null
+                                      then 'f' else 't' end));
 end $$;
 
 -- Writes the statements that record a collection event for each scope that a statement touched.
@@ -185,13 +201,16 @@ language sql stable
 return format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return old;
-    end if;$sql$, (publication).id) || rowbell.capture_context_sql(publication, format($sql$
+    end if;$sql$, (publication).id) || rowbell.capture_context_sql(publication, rowbell.fill($sql$
     insert into rowbell.events (type_id, scope, key, op, subject)
-    select case tg_op when 'INSERT' then %s when 'UPDATE' then %s else %s end, %L, null,
-           case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, %L$sql$,
-  rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
-  rowbell.capture_type_id(publication, 'delete'),
-  rowbell.published_whole_scope(publication), rowbell.published_subject(publication)));
+    select case tg_op when 'INSERT' then {create type} when 'UPDATE' then {update type} else {delete type} end,$sql$
+      || $sql$ {scope}, null,
+           case tg_op when 'INSERT' then 'create' when 'UPDATE' then 'update' else 'delete' end, {name}$sql$,
+  'create type', rowbell.capture_type_id(publication, 'create')::text,
+  'update type', rowbell.capture_type_id(publication, 'update')::text,
+  'delete type', rowbell.capture_type_id(publication, 'delete')::text,
+  'scope', quote_nullable(rowbell.published_whole_scope(publication)),
+  'name', quote_nullable(rowbell.published_subject(publication))));
 
 -- Writes the body of the function that saves lastval(). That function runs with the writer's rights, so every name is
 -- qualified. The next trigger function recognizes the saved value by the publication's id.
@@ -251,26 +270,29 @@ begin
 
   -- The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
   -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
-  return format($body$
+  return rowbell.fill($body$
 declare
-  kept bigint;%s%s
+  kept bigint;{variables}{value variables}
 begin
-  if rowbell.capture_is_ours(%s, %s) and tg_table_name = %L and tg_table_schema = %L$body$
-      || $body$ or rowbell.capture_covers(%s, tg_relid) then%s
+  if rowbell.capture_is_ours({id}, {create type}) and tg_table_name = {table} and tg_table_schema = {schema}$body$
+      || $body$ or rowbell.capture_covers({id}, tg_relid) then{record events}
   end if;
-  if found then%s
+  if found then{after events}
   end if;
   return old;
 end $body$,
-    case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
-         when rowbell.capture_unfit_sql(publication, rowbell.capture_alias()) is not null
-           then E'\n  unfit boolean;' end,
-    case when op <> 'truncate' and rowbell.capture_has_values(publication)
-         then rowbell.capture_values_declare_sql(publication, op) end,
-    publication.id, rowbell.capture_type_id(publication, 'create'), class.relname, class.nspname, publication.id,
-    case when rows_sql is null then whole_sql else format($sql$
+    'variables', case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
+                      when rowbell.capture_unfit_sql(publication, rowbell.capture_alias()) is not null
+                        then E'\n  unfit boolean;' end,
+    'value variables', case when op <> 'truncate' and rowbell.capture_has_values(publication)
+                            then rowbell.capture_values_declare_sql(publication, op) end,
+    'id', publication.id::text,
+    'create type', rowbell.capture_type_id(publication, 'create')::text,
+    'table', quote_nullable(class.relname),
+    'schema', quote_nullable(class.nspname),
+    'record events', case when rows_sql is null then whole_sql else format($sql$
     if %s then%s
     else%s
     end if;$sql$, by_row, rows_sql, whole_sql) end,
-    rowbell.capture_end_sql(publication));
+    'after events', rowbell.capture_end_sql(publication));
 end $$;

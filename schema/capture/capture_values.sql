@@ -304,29 +304,35 @@ create or replace function rowbell.capture_value_pairing_sql(publication rowbell
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias constant text := rowbell.capture_alias();
-  side  constant text := format(
-    'select %s collate "C" as key, %s as scope, %s as gone, %s as image, %s as "values", %s as cells from ',
-    rowbell.capture_key_sql(publication.relation, publication.key, alias),
-    rowbell.capture_scope_sql(publication, alias),
-    rowbell.capture_gone_sql(publication, alias), rowbell.capture_image_sql(publication, alias),
-    rowbell.capture_values_sql(publication, alias),
-    (select format('array[%s]::record[]', string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i))
-       from unnest(publication.include) with ordinality as c (name, i)));
+  side  constant text := rowbell.fill(
+    'select {key} collate "C" as key, {scope} as scope, {gone} as gone, {image} as image, {values} as "values", '
+    'array[{cells}]::record[] as cells',
+    'key', rowbell.capture_key_sql(publication.relation, publication.key, alias),
+    'scope', rowbell.capture_scope_sql(publication, alias),
+    'gone', rowbell.capture_gone_sql(publication, alias),
+    'image', rowbell.capture_image_sql(publication, alias),
+    'values', rowbell.capture_values_sql(publication, alias),
+    'cells', (select string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i)
+                from unnest(publication.include) with ordinality as c (name, i)));
 begin
-  return format($sql$
-    open old_rows no scroll for %s;
-    open new_rows no scroll for %s;
-    perform where rowbell.capture_value_updates(old_rows, new_rows, %L, '{%s,%s,%s}', %L, %s);
+  return rowbell.fill($sql$
+    open old_rows no scroll for {select} from {old rows};
+    open new_rows no scroll for {select} from {new rows};
+    perform where rowbell.capture_value_updates(old_rows, new_rows, {name},$sql$
+      || $sql$ '{{create type},{update type},{delete type}}', {unfit keys}, {shared});
     close old_rows;
     close new_rows;$sql$,
-    side || format(case event_op when 'create' then '"rowbell$new" as %s limit 0'
-                                 else '"rowbell$old" as %s' end, alias),
-    side || format(case event_op when 'delete' then '"rowbell$old" as %s limit 0'
-                                 else '"rowbell$new" as %s' end, alias),
-    rowbell.published_subject(publication),
-    rowbell.capture_type_id(publication, 'create'), rowbell.capture_type_id(publication, 'update'),
-    rowbell.capture_type_id(publication, 'delete'),
-    rowbell.capture_unfit_sql(publication, alias) is not null, rowbell.capture_shared_sql(publication));
+    'select', side,
+    'old rows', format(case event_op when 'create' then '"rowbell$new" as %s limit 0'
+                                     else '"rowbell$old" as %s' end, alias),
+    'new rows', format(case event_op when 'delete' then '"rowbell$old" as %s limit 0'
+                                     else '"rowbell$new" as %s' end, alias),
+    'name', quote_nullable(rowbell.published_subject(publication)),
+    'create type', rowbell.capture_type_id(publication, 'create')::text,
+    'update type', rowbell.capture_type_id(publication, 'update')::text,
+    'delete type', rowbell.capture_type_id(publication, 'delete')::text,
+    'unfit keys', quote_nullable(case when rowbell.capture_unfit_sql(publication, alias) is null then 'f' else 't' end),
+    'shared', rowbell.capture_shared_sql(publication));
 end $$;
 
 -- Writes the statements that record an event and its values for each row of an INSERT or a DELETE.
@@ -336,29 +342,39 @@ declare
   alias     constant text := rowbell.capture_alias();
   side      constant text := case event_op when 'delete' then 'old' else 'new' end;
   unfit_sql constant text := rowbell.capture_unfit_sql(publication, alias);
-  rows_sql  constant text := format($sql$
+  rows_sql  constant text := rowbell.fill($sql$
     with sides as materialized (
-      select nextval('rowbell.events_seq_seq') as seq, %s collate "C" as key, %s as scope, %s as "values"
-        from "rowbell$%s" as %s where not %s),
+      select nextval('rowbell.events_seq_seq') as seq, {key} collate "C" as key, {scope} as scope, {values} as "values"
+        from "rowbell${side}" as {row} where not {gone}),
     stored as (
-      insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, %4$s)
-      select s.seq, %7$s, s.values from sides s)
+      insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, {side})
+      select s.seq, {shared}, s.values from sides s)
     insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
-    select s.seq, %s, s.scope, s.key, %L, %L || s.key from sides s;$sql$,
-    rowbell.capture_key_sql(publication.relation, publication.key, alias),
-    rowbell.capture_scope_sql(publication, alias),
-    rowbell.capture_values_sql(publication, alias),
-    side, alias, rowbell.capture_gone_sql(publication, alias), rowbell.capture_shared_sql(publication),
-    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication) || '/');
+    select s.seq, {type}, s.scope, s.key, {op}, {prefix} || s.key from sides s;$sql$,
+    'key', rowbell.capture_key_sql(publication.relation, publication.key, alias),
+    'scope', rowbell.capture_scope_sql(publication, alias),
+    'values', rowbell.capture_values_sql(publication, alias),
+    'side', side,
+    'row', alias,
+    'gone', rowbell.capture_gone_sql(publication, alias),
+    'shared', rowbell.capture_shared_sql(publication),
+    'type', rowbell.capture_type_id(publication, event_op)::text,
+    'op', quote_nullable(event_op),
+    'prefix', quote_nullable(rowbell.published_subject(publication) || '/'));
 begin
   if unfit_sql is null then
     return rows_sql;
   end if;
-  return format($sql$
-    select true into unfit from "rowbell$%s" as %s where %s limit 1;
-    if found then%s
-    else%s
-    end if;$sql$, side, alias, unfit_sql, rowbell.capture_value_pairing_sql(publication, event_op), rows_sql);
+  return rowbell.fill($sql$
+    select true into unfit from "rowbell${side}" as {row} where {unfit} limit 1;
+    if found then{pair rows}
+    else{insert rows}
+    end if;$sql$,
+    'side', side,
+    'row', alias,
+    'unfit', unfit_sql,
+    'pair rows', rowbell.capture_value_pairing_sql(publication, event_op),
+    'insert rows', rows_sql);
 end $$;
 
 -- Writes the statements that record an event and its values for each row that an UPDATE changed. The usual case needs
@@ -369,27 +385,32 @@ declare
   old_row constant text := rowbell.capture_alias('old row');
   new_row constant text := rowbell.capture_alias('new row');
 begin
-  return format($sql$
-    select case when %s and not exists (select from "rowbell$old" offset 1) then %s *<> %s end, %s, %s, %s, %s
+  return rowbell.fill($sql$
+    select case when {stays} and not exists (select from "rowbell$old" offset 1)$sql$
+      || $sql$ then {old image} *<> {new image} end, {key}, {scope}, {old values}, {new values}
       into changed, row_key, row_scope, old_values, new_values
-      from "rowbell$old" as %s left join "rowbell$new" as %s on true limit 1;
+      from "rowbell$old" as {old row} left join "rowbell$new" as {new row} on true limit 1;
     if changed and array_position(old_values || new_values, null) is null then
     with made as (
       insert into rowbell.events (type_id, scope, key, op, subject)$sql$
-      || $sql$ values (%s, row_scope, row_key, 'update', %L || row_key) returning seq)
+      || $sql$ values ({type}, row_scope, row_key, 'update', {prefix} || row_key) returning seq)
     insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, old, new)
-    select m.seq, %s, old_values, new_values from made m;
-    elsif found and changed is not false then%s
+    select m.seq, {shared}, old_values, new_values from made m;
+    elsif found and changed is not false then{pair rows}
     else
       return old;
     end if;$sql$,
-    rowbell.capture_stays_sql(publication, old_row, new_row),
-    rowbell.capture_image_sql(publication, old_row), rowbell.capture_image_sql(publication, new_row),
-    rowbell.capture_key_sql(publication.relation, publication.key, new_row),
-    rowbell.capture_scope_sql(publication, new_row),
-    rowbell.capture_values_sql(publication, old_row), rowbell.capture_values_sql(publication, new_row),
-    old_row, new_row,
-    rowbell.capture_type_id(publication, 'update'), rowbell.published_subject(publication) || '/',
-    rowbell.capture_shared_sql(publication),
-    rowbell.capture_value_pairing_sql(publication, 'update'));
+    'stays', rowbell.capture_stays_sql(publication, old_row, new_row),
+    'old image', rowbell.capture_image_sql(publication, old_row),
+    'new image', rowbell.capture_image_sql(publication, new_row),
+    'key', rowbell.capture_key_sql(publication.relation, publication.key, new_row),
+    'scope', rowbell.capture_scope_sql(publication, new_row),
+    'old values', rowbell.capture_values_sql(publication, old_row),
+    'new values', rowbell.capture_values_sql(publication, new_row),
+    'old row', old_row,
+    'new row', new_row,
+    'type', rowbell.capture_type_id(publication, 'update')::text,
+    'prefix', quote_nullable(rowbell.published_subject(publication) || '/'),
+    'shared', rowbell.capture_shared_sql(publication),
+    'pair rows', rowbell.capture_value_pairing_sql(publication, 'update'));
 end $$;
