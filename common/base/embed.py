@@ -23,12 +23,13 @@ import re
 import sys
 
 PARAMETER_LIST = re.compile(r"^-- Parameters:(?: as in (?P<other>\w+\.sql))?\n(?P<lines>(?:--   .*\n)*)", re.M)
-# Only the last alternative is a parameter. The others consume text in which @ means something else.
+# Only the last two alternatives are parameters. The others consume text in which @ means something else.
 PARAMETER_USE = re.compile(r"""
       --[^\n]* | /\*.*?\*/
     | \b[eE]'(?:[^'\\]|\\.|'')*' | '[^']*' | "[^"]*"
     | (?P<dollar_quote>\$\w*\$).*?(?P=dollar_quote)
     | [<@^]@
+    | (?P<numbered>\$\d+)
     | @(?P<name>[A-Za-z_]\w*)
 """, re.S | re.X)
 
@@ -97,6 +98,8 @@ def statement_text(path: str) -> bytes:
 
     def number(match: re.Match[str]) -> str:
         name = match["name"]
+        if match["numbered"]:
+            sys.exit(f"{path}: {match[0]} needs a name under `-- Parameters:`")
         if not name:
             return match[0]
         if name not in names:

@@ -1,3 +1,5 @@
 -- Disables webhooks that have only failed for a given time.
--- Parameters: $1 bigint milliseconds without a success. Rows: 1: how many were disabled.
-select rowbell.disable_failing($1::bigint);
+-- Parameters:
+--   @failing_ms  the time without a success
+-- Rows: 1: how many were disabled.
+select rowbell.disable_failing(@failing_ms::bigint);

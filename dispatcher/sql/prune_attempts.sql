@@ -1,7 +1,9 @@
 -- One step of deleting expired attempts. It also renews the forecast of the table's size.
--- Parameters: $1 bigint retention in milliseconds, $2 bigint the seq to begin after.
--- Rows: 1: the number of deleted rows, the seq to continue after (NULL: at the end).
--- Locks and indexes: see schema/housekeeping/prune.sql.
+-- Parameters:
+--   @retention_ms
+--   @after_seq
+-- Rows: 1: the number of deleted rows, the seq to continue after (NULL: at the end). Locks and indexes: see
+-- schema/housekeeping/prune.sql.
 select p.pruned, p.last_seq
-  from rowbell.prune_attempts_after($1::bigint, $2::bigint) p,
-       rowbell.sample_growth('attempts_stored', $1::bigint);
+  from rowbell.prune_attempts_after(@retention_ms::bigint, @after_seq::bigint) p,
+       rowbell.sample_growth('attempts_stored', @retention_ms::bigint);

@@ -1,16 +1,18 @@
 -- Counts a failure of one event: set aside for 2 s, doubling, at most 1 min, +-20 %; the fifth poisons it.
--- Parameters: $1 seq, $2 the fanout_attempts that was seen (so that relays which failed in the same round count it
--- once), $3 the error. Rows: one if it was counted: poisoned, attempts. Index: primary key.
--- Locks: that event, SKIP LOCKED. A locked event is not counted now; it fails again later.
--- A poisoned event causes an alert, unless the event is itself an alert.
+-- Parameters:
+--   @seq
+--   @seen_attempts  the fanout_attempts that was seen, so that relays which failed in the same round count it once
+--   @error
+-- Rows: one if it was counted: poisoned, attempts. Index: primary key. Locks: that event, SKIP LOCKED. A locked event
+-- is not counted now; it fails again later. A poisoned event causes an alert, unless the event is itself an alert.
 with failed as (
 update rowbell.events e
    set fanout_attempts = e.fanout_attempts + 1,
-       last_error = left($3::text, 1000),
+       last_error = left(@error::text, 1000),
        retry_at = now() + least(60, 2 ^ (e.fanout_attempts + 1)) * (0.8 + 0.4 * random()) * interval '1 second',
        poisoned_at = case when e.fanout_attempts + 1 >= 5 then now() end
- where e.ctid = (select k.ctid from rowbell.events k where k.seq = $1::bigint for no key update skip locked)
-   and e.fanout_attempts = $2::smallint and e.fanned_out_at is null and e.poisoned_at is null
+ where e.ctid = (select k.ctid from rowbell.events k where k.seq = @seq::bigint for no key update skip locked)
+   and e.fanout_attempts = @seen_attempts::smallint and e.fanned_out_at is null and e.poisoned_at is null
 returning e.poisoned_at is not null as poisoned, e.fanout_attempts as attempts,
           e.seq, e.type_id, e.subject, e.last_error, e.retry_at
 ),

@@ -1,6 +1,5 @@
 -- A part of pass.sql and retry.sql, after `claimed` (row_id, seq, type_id, scope).
--- Parameters: $2 true in a retry: an error in a condition then affects only its own job; $3 text[] keys of conditions
--- that are too slow to evaluate (rowbell.condition_key); $4 text[] the keys in $3 whose conditions must be put aside.
+-- pass.sql explains its parameters.
 --
 -- It examines events up to 1 MiB of stored data, and at least one. The rest is deferred to the next pass.
 --
@@ -10,8 +9,8 @@
 \ir match.sql
 wanting as materialized (
   select m.type_id, m.scope, s.id as subscription_id, s.kind, s.state, s."coalesce", s.condition, s.ordered,
-         s.condition_aside or ($3::text[] <> '{}' and s.condition is not null
-                               and rowbell.condition_key(s.id, s.condition) = any ($3::text[])) as aside,
+         s.condition_aside or (@slow_keys::text[] <> '{}' and s.condition is not null
+                               and rowbell.condition_key(s.id, s.condition) = any (@slow_keys::text[])) as aside,
          rowbell.condition_may_read_values(s.condition) as on_values
     from matched m cross join unnest(m.special) as u(subscription_id)
    -- offset 0 forces a lookup by index.
@@ -47,7 +46,7 @@ verdicts as materialized (
                  case when w.condition is null then 'true'
                       when w.aside then '"aside"'
                       when w.on_values then rowbell.condition_on_values(w.subscription_id, c.seq)
-                      when $2::boolean then rowbell.condition_alone(c.data, w.condition)
+                      when @alone::boolean then rowbell.condition_alone(c.data, w.condition)
                       else jsonb_path_query_first_tz(c.data, w.condition, '{}', true) end as verdict
             from wanting w
             join examined c on c.type_id = w.type_id and c.scope = w.scope
@@ -82,7 +81,7 @@ fanned as (
   returning e.seq, e.occurred_at, m.simple
 ),
 recovered as (
-  delete from rowbell.events_set_aside a where $2::boolean and a.event_seq = any (array(select k.seq from fanned k))
+  delete from rowbell.events_set_aside a where @alone::boolean and a.event_seq = any (array(select k.seq from fanned k))
 ),
 fanned_special as materialized (
   select s.seq, s.subscription_id, s.kind, s.ordered_by, s.outcome
@@ -124,7 +123,8 @@ special_counts as (
          count(*) filter (where s.outcome = 'poisoned') as poisoned,
          -- `0 *` reads `coalesced`, which runs only if it is read.
          (select count(*) from alerted l where l.done) + 0 * (select count(c.jobs) from coalesced c) as alerts,
-         (select count(*) filter (where rowbell.condition_put_aside(k)) from unnest($4::text[]) as k) as put_aside
+         (select count(*) filter (where rowbell.condition_put_aside(k))
+            from unnest(@aside_keys::text[]) as k) as put_aside
     from fanned_special s
 ),
 \ir enqueue.sql

@@ -1,5 +1,7 @@
 -- The first waiting events, to be retried one by one. They are roughly the batch of the pass that failed.
--- Parameters: $1 the window of that pass (window.sql). Rows: seq, fanout_attempts. Locks: none. Index: events_claim.
+-- Parameters:
+--   @window  of that pass (window.sql)
+-- Rows: seq, fanout_attempts. Locks: none. Index: events_claim.
 select e.seq, e.fanout_attempts
   from rowbell.events e
 \ir window.sql

@@ -1,6 +1,10 @@
 -- One pass: claims at most 200 events, sets fanned_out_at, and queues a job for each (event, subscription) match.
--- Parameters: $1 the window (window.sql); $2 false; $3, $4 as in fan_out.sql. Rows: one; see enqueue.sql.
--- Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
+-- Parameters:
+--   @window      see window.sql
+--   @alone       true in a retry. An error in a condition then affects only its own job
+--   @slow_keys   conditions that are too slow to evaluate (rowbell.condition_key)
+--   @aside_keys  those of @slow_keys whose conditions must be put aside
+-- Rows: one; see enqueue.sql. Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
 with claimed as materialized (
 \ir claim.sql
 ),

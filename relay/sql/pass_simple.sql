@@ -1,7 +1,8 @@
 -- The usual pass: claims at most 200 events and fans out those that have only simple subscriptions (match.sql).
 -- It defers the others to pass.sql. It has half as many plan nodes as pass.sql, which saves the cost of five events.
--- Parameters: $1 the window (window.sql). Rows: one; see enqueue.sql.
--- Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
+-- Parameters:
+--   @window  see window.sql
+-- Rows: one; see enqueue.sql. Locks: the claimed events, FOR UPDATE SKIP LOCKED. Index: events_claim.
 with claimed as materialized (
 \ir claim.sql
 ),

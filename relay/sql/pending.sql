@@ -1,6 +1,8 @@
 -- The gauges.
 -- They skip the same part of the index as a claim, and count at most 100,000 pending and 100,000 set-aside events.
--- Parameters: $1 the window (window.sql). Rows: one: pending, oldest_age_s, poisoned. Locks: none. Index: events_claim.
+-- Parameters:
+--   @window  see window.sql
+-- Rows: one: pending, oldest_age_s, poisoned. Locks: none. Index: events_claim.
 select w.events + s.events_retrying as pending,
        coalesce(date_part('epoch', now() - w.oldest), 0) as oldest_age_s,
        s.events_poisoned

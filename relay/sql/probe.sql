@@ -1,3 +1,5 @@
 -- Does LISTEN deliver? A message to ourselves, sent from another connection than the one that listens.
--- Parameters: $1 the payload.
-select pg_notify(:CHANNEL_EVENTS, $1::text)
+-- Parameters:
+--   @payload
+-- Rows: one. Locks: none.
+select pg_notify(:CHANNEL_EVENTS, @payload::text)

@@ -1,10 +1,14 @@
 -- Fans out the given events: one event that failed or was in a failed batch, or a batch of requeued events.
--- Parameters: $1 bigint[] their seqs; $2 true; $3, $4 as in fan_out.sql. Rows: one; see enqueue.sql.
--- Locks: these events, FOR UPDATE SKIP LOCKED. Index: events_pkey.
+-- Parameters:
+--   @seqs
+--   @alone       true; pass.sql explains these three
+--   @slow_keys
+--   @aside_keys
+-- Rows: one; see enqueue.sql. Locks: these events, FOR UPDATE SKIP LOCKED. Index: events_pkey.
 with claimed as materialized (
   select e.ctid as row_id, e.seq, e.type_id, e.scope
     from rowbell.events e
-   where e.seq = any ($1::bigint[]) and e.fanned_out_at is null and e.poisoned_at is null
+   where e.seq = any (@seqs::bigint[]) and e.fanned_out_at is null and e.poisoned_at is null
      for update skip locked
 ),
 \ir fan_out.sql

@@ -32,6 +32,7 @@ for (const [body, message] of [
   ['select @id, @ids, @other', '@other is not declared under `-- Parameters:`'],
   ['--   @id\nselect @id, @ids', '@id is declared twice'],
   ['select @ids -- @id', '@id is declared but not used'],
+  ['select @id, @ids, $3', '$3 needs a name under `-- Parameters:`'],
 ]) {
   test(`embed.py fails the build: ${message}`, () => {
     const { status, stderr } = embed({ main: HEADER + body }, 'statements', 'sql.c', 'sql.h');

@@ -1,7 +1,9 @@
 -- Reads the current state of the rows that some events name, as documents of an index subscription.
--- Parameters: $1 int subscription, $2 bigint[] seqs.
+-- Parameters:
+--   @subscription_id
+--   @seqs
 -- Rows: seq, SQLSTATE (NULL: success; `later`: postponed; `done`: nothing to write), problem, table, key, scope,
--- document (NULL: delete it), version. For a joined table, it queues the jobs of the parents.
--- Locks: none. Index: events_pkey, and the key of each table.
+-- document (NULL: delete it), version. For a joined table, it queues the jobs of the parents. Locks: none. Index:
+-- events_pkey, and the key of each table.
 select r.seq, r.state, r.problem, r.name, r.key, r.scope, r.document, r.version
-  from rowbell.index_read_batch($1::int, $2::bigint[]) r;
+  from rowbell.index_read_batch(@subscription_id::int, @seqs::bigint[]) r;

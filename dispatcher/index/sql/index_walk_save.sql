@@ -1,5 +1,13 @@
 -- Saves the progress of a walk.
--- Parameters: $1 int subscription, $2 text name, $3 bigint its mark, $4 text phase, $5 text last key, $6 bigint rows
--- done, $7 text[] rows of this step that got no document. Rows: 1. Locks: the index_walks row. Index: index_walks_pkey.
+-- Parameters:
+--   @subscription_id
+--   @table_name
+--   @mark
+--   @phase
+--   @after_key
+--   @rows_done
+--   @refused          the rows of this step that got no document
+-- Rows: 1. Locks: the index_walks row. Index: index_walks_pkey.
 select w.phase
-  from rowbell.walk_save($1::int, $2::text, $3::bigint, $4::text, $5::text, $6::bigint, $7::text[]) w;
+  from rowbell.walk_save(@subscription_id::int, @table_name::text, @mark::bigint, @phase::text, @after_key::text,
+                         @rows_done::bigint, @refused::text[]) w;

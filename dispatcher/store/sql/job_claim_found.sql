@@ -2,36 +2,38 @@
 -- It claims the rows of `found` that fit, records lost attempts, and reads the events.
 -- `found` has subscription_id, place (of the subscription in the arrays), event_seq, at, lease_token, and expired (an
 -- earlier lease ran out).
--- Rows fit while the sum of their events' bytes stays within $7.
+-- Rows fit while the sum of their events' bytes stays within @most_bytes.
 -- Each subscription's first job comes before any second job.
 -- The very first job always fits, so a large event is delivered when its subscription is first.
 -- Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
--- A webhook in $9 waits until the caller has its present version. Else new columns could go to its former URL.
+-- A webhook in @readers waits until the caller has its present version. Else new columns could go to its former URL.
 sized as materialized (
   select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
              + coalesce(pg_column_size(v.key), 0)
-             + case when $9::jsonb ? f.subscription_id::text then rowbell.values_bytes(v.seq) else 0 end as bytes,
+             + case when @readers::jsonb ? f.subscription_id::text then rowbell.values_bytes(v.seq) else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
-   where not $9::jsonb ? f.subscription_id::text
-      or (select s.xmin::text = $9::jsonb ->> s.id::text from rowbell.subscriptions s where s.id = f.subscription_id)
+   where not @readers::jsonb ? f.subscription_id::text
+      or (select s.xmin::text = @readers::jsonb ->> s.id::text
+            from rowbell.subscriptions s where s.id = f.subscription_id)
 ),
 -- Usually everything fits, and nothing is sorted.
 left_over as materialized (
   select b.subscription_id, b.event_seq, b.at
-    from (select p.*, sum(p.bytes) filter (where p.turn = 1 or p.bytes <= $7::bigint) over (order by p.turn) as total
+    from (select p.*, sum(p.bytes) filter (where p.turn = 1 or p.bytes <= @most_bytes::bigint)
+                        over (order by p.turn) as total
             from (select n.*, row_number() over (order by n.nth, n.place) as turn
                     from (select s.subscription_id, s.event_seq, s.at, s.place, s.bytes,
                                  row_number() over (partition by s.subscription_id order by s.event_seq) as nth
                             from sized s) n) p) b
-   where (select sum(s.bytes) from sized s) > $7::bigint
-     and b.turn > 1 and b.bytes is not null and greatest(b.bytes, b.total) > $7::bigint
+   where (select sum(s.bytes) from sized s) > @most_bytes::bigint
+     and b.turn > 1 and b.bytes is not null and greatest(b.bytes, b.total) > @most_bytes::bigint
 ),
 -- A row that changed between the snapshot and its lock is in `found` but not in `claimed`.
 -- The later parts read only `claimed`.
@@ -39,8 +41,8 @@ left_over as materialized (
 -- Such a row has an xmax, and is skipped if it is locked.
 claimed as (
   update rowbell.jobs j
-     set lease_until = now() + ($3::bigint[])[f.place] * interval '1 millisecond',
-         lease_token = $6::bigint,
+     set lease_until = now() + (@lease_ms::bigint[])[f.place] * interval '1 millisecond',
+         lease_token = @token::bigint,
          attempts = rowbell.job_next_attempt(j.attempts),
          uncounted = rowbell.job_next_uncounted(j.attempts, j.uncounted, j.lease_until is not null),
          lost = j.lost + (j.lease_until is not null)::int,
@@ -69,14 +71,15 @@ select c.subscription_id, c.event_seq, c.attempts,
        c.attempts > 1 and exists (
          select from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
-            and a.status = 429 and a.started_at < now() - $8::bigint * interval '1 millisecond') as throttled_long,
+            and a.status = 429
+            and a.started_at < now() - @throttle_ms::bigint * interval '1 millisecond') as throttled_long,
        c.is_body, c.traceparent, c.denied
-  -- The inner offset 0 keeps the test of $9 before the call of values_to_send.
+  -- The inner offset 0 keeps the test of @readers before the call of values_to_send.
   -- The outer offset 0 makes PostgreSQL convert the data to text only once.
   from (select k.*, coalesce(v.data, k.data::text) as text, v.is_body, v.traceparent, v.denied
           from claimed k
           left join lateral (select * from rowbell.values_to_send(k.subscription_id, k.event_seq, k.attempts)
-                              where $9::jsonb ? k.subscription_id::text offset 0) v on true
+                              where @readers::jsonb ? k.subscription_id::text offset 0) v on true
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,

@@ -5,8 +5,9 @@
 -- block their own subject only.
 -- A claim starts at rowbell.order_start (schema/jobs/queue_start.sql) unless its lowest seq is 0.
 -- It examines the lowest 500 jobs of each subscription.
--- Parameters and rows: as in job_claim.sql. Locks: the rows it moves or claims.
--- Index: jobs_pkey, events_claim, events_pkey, jobs_waiting_subject, events_set_aside_subject, TID scan.
+-- Parameters: as in job_claim.sql
+-- Rows: as in job_claim.sql. Locks: the rows it moves or claims. Index: jobs_pkey, events_claim, events_pkey,
+-- jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 bound as materialized (
   select coalesce(p.event_seq, 9223372036854775807) as seq
@@ -43,7 +44,7 @@ found as (
             from judged g where g.free and not g.behind) x
    where x.slot <= x.slots
 ),
-parked as (
+followers as (
   delete from rowbell.jobs j
    where j.ctid = any(array(select g.at from judged g where g.free and g.behind))
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
@@ -54,7 +55,7 @@ blocked as (
   select p.subscription_id, p.event_seq, 'held', p.attempts, p.uncounted,
          -- A subquery finds the subject, because a join with `judged` may compare all pairs of rows.
          (select e.subject from rowbell.events e where e.seq = p.event_seq limit 1), true
-    from parked p
+    from followers p
   on conflict (subscription_id, event_seq) do nothing
 ),
 \ir job_claim_found.sql

@@ -3,7 +3,8 @@
 -- that is behind another stays in place.
 -- It returns a job with 0 attempts, and so asks for job_claim_ordered, if most jobs are behind others or
 -- much is waiting.
--- Parameters and rows as job_claim_simple.sql. Locks: the rows it claims. Index: jobs_pkey, events_claim, events_pkey,
+-- Parameters: as in job_claim_simple.sql
+-- Rows: as in job_claim_simple.sql. Locks: the rows it claims. Index: jobs_pkey, events_claim, events_pkey,
 -- jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 -- The jobs to claim, and those that run. A broker has at most 1000 in flight.

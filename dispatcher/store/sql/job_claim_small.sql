@@ -1,6 +1,6 @@
 -- The second half of job_claim_simple and job_claim_ordered_simple.
 -- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
-share as materialized (select $7::bigint / sum(w.slots) as bytes from wanted w),
+share as materialized (select @most_bytes::bigint / sum(w.slots) as bytes from wanted w),
 sized as materialized (
   select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data
     from found f
@@ -16,8 +16,9 @@ sized as materialized (
 ),
 claimed as (
   update rowbell.jobs j
-     set lease_until = now() + ($3::bigint[])[array_position($1::int[], j.subscription_id)] * interval '1 millisecond',
-         lease_token = $6::bigint, attempts = 1
+     set lease_until = now() + (@lease_ms::bigint[])[array_position(@subscription_ids::int[], j.subscription_id)]
+                               * interval '1 millisecond',
+         lease_token = @token::bigint, attempts = 1
    where j.ctid = any (array(select s.at from sized s where s.type_id is not null))
      and j.lease_until is null and (j.attempts, j.uncounted, j.lost, j.lost_alone) = (0, 0, 0, 0)
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))

@@ -3,6 +3,7 @@ with wanted as materialized (
   select w.id, w.slots, w.lowest, w.highest, w.place,
          coalesce((select rowbell.order_start(h) from rowbell.subscription_state h
                     where h.subscription_id = w.id), 0) as mark
-    from unnest($1::int[], $2::int[], $4::bigint[], $5::bigint[]) with ordinality w(id, slots, lowest, highest, place)
+    from unnest(@subscription_ids::int[], @slots::int[], @lowest::bigint[], @highest::bigint[])
+         with ordinality w(id, slots, lowest, highest, place)
    where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)
 ),

@@ -1,6 +1,20 @@
 -- Ends attempts in the usual case: delivered, with no error and no pause.
 -- They are stored in batches (schema/jobs/attempt_storage.sql).
--- Parameters: $1 to $13 of job_finish. Rows and indexes: as in job_finish. Locks: jobs rows, in the order of the table.
+-- Parameters:
+--   @subscription_ids  all parameters are arrays with an element for each job
+--   @seqs
+--   @tokens
+--   @attempts
+--   @age_ms            the time since the attempt began
+--   @dns_ms
+--   @connect_ms
+--   @tls_ms
+--   @first_byte_ms
+--   @total_ms
+--   @statuses
+--   @peers
+--   @response_heads
+-- Rows and indexes: as in job_finish. Locks: jobs rows, in the order of the table.
 --
 -- The DELETE has no join, which would start a TID scan for each job.
 -- unnest is in the select lists, because in FROM it would first store every array as a table (docs/decisions/0002).
@@ -10,10 +24,10 @@ with done as (
            select (select k.ctid from rowbell.jobs k
                     where k.subscription_id = e.subscription_id and k.event_seq = e.event_seq
                       and k.lease_token = e.lease_token)
-             from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq,
-                          unnest($3::bigint[]) as lease_token) e))
+             from (select unnest(@subscription_ids::int[]) as subscription_id, unnest(@seqs::bigint[]) as event_seq,
+                          unnest(@tokens::bigint[]) as lease_token) e))
      -- The token is checked again, because another process may have claimed the job meanwhile.
-     and j.lease_token = any (array(select distinct unnest($3::bigint[])))
+     and j.lease_token = any (array(select distinct unnest(@tokens::bigint[])))
   returning j.subscription_id, j.event_seq, j.lease_token, j.uncounted >= j.attempts as manual
 ),
 batches as (
@@ -24,13 +38,14 @@ batches as (
          case when not (select i.batch_attempts from rowbell.installation i limit 1) then e.event_seq end as apart,
          count(*) > 1 as many, array_agg((e.event_seq % :ATTEMPT_BLOCK)::smallint) as offsets,
          array_agg(e.first_byte_ms) as first_byte_ms, array_agg(e.total_ms) as total_ms
-    from (select unnest($1::int[]) as subscription_id, unnest($2::bigint[]) as event_seq,
-                 unnest($3::bigint[]) as lease_token,
-                 unnest($4::smallint[]) as attempt, unnest($5::bigint[]) as age_ms, unnest($6::real[]) as dns_ms,
-                 unnest($7::real[]) as connect_ms, unnest($8::real[]) as tls_ms, unnest($9::real[]) as first_byte_ms,
-                 unnest($10::real[]) as total_ms, unnest($11::smallint[]) as status, unnest($12::text[]) as peer,
-                 unnest($13::text[]) as response_head) e
-   where (select count(*) = cardinality($1::int[]) from done)
+    from (select unnest(@subscription_ids::int[]) as subscription_id, unnest(@seqs::bigint[]) as event_seq,
+                 unnest(@tokens::bigint[]) as lease_token, unnest(@attempts::smallint[]) as attempt,
+                 unnest(@age_ms::bigint[]) as age_ms, unnest(@dns_ms::real[]) as dns_ms,
+                 unnest(@connect_ms::real[]) as connect_ms, unnest(@tls_ms::real[]) as tls_ms,
+                 unnest(@first_byte_ms::real[]) as first_byte_ms, unnest(@total_ms::real[]) as total_ms,
+                 unnest(@statuses::smallint[]) as status, unnest(@peers::text[]) as peer,
+                 unnest(@response_heads::text[]) as response_head) e
+   where (select count(*) = cardinality(@subscription_ids::int[]) from done)
       or (e.subscription_id, e.event_seq, e.lease_token)
          in (select d.subscription_id, d.event_seq, d.lease_token from done d)
    group by 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12

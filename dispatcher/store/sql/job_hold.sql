@@ -1,10 +1,13 @@
 -- One step of moving the ready jobs of inactive subscriptions to jobs_waiting, as held.
--- Parameters: $1 int[] subscriptions, $2 int[] the most jobs of each, $3 bigint[] the seq to continue after.
--- Rows: one for each subscription whose step was full: id, jobs, last seq.
--- Locks: jobs rows, SKIP LOCKED. Index: jobs_pkey, TID scan.
+-- Parameters:
+--   @subscription_ids
+--   @most_jobs         for each subscription
+--   @after_seqs
+-- Rows: one for each subscription whose step was full: id, jobs, last seq. Locks: jobs rows, SKIP LOCKED. Index:
+-- jobs_pkey, TID scan.
 with found as materialized (
   select s.id, s.most, l.at, l.event_seq
-    from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq)
+    from unnest(@subscription_ids::int[], @most_jobs::int[], @after_seqs::bigint[]) s(id, most, after_seq)
    cross join lateral (
      select k.ctid as at, k.event_seq
        from rowbell.jobs k

@@ -1,10 +1,11 @@
 -- One step of holding the retries of inactive subscriptions.
 -- A retry that this scan misses is held by job_promote when it is due.
--- Parameters and rows: as in job_hold; $2 limits the rows that are examined. Locks: jobs_waiting rows, SKIP LOCKED.
+-- Parameters: as in job_hold.sql
+-- Here @most_jobs limits the rows that are examined. Rows: as in job_hold.sql. Locks: jobs_waiting rows, SKIP LOCKED.
 -- Index: jobs_waiting_pkey (no other index can serve the row comparison), TID scan.
 with found as materialized (
   select s.id, s.most, l.*
-    from unnest($1::int[], $2::int[], $3::bigint[]) s(id, most, after_seq)
+    from unnest(@subscription_ids::int[], @most_jobs::int[], @after_seqs::bigint[]) s(id, most, after_seq)
    cross join lateral (
      select k.ctid as at, k.event_seq
        from rowbell.jobs_waiting k

@@ -1,20 +1,22 @@
 -- Moves jobs whose time has come from jobs_waiting to jobs; any dispatcher may run it.
 -- The jobs of a subscription that is not active are held, so the next call does not read them again.
--- Parameters: $1 int the most to move, $2 bigint and $3 bigint the lowest and highest due time, in
--- milliseconds since 1970.
+-- Parameters:
+--   @most_jobs
+--   @lowest_ms   the range of due times, in milliseconds since 1970
+--   @highest_ms
 -- Rows: 1: how many were looked at, int[] of the subscriptions that got some, notifications, milliseconds until the
--- next one is due (NULL if none waits, and in a step of a sweep), the due time to continue at.
--- Locks: jobs_waiting rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
+-- next one is due (NULL if none waits, and in a step of a sweep), the due time to continue at. Locks: jobs_waiting
+-- rows, SKIP LOCKED. Index: jobs_waiting_due, TID scan.
 with due as materialized (
   select k.ctid as at, k.run_at,
          (select s.state = 'active' from rowbell.subscriptions s where s.id = k.subscription_id) as active
     from rowbell.jobs_waiting k
    where k.state = 'waiting' and k.run_at <= now()
      -- A number above this limit would overflow.
-     and k.run_at >= timestamptz 'epoch' + least($2::bigint, 10000000000000) * interval '1 millisecond'
-     and k.run_at < timestamptz 'epoch' + (least($3::bigint, 10000000000000) + 1) * interval '1 millisecond'
+     and k.run_at >= timestamptz 'epoch' + least(@lowest_ms::bigint, 10000000000000) * interval '1 millisecond'
+     and k.run_at < timestamptz 'epoch' + (least(@highest_ms::bigint, 10000000000000) + 1) * interval '1 millisecond'
    order by k.run_at
-   limit $1::int
+   limit @most_jobs::int
      for update of k skip locked
 ),
 held as (
@@ -34,8 +36,9 @@ select (select count(*) from due),
                   from moved m group by 1, 2) n),
        (select ceil(extract(epoch from k.run_at - clock_timestamp()) * 1000)::bigint
           from rowbell.jobs_waiting k
-         where k.state = 'waiting' and k.run_at > now() and $3::bigint = 9223372036854775807
+         where k.state = 'waiting' and k.run_at > now() and @highest_ms::bigint = 9223372036854775807
          order by k.run_at
          limit 1),
-       (select floor(extract(epoch from case when count(*) = $1::int then max(d.run_at) else now() end) * 1000)::bigint
+       (select floor(extract(epoch from case when count(*) = @most_jobs::int then max(d.run_at) else now() end)
+                     * 1000)::bigint
           from due d);

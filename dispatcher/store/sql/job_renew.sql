@@ -1,12 +1,17 @@
 -- Extends the leases of jobs that are still in flight.
--- Parameters: $1 int[] subscription, $2 bigint[] seq, $3 bigint[] token, $4 bigint lease in milliseconds.
--- Rows: subscription_id, event_seq, lease_token of each that is still the caller's. Locks: jobs rows.
--- Index: jobs_pkey, TID scan.
+-- Parameters:
+--   @subscription_ids
+--   @seqs
+--   @tokens
+--   @lease_ms
+-- Rows: subscription_id, event_seq, lease_token of each that is still the caller's. Locks: jobs rows. Index: jobs_pkey,
+-- TID scan.
 update rowbell.jobs j
-   set lease_until = now() + $4::bigint * interval '1 millisecond'
+   set lease_until = now() + @lease_ms::bigint * interval '1 millisecond'
  where j.ctid = any(array(
          select l.at
-           from unnest($1::int[], $2::bigint[], $3::bigint[]) e(subscription_id, event_seq, lease_token)
+           from unnest(@subscription_ids::int[], @seqs::bigint[], @tokens::bigint[])
+                e(subscription_id, event_seq, lease_token)
           cross join lateral (
             select k.ctid as at
               from rowbell.jobs k

@@ -1,12 +1,14 @@
 -- Ends the leases of processes that are gone.
 -- Their jobs can be claimed again, and that claim records the attempts as lost.
--- Parameters: $1 int[] subscriptions, $2 bigint[] process parts of tokens. Rows: none. Locks: jobs rows, SKIP LOCKED.
--- Index: jobs_pkey, TID scan.
+-- Parameters:
+--   @subscription_ids
+--   @owners            the process parts of tokens
+-- Rows: none. Locks: jobs rows, SKIP LOCKED. Index: jobs_pkey, TID scan.
 update rowbell.jobs j
    set lease_until = now() - interval '1 millisecond'
  where j.ctid = any(array(
          select l.at
-           from unnest($1::int[], $2::bigint[]) o(subscription_id, owner)
+           from unnest(@subscription_ids::int[], @owners::bigint[]) o(subscription_id, owner)
           cross join lateral (
             select k.at
               from (select c.ctid as at, c.lease_until, c.lease_token

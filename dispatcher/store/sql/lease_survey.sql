@@ -1,11 +1,12 @@
 -- Leases of other processes that still run: a new owner of a shard counts them as in flight (max_in_flight holds for
 -- the fleet). Only the lowest 200 jobs of a subscription are looked at: leases are given from the low end, and
 -- a backlog of a million must not be read.
--- Parameters: $1 int[] subscriptions, $2 bigint the process part of our own tokens (token >> 24).
+-- Parameters:
+--   @subscription_ids
+--   @owner             the process part of our own tokens (token >> 24)
 -- Rows: one for each subscription and process that has such leases: subscription, number, process part of the tokens,
 -- whether that process has a session here, and where its jobs start. A subscription without leases has a row only if
--- its start is above 0.
--- Locks: none. Index: jobs_pkey.
+-- its start is above 0. Locks: none. Index: jobs_pkey.
 select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
        exists (select from pg_locks k
                 where k.locktype = 'advisory' and k.classid = :LOCK_LEASE_OWNER
@@ -14,7 +15,7 @@ select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
        s.start
   -- offset 0 makes PostgreSQL compute the start only once for each subscription.
   from (select id, case when (select rowbell.vacuum_is_behind()) then rowbell.queue_start(id) else 0 end as start
-          from unnest($1::int[]) id offset 0) s
+          from unnest(@subscription_ids::int[]) id offset 0) s
   left join lateral (
    select j.lease_token >> 24 as owner, count(*) as leases
      from (select k.lease_until, k.lease_token
@@ -22,6 +23,6 @@ select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
             where k.subscription_id = s.id and k.event_seq >= s.start
             order by k.event_seq
             limit 200) j
-    where j.lease_until > now() and (j.lease_token >> 24) <> $2::bigint
+    where j.lease_until > now() and (j.lease_token >> 24) <> @owner::bigint
     group by 1) l on true
  where l.leases > 0 or s.start > 0;

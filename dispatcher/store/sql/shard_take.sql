@@ -1,7 +1,8 @@
 -- Tries to become the owner of shards.
--- Parameters: $1 int[] shards that this session does not hold (session locks count: taken twice is released twice),
--- $2 int the lane's offset.
--- Rows: one for each: shard, whether it is ours now.
--- Locks: advisory (LOCK_SHARD, offset + shard), session. Index: none.
-select s.shard, pg_try_advisory_lock(:LOCK_SHARD, $2::int + s.shard)
-  from unnest($1::int[]) s(shard);
+-- Parameters:
+--   @shards       that this session does not hold. A session lock that is taken twice must be released twice
+--   @lock_offset  of the lane
+-- Rows: one for each: shard, whether it is ours now. Locks: advisory (LOCK_SHARD, offset + shard), session. Index:
+-- none.
+select s.shard, pg_try_advisory_lock(:LOCK_SHARD, @lock_offset::int + s.shard)
+  from unnest(@shards::int[]) s(shard);

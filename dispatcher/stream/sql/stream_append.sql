@@ -1,19 +1,24 @@
 -- Gives waiting events their positions in the stream. Runs in the transaction that holds stream_lock, with
 -- synchronous_commit on.
--- Parameters: $1 int stream, $2 bigint and $3 bigint the lowest and highest seq to take (the whole range, or one job),
--- $4 bigint[] seqs to skip (their append had a data fault), $5 text the channel to NOTIFY, or NULL.
--- Rows, in order: position, prev, scope, name, key, op, seq. Locks: jobs rows, SKIP LOCKED;
--- the streams row after a failover. Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
+-- Parameters:
+--   @stream_id
+--   @lowest       the range of seqs to take, which may be one job
+--   @highest
+--   @faulty_seqs  to skip, because their append had a data fault
+--   @channel      to NOTIFY, or NULL
+-- Rows, in order: position, prev, scope, name, key, op, seq. Locks: jobs rows, SKIP LOCKED; the streams row after a
+-- failover. Index: jobs_pkey, TID scan, events_pkey, stream_log_pkey.
 with stream as materialized (
   select t.subscription_id, h.timeline, h.system_identifier,
          (t.timeline, t.system_identifier) is distinct from (h.timeline, h.system_identifier) as moved,
          coalesce((select g.position from rowbell.stream_log g
-                    where g.stream_id = $1::int order by g.position desc limit 1), 0) as newest,
+                    where g.stream_id = @stream_id::int order by g.position desc limit 1), 0) as newest,
          (date_part('epoch', clock_timestamp()) * 1000000)::bigint as now_us
     from rowbell.streams t
    cross join (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline,
                       (pg_control_system()).system_identifier) h
-   where t.id = $1::int and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)
+   where t.id = @stream_id::int
+     and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)
 ),
 taken as (
   delete from rowbell.jobs j
@@ -21,8 +26,8 @@ taken as (
            select k.ctid
              from rowbell.jobs k
             where k.subscription_id = (select s.subscription_id from stream s)
-              and k.event_seq between $2::bigint and $3::bigint
-              and k.event_seq <> all($4::bigint[])
+              and k.event_seq between @lowest::bigint and @highest::bigint
+              and k.event_seq <> all(@faulty_seqs::bigint[])
             order by k.event_seq
             limit 500
               for update skip locked))
@@ -30,7 +35,7 @@ taken as (
 ),
 added as (
   insert into rowbell.stream_log as g (stream_id, position, prev, event_seq, scope, name, key, op)
-  select $1::int, p.first + e.n - 1, case when e.n = 1 then p.newest else p.first + e.n - 2 end,
+  select @stream_id::int, p.first + e.n - 1, case when e.n = 1 then p.newest else p.first + e.n - 2 end,
          e.event_seq, e.scope, e.name, e.key, e.op
     from (select row_number() over (order by k.event_seq) as n, k.event_seq, a.*
             from taken k
@@ -54,10 +59,10 @@ noted as (
   update rowbell.streams t
      set timeline = s.timeline, system_identifier = s.system_identifier
     from stream s
-   where t.id = $1::int and s.moved and exists (select from added)
+   where t.id = @stream_id::int and s.moved and exists (select from added)
 )
 select a.position, a.prev, a.scope, a.name, a.key, a.op, a.event_seq,
-       case when $5::text is not null and a.position = (select max(b.position) from added b)
-            then rowbell.notify($5::text, a.position::text)::text end
+       case when @channel::text is not null and a.position = (select max(b.position) from added b)
+            then rowbell.notify(@channel::text, a.position::text)::text end
   from added a
  order by a.position;

@@ -1,10 +1,14 @@
 -- Lists the jobs of an append that had a data fault, so that they can be appended one by one.
--- Parameters: $1 int stream, $2 bigint[] seqs that are known to fail, $3 bigint and $4 bigint the range of that append.
+-- Parameters:
+--   @stream_id
+--   @faulty_seqs  that are known to fail
+--   @lowest       the range of that append
+--   @highest
 -- Rows: event_seq, ascending. Locks: none. Index: jobs_pkey.
 select k.event_seq
   from rowbell.jobs k
- where k.subscription_id = (select t.subscription_id from rowbell.streams t where t.id = $1::int)
-   and k.event_seq between $3::bigint and $4::bigint
-   and k.event_seq <> all($2::bigint[])
+ where k.subscription_id = (select t.subscription_id from rowbell.streams t where t.id = @stream_id::int)
+   and k.event_seq between @lowest::bigint and @highest::bigint
+   and k.event_seq <> all(@faulty_seqs::bigint[])
  order by k.event_seq
  limit 500;
