@@ -1,5 +1,5 @@
 namespace: rowbell
-resources: [../../../../../packaging/kubernetes/base]
+resources: [../../../../packaging/kubernetes/base]
 components:
   - ../../../../packaging/kubernetes/monitoring
   - ../../../../packaging/kubernetes/autoscaling
