@@ -7,6 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+import samples
 import signatures
 import tables
 from database import query
@@ -37,6 +38,7 @@ def from_database(url: str) -> dict[Path, str]:
         page: signatures.render(url, page.read_text()),
         ROOT / "schema/tables.sql": tables.render(url),
         ROOT / "tests/hostile/rights.txt": query(url, (ROOT / "tests/hostile/rights.sql").read_text()),
+        ROOT / "schema/samples.md": samples.render(url),
     }
 
 

@@ -1,0 +1,123 @@
+"""Renders schema/samples.md: a call of each function that writes SQL, with its output."""
+import json
+import re
+import sys
+import textwrap
+from pathlib import Path
+
+from database import query
+
+SCHEMA = Path(__file__).resolve().parents[2] / "schema"
+BUILDER = re.compile(r"^create (?:or replace )?function rowbell\.(\w+_sql|capture_body)\(", re.M)
+LINE_WIDTH = 120
+
+# Only built-in types, because their OIDs are the same in every database.
+EXAMPLE = """\
+create table tags (name text primary key, tenant int, hidden boolean);
+create table users (id int primary key, age int);
+create table posts (id int primary key, user_id int references users, likes int);
+create table stock (id int primary key, amount int);
+select rowbell.publish('tags', scope => 'tenant', soft_delete => 'hidden', watch => '{name}', lastval => true);
+select rowbell.publish('users');
+select rowbell.publish('posts');
+select rowbell.publish_table('stock', '{"include": ["amount"], "context": true}');
+select rowbell.add_index('feed', '{posts.*}',
+  options => '{"target": "postgres", "columns": ["likes"], "join": ["users.age"]}');"""
+
+NAMES = """\
+from rowbell.published_named('tags') as tags, rowbell.published_named('users') as users,
+     rowbell.published_named('posts') as posts, rowbell.published_named('stock') as stock,
+     rowbell.subscriptions as feed, pg_attribute as age
+where feed.name = 'feed' and age.attrelid = 'users'::regclass and age.attname = 'age'"""
+
+HEADER = f"""\
+# Samples of the generated SQL
+
+Each function that writes SQL, with a call and its output. Long lines are wrapped. `dev/generate` writes this page from
+the calls in [`samples.py`](../dev/generator/samples.py). [`capture_body`](#capture_body) shows the whole trigger function
+for an UPDATE, without row values (`users`) and with them (`stock`).
+
+## The example
+
+```sql
+{EXAMPLE}
+```
+
+Each call runs as `select rowbell.CALL`, followed by:
+
+```sql
+{NAMES}
+```"""
+
+CALLS = (
+    "capture_body(users, 'update')",
+    "capture_body(stock, 'update')",
+    "capture_context_sql(stock, 'insert into rowbell.events ...')",
+    "capture_cursors_sql(users)",
+    "capture_end_sql(tags)",
+    "capture_gone_sql(tags, 'r')",
+    "capture_image_sql(tags, 'r')",
+    "capture_key_sql(tags.relation, tags.key, 'r')",
+    "capture_rows_sql(users, 'create')",
+    "capture_scope_sql(tags, 'r')",
+    "capture_scopes_sql(users, 'delete')",
+    "capture_shared_sql(stock)",
+    "capture_side_sql(users, 'new')",
+    "capture_stays_sql(users, 'o', 'n')",
+    "capture_text_sql(age, 'r.age')",
+    "capture_truncate_sql(users)",
+    "capture_unfit_sql(tags, 'r')",
+    "capture_updated_rows_sql(users)",
+    "capture_value_pairing_sql(stock, 'update')",
+    "capture_value_rows_sql(stock, 'create')",
+    "capture_value_updated_rows_sql(stock)",
+    "capture_values_declare_sql(stock, 'update')",
+    "capture_values_sql(stock, 'r')",
+    "column_bytes_sql('text'::regtype, 'r.name')",
+    "column_json_sql('text'::regtype, 'r.name')",
+    "index_documents_sql(feed, posts, 'public.posts', null)",
+    "index_rows_sql(posts, '{likes}', 'public.posts')",
+    "join_links_sql(users.relation, '{id}', '{[7],[8]}')",
+    "join_list_sql('r.{name} as l{place}', '{a,b}')",
+    "join_object_sql(feed.settings, array[posts, users], 1)",
+    "join_parents_sql(feed.settings, array[posts, users], 2, '{[7]}', true)",
+    "key_values_sql(users, '$1')",
+    "row_alive_sql(tags)",
+    "row_key_columns_sql(users)",
+    "row_scope_sql(tags)",
+    "table_page_sql(users, true, 'public.users', '')",
+)
+
+
+def run_calls(url: str) -> dict[str, str]:
+    """The output of each call. The example is rolled back, but its ids are used up, so the database must be new."""
+    calls = ", ".join(f"rowbell.{call}" for call in CALLS)
+    printed = query(url, f"""begin; set local client_min_messages = error; {EXAMPLE}
+                             select to_json(array[{calls}]) {NAMES}; rollback;""")
+    return dict(zip(CALLS, json.loads(printed.splitlines()[-1])))
+
+
+def wrap(sql: str) -> str:
+    lines = []
+    for line in textwrap.dedent(sql).strip("\n").splitlines():
+        indent = " " * (len(line) - len(line.lstrip()) + 4)
+        # A quoted name or text stays on one line.
+        line = re.sub(r""""[^"]*"|'[^']*'""", lambda quoted: quoted[0].replace(" ", "\0"), line)
+        lines.append(textwrap.fill(line, LINE_WIDTH, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False))
+    return "\n".join(lines).replace("\0", " ")
+
+
+def render(url: str) -> str:
+    outputs = run_calls(url)
+    blocks = [HEADER]
+    for path in sorted(SCHEMA.glob("*/*.sql")):
+        builders = BUILDER.findall(path.read_text())
+        if builders:
+            blocks.append(f"## {path.relative_to(SCHEMA)}")
+        for builder in builders:
+            calls = [call for call in CALLS if call.startswith(f"{builder}(")]
+            if not calls or not all(outputs[call] for call in calls):
+                sys.exit(f"error: rowbell.{builder} has no sample. Give it a call that returns SQL in dev/generator/samples.py.")
+            blocks.append(f"### {builder}")
+            blocks += [f"`{call}`\n\n```sql\n{wrap(outputs[call])}\n```" for call in calls]
+    return "\n\n".join(blocks) + "\n"
