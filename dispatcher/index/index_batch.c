@@ -52,7 +52,7 @@ static void on_written(void *arg, struct attempt_outcome overall) {
         [DOCUMENT_REJECTED] = {VERDICT_REJECTED, CLASS_REJECTED},
     };
     struct batch *batch = arg;
-    index_queue_pace(batch->queue, &overall);
+    index_queue_back_off(batch->queue, &overall);
     index_walk_note_batch(batch->queue, batch->documents, batch->document_count);
     for (size_t i = 0; i < batch->document_count; i++) {
         struct index_document *document = &batch->documents[i];
@@ -136,7 +136,7 @@ static void on_read(void *arg, const struct db_reply *reply, const struct error 
     batch->queue->io->queues_changed = true;
     if (error) {
         struct attempt_outcome outcome = index_outcome_of_error(error);
-        index_queue_pace(batch->queue, &outcome);
+        index_queue_back_off(batch->queue, &outcome);
         finish(batch, &batch->items, outcome);
         batch_end(batch);
         return;

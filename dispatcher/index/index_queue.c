@@ -108,7 +108,7 @@ void index_queue_finish_all(struct index_queue *queue, struct index_item **items
     }
 }
 
-void index_queue_pace(struct index_queue *queue, struct attempt_outcome *outcome) {
+void index_queue_back_off(struct index_queue *queue, struct attempt_outcome *outcome) {
     if (outcome->verdict != VERDICT_RETRY) {
         backoff_reset(&queue->backoff);
     } else if (outcome->class != CLASS_LOST) {

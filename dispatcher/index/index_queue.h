@@ -45,6 +45,6 @@ void index_queue_finish(struct index_queue *queue, struct index_item *item, cons
 void index_queue_finish_all(struct index_queue *queue, struct index_item **items,
                             const struct attempt_outcome *outcome);
 // Updates the backoff after a write. If the target failed, adds a pause of the whole subscription to the outcome.
-void index_queue_pace(struct index_queue *queue, struct attempt_outcome *outcome);
+void index_queue_back_off(struct index_queue *queue, struct attempt_outcome *outcome);
 // Logs that rowbell.index_outrun has queued a rebuild.
 void index_queue_log_outrun(const struct index_queue *queue);

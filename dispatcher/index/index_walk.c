@@ -77,7 +77,7 @@ static void walk_finish(struct index_walk *walk, struct attempt_outcome outcome)
 }
 
 static void walk_end(struct index_walk *walk, struct attempt_outcome outcome) {
-    index_queue_pace(walk->queue, &outcome);
+    index_queue_back_off(walk->queue, &outcome);
     walk_finish(walk, outcome);
 }
 

@@ -174,7 +174,7 @@ bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_o
                                                                 .writes = true,
                                                                 .keepalive_ms = KEEPALIVE_MS});
     *ret_sink = (struct sink){.deadline_ms = INDEX_DEADLINE_MS,
-                              .paces_itself = true,
+                              .backs_off_itself = true,
                               .arg = sink,
                               .prepare = index_prepare,
                               .forget = index_forget,

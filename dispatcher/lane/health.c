@@ -3,31 +3,31 @@
 #include <math.h>
 #include <sys/param.h>
 
-void health_init(struct health *health, int max_in_flight, int window_most, bool failing, uint64_t now_ms) {
+void health_init(struct health *health, int max_in_flight, int concurrency_most, bool failing, uint64_t now_ms) {
     *health = (struct health){.state = failing ? HEALTH_FAILING : HEALTH_WELL,
                               .max_in_flight = max_in_flight,
-                              .window_most = window_most,
-                              .window = max_in_flight};
+                              .concurrency_most = concurrency_most,
+                              .concurrency = max_in_flight};
     health_probe_now(health, now_ms);
 }
 
-int health_window(const struct health *health) {
-    return health->state == HEALTH_WELL ? (int)health->window : 1;
+int health_concurrency(const struct health *health) {
+    return health->state == HEALTH_WELL ? (int)health->concurrency : 1;
 }
 
 int health_allows(const struct health *health, uint64_t now_ms) {
-    return health->state == HEALTH_WELL ? pace_ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
+    return health->state == HEALTH_WELL ? ramp_allows(&health->ramp, now_ms) : now_ms >= health->probe_ms;
 }
 
 uint64_t health_next_ms(const struct health *health) {
-    return health->state == HEALTH_WELL ? pace_ramp_next_ms(&health->ramp) : health->probe_ms;
+    return health->state == HEALTH_WELL ? ramp_next_ms(&health->ramp) : health->probe_ms;
 }
 
 void health_sent(struct health *health, int count) {
     if (health->state == HEALTH_FAILING && count > 0) {
         health->state = HEALTH_PROBING;
     }
-    pace_ramp_take(&health->ramp, count);
+    ramp_take(&health->ramp, count);
 }
 
 void health_probe_now(struct health *health, uint64_t now_ms) {
@@ -45,15 +45,15 @@ static void on_delivered(struct health *health, double latency_ms, int in_flight
     static const double drift = 1.00002, slower = 1.5, slower_ms = 5;
     bool fastest = health->latency_ms == 0 || latency_ms < health->latency_ms;
     health->latency_ms = fastest ? latency_ms : health->latency_ms * drift;
-    if (in_flight * 2 < (int)health->window) {
-        return; // the window is not the limit
+    if (in_flight * 2 < (int)health->concurrency) {
+        return; // the concurrency is not the limit
     }
     bool slowed = latency_ms > health->latency_ms * slower + slower_ms;
-    double step = health->ramp.began_ms && health->window < health->max_in_flight ? 1 : 1 / health->window;
-    if (health->window < health->max_in_flight || !slowed) {
-        health->window = fmin(health->window + step, health->window_most);
-    } else if (health->window > health->max_in_flight) {
-        health->window -= step;
+    double step = health->ramp.began_ms && health->concurrency < health->max_in_flight ? 1 : 1 / health->concurrency;
+    if (health->concurrency < health->max_in_flight || !slowed) {
+        health->concurrency = fmin(health->concurrency + step, health->concurrency_most);
+    } else if (health->concurrency > health->max_in_flight) {
+        health->concurrency -= step;
     }
 }
 
@@ -67,7 +67,7 @@ static void on_fault(struct health *health, const struct attempt_outcome *outcom
         health->probe_ms = now_ms + jitter_ms(health->probe_wait_ms, 0.2, unit);
         health->state = HEALTH_FAILING;
     } else if (!health->batches && is_overload(outcome) && now_ms >= health->shrink_ms) {
-        health->window = fmax(health->window / 2, 1);
+        health->concurrency = fmax(health->concurrency / 2, 1);
         health->shrink_ms = now_ms + (uint64_t)fmax(outcome->total_ms, 0) + 1;
     }
 }
@@ -87,8 +87,8 @@ void health_learn(struct health *health, const struct attempt_outcome *outcome, 
         health->state = HEALTH_WELL;
     } else if (health->state != HEALTH_WELL) {
         health->state = HEALTH_WELL;
-        health->window = 1;
-        pace_ramp_begin(&health->ramp, now_ms);
+        health->concurrency = 1;
+        ramp_begin(&health->ramp, now_ms);
     } else if (outcome->verdict == VERDICT_DELIVERED) {
         on_delivered(health, outcome->total_ms, in_flight);
     }

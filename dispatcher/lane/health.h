@@ -1,13 +1,13 @@
-// health: how many requests a receiver gets at once, judged by its answers. A circuit breaker with a window. Pure.
+// health: how many requests a receiver gets at once, judged by its answers. A circuit breaker with a limit. Pure.
 //
 //   WELL --5 faults in a row--> FAILING <--> PROBING --an answer that is no fault--> WELL, with a slow start
 //
-// WELL: the window starts at max_in_flight. Overload halves it. It grows by one for each delivered window, up to
-// window_most while answers stay fast.
+// WELL: the concurrency starts at max_in_flight. Overload halves it. It grows by one each time that so many were
+// delivered, up to concurrency_most while answers stay fast.
 // FAILING: one probe at a time, 500 ms apart at first; the wait doubles up to 30 s.
-// Slow start: a window of one, and a ramp (pace.h) that spreads the backlog over ten seconds.
+// Slow start: a concurrency of one, and a ramp (rate_limit.h) that spreads the backlog over ten seconds.
 #pragma once
-#include "dispatcher/lane/pace.h"
+#include "dispatcher/lane/rate_limit.h"
 #include "dispatcher/lane/sink.h"
 #include <stdint.h>
 
@@ -15,18 +15,18 @@ enum { HEALTH_FAULTS = 5, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30
 
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
-    int max_in_flight, window_most;
-    bool batches; // set after health_init: each retry is a fault, and the window is always max_in_flight
-    double window;
+    int max_in_flight, concurrency_most;
+    bool batches; // set after health_init: each retry is a fault, and the concurrency is always max_in_flight
+    double concurrency;
     double latency_ms;  // of the fastest delivery; drifts up slowly
-    uint64_t shrink_ms; // the window is not halved again before this: one overload hits all requests in flight
+    uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight
     int faults;         // in a row
     uint64_t probe_ms, probe_wait_ms;
-    struct pace_ramp ramp;
+    struct ramp ramp;
 };
 
-void health_init(struct health *health, int max_in_flight, int window_most, bool failing, uint64_t now_ms);
-int health_window(const struct health *health);                  // requests that may be in flight
+void health_init(struct health *health, int max_in_flight, int concurrency_most, bool failing, uint64_t now_ms);
+int health_concurrency(const struct health *health);             // requests that may be in flight
 int health_allows(const struct health *health, uint64_t now_ms); // requests that may begin now; INT_MAX: any number
 uint64_t health_next_ms(const struct health *health);            // when health_allows is above 0
 void health_sent(struct health *health, int count);

@@ -126,7 +126,7 @@ void ownership_counted(struct lane *lane, const struct store_answer *answer) {
         queue->foreign_leases += leases->count;
         bool taken = queue_is_in(queue, lane->shards.in[SHARD_COUNTING]);
         if (taken && leases->count > 0) {
-            pace_continue(&queue->pace, lane->now_ms, 0); // they may have been sent just now
+            rate_limit_continue(&queue->rate_limit, lane->now_ms, 0); // they may have been sent just now
         }
         if (taken && leases->start > 0) {
             queue_start_at(queue, leases->start, lane->now_ms);
@@ -149,7 +149,7 @@ void ownership_not_counted(struct lane *lane, const struct store_answer *answer)
         if (queue->foreign_leases > 0 || queue_is_in(queue, lane->shards.in[SHARD_COUNTING])) {
             queue->foreign_leases = 0;
             queue_rest(queue, lane->now_ms + queue->version->deadline_ms);
-            pace_continue(&queue->pace, lane->now_ms, 0);
+            rate_limit_continue(&queue->rate_limit, lane->now_ms, 0);
         }
     }
     settle(lane);

@@ -67,14 +67,14 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     queue->release_ms = now_ms;
     queue->release_credit = 0;
     queue->release_after = 0;
-    queue->hold_ready = queue->hold_retries = (struct hold_scan){0};
+    queue->hold_ready = queue->hold_retries = (struct hold_progress){0};
     // The change may have repaired the receiver. So its health starts again, with a probe if it was failing.
-    bool failing = !table->sink->paces_itself && change->failing_ms > FAILING_MS;
-    health_init(&queue->health, version->max_in_flight, version->window_most, failing, now_ms);
+    bool failing = !table->sink->backs_off_itself && change->failing_ms > FAILING_MS;
+    health_init(&queue->health, version->max_in_flight, version->concurrency_most, failing, now_ms);
     queue->health.batches = table->sink->batch > 0;
-    pace_set(&queue->pace, version->rate, now_ms);
+    rate_limit_set(&queue->rate_limit, version->rate, now_ms);
     if (change->idle_ms >= 0) {
-        pace_continue(&queue->pace, now_ms, (uint64_t)MAX(change->idle_ms - IDLE_STALE_MS, 0));
+        rate_limit_continue(&queue->rate_limit, now_ms, (uint64_t)MAX(change->idle_ms - IDLE_STALE_MS, 0));
     }
 }
 
@@ -103,7 +103,7 @@ static int open_slots(const struct queue *queue, uint64_t shards) {
     if (!queue->may_have_jobs || !queue_is_served(queue, shards)) {
         return 0;
     }
-    int slots = health_window(&queue->health) - queue->in_flight - queue->foreign_leases;
+    int slots = health_concurrency(&queue->health) - queue->in_flight - queue->foreign_leases;
     int batch = queue->table->sink->batch;
     return MAX(batch > 0 ? MIN(slots, batch) : slots, 0);
 }
@@ -113,7 +113,7 @@ static int slots_now(const struct queue *queue, uint64_t shards, uint64_t now_ms
     if (slots == 0 || MAX(queue->quiet_until_ms, queue->rest_until_ms) > now_ms) {
         return 0;
     }
-    int by_rate = pace_allows(&queue->pace, now_ms), by_health = health_allows(&queue->health, now_ms);
+    int by_rate = rate_limit_allows(&queue->rate_limit, now_ms), by_health = health_allows(&queue->health, now_ms);
     return MIN(slots, MIN(by_rate, by_health));
 }
 
@@ -121,7 +121,7 @@ uint64_t queue_table_next_ms(const struct queue_table *table, uint64_t shards, u
     uint64_t next_ms = UINT64_MAX;
     QUEUE_FOREACH (table, queue) {
         if (open_slots(queue, shards) > 0) {
-            uint64_t by_rate = pace_next_ms(&queue->pace), by_health = health_next_ms(&queue->health);
+            uint64_t by_rate = rate_limit_next_ms(&queue->rate_limit), by_health = health_next_ms(&queue->health);
             uint64_t at_ms = MAX(MAX(queue->quiet_until_ms, queue->rest_until_ms), MAX(by_rate, by_health));
             next_ms = at_ms > now_ms ? MIN(next_ms, at_ms) : next_ms;
         }
@@ -149,8 +149,8 @@ uint64_t queue_table_busy_shards(const struct queue_table *table) {
 }
 
 bool queue_is_within_limits(const struct queue *queue, uint64_t now_ms) {
-    return queue->in_flight + queue->foreign_leases < queue->version->window_most &&
-           pace_allows(&queue->pace, now_ms) > 0;
+    return queue->in_flight + queue->foreign_leases < queue->version->concurrency_most &&
+           rate_limit_allows(&queue->rate_limit, now_ms) > 0;
 }
 
 void queue_pause(struct queue *queue, uint64_t until_ms) {
@@ -180,7 +180,7 @@ void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uin
     if (outcome->pause_endpoint) {
         queue_pause(queue, now_ms + outcome->after_ms);
     }
-    if (!queue->table->sink->paces_itself) {
+    if (!queue->table->sink->backs_off_itself) {
         health_learn(&queue->health, outcome, queue->in_flight, now_ms, unit);
     }
 }
@@ -250,11 +250,12 @@ static bool drop_waiting(struct queue_table *table, size_t wanting, uint64_t now
     return dropped;
 }
 
-// An ordered claim must see every earlier job, also those in flight, so it takes no steps. From 1 means from
-// rowbell.order_start. Some claims start at 0, in case that is wrong.
+// An ordered claim must see every earlier job, also those in flight, so it takes no steps. Some claims start at 0, in
+// case the stored start is wrong.
 static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_ms) {
+    enum { FROM_STORED_START = 1 }; // see job_claim_ordered.sql
     if (queue->version->subscription.ordered) {
-        return queue_claim(queue, slots, now_ms >= queue->check_ms ? 0 : 1, INT64_MAX);
+        return queue_claim(queue, slots, now_ms >= queue->check_ms ? 0 : FROM_STORED_START, INT64_MAX);
     }
     struct scan_range range = queue_scan_next(&queue->scan, now_ms);
     queue_claim(queue, slots, range.lowest, range.highest);
@@ -354,7 +355,7 @@ void queue_claim_answered(struct queue *queue, const struct scan_cost *cost, uin
     if (!queue->claim.simple && queue->simple_after > 0) { // empty claims count, or an idle queue would stay general
         queue->simple_after--;
     }
-    pace_take(&queue->pace, claimed_ms, queue->accepted);
+    rate_limit_take(&queue->rate_limit, claimed_ms, queue->accepted);
     health_sent(&queue->health, queue->accepted);
 }
 

@@ -6,7 +6,7 @@
 #include "dispatcher/lane/fair_share.h"
 #include "dispatcher/lane/health.h"
 #include "dispatcher/lane/job_store.h"
-#include "dispatcher/lane/pace.h"
+#include "dispatcher/lane/rate_limit.h"
 #include "dispatcher/lane/shard.h"
 #include "dispatcher/lane/subscription.h"
 #include <stdbool.h>
@@ -15,8 +15,8 @@
 #include <uthash.h>
 
 // A scan that holds the jobs of an inactive subscription, step by step.
-struct hold_scan {
-    enum { SCAN_DUE, SCAN_ASKED, SCAN_DONE } state;
+struct hold_progress {
+    enum { HOLD_DUE, HOLD_ASKED, HOLD_DONE } state;
     int64_t after_seq;
 };
 
@@ -33,10 +33,10 @@ struct queue {
     size_t bytes;        // of the events in flight
     struct slot_use use; // how long it holds slots
     struct health health;
-    struct pace pace;        // settings.rate
-    uint64_t quiet_until_ms; // no claims before this
-    uint64_t rest_until_ms;  // the same, but --once waits for it, and a change of the subscription keeps it
-    bool slow;               // its latest ordered claim was in a slow round
+    struct rate_limit rate_limit; // settings.rate
+    uint64_t quiet_until_ms;      // no claims before this
+    uint64_t rest_until_ms;       // the same, but --once waits for it, and a change of the subscription keeps it
+    bool slow;                    // its latest ordered claim was in a slow round
 
     struct queue_scan scan;
     uint64_t check_ms;      // from then on, the next ordered claim starts at seq 0
@@ -48,7 +48,7 @@ struct queue {
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
 
-    struct hold_scan hold_ready, hold_retries;
+    struct hold_progress hold_ready, hold_retries;
     bool may_have_held;
     int releasing;         // held jobs that the latest request asked for
     int64_t release_after; // the seq at which the last full step ended

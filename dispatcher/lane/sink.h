@@ -64,7 +64,7 @@ typedef void sink_done(void *arg, const struct attempt_outcome *outcome);
 struct sink {
     unsigned deadline_ms; // the longest that one attempt may take; leases must be longer
     // Many jobs share one request, so the lane does not judge the receiver by them. The sink asks for pauses itself.
-    bool paces_itself;
+    bool backs_off_itself;
     // Above 0: the receiver is a broker, and gets so many jobs with one claim. Each failure counts against its health,
     // and only VERDICT_REJECTED poisons a job.
     int batch;

@@ -10,7 +10,7 @@ static bool read_limits(struct subscription_version *version, const char *json, 
     bool ok = settings_init(&settings, json, ret_error);
     if (ok) {
         if (settings.max_in_flight > 0) {
-            version->max_in_flight = version->window_most = (int)settings.max_in_flight;
+            version->max_in_flight = version->concurrency_most = (int)settings.max_in_flight;
         }
         if (settings.deadline_ms > 0 && settings.deadline_ms < version->deadline_ms) {
             version->deadline_ms = settings.deadline_ms;
@@ -54,11 +54,11 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
     version->references = 1;
     version->active = strcmp(change->state, "active") == 0;
     version->max_in_flight = SUBSCRIPTION_MAX_IN_FLIGHT;
-    version->window_most = SUBSCRIPTION_WINDOW_MOST;
+    version->concurrency_most = SUBSCRIPTION_CONCURRENCY_MOST;
     version->deadline_ms = sink->deadline_ms;
     retry_schedule_default(&version->schedule);
     if (sink->batch > 0) {
-        version->max_in_flight = version->window_most = 2 * sink->batch; // one is claimed while the other is sent
+        version->max_in_flight = version->concurrency_most = 2 * sink->batch; // one is claimed while the other is sent
         version->schedule = retry_schedule_of_brokers;
     }
     version->prepared = read_limits(version, change->settings, &version->fault) &&

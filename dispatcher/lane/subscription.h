@@ -5,14 +5,14 @@
 #include "dispatcher/lane/retry_schedule.h"
 #include "dispatcher/lane/sink.h"
 
-// Without settings.max_in_flight, the window starts at the first and may grow to the second.
-enum { SUBSCRIPTION_MAX_IN_FLIGHT = 16, SUBSCRIPTION_WINDOW_MOST = 64 };
+// Without settings.max_in_flight, the concurrency starts at the first and may grow to the second.
+enum { SUBSCRIPTION_MAX_IN_FLIGHT = 16, SUBSCRIPTION_CONCURRENCY_MOST = 64 };
 
 struct subscription_version {
     struct subscription subscription;
     bool active;
     bool takes_values; // or the context
-    int max_in_flight, window_most;
+    int max_in_flight, concurrency_most;
     unsigned deadline_ms; // of one request
     double rate;          // jobs a second; 0: no limit
     double resume_rate;   // held jobs a second after a pause; 0: no limit

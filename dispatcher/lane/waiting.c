@@ -45,24 +45,24 @@ void waiting_promoted(struct lane *lane, const struct store_answer *answer) {
     }
 }
 
-static struct hold_scan *scan_of(struct queue *queue, enum store_operation operation) {
+static struct hold_progress *progress_of(struct queue *queue, enum store_operation operation) {
     return operation == STORE_HOLD_READY ? &queue->hold_ready : &queue->hold_retries;
 }
 
 static void hold(struct lane *lane, enum store_operation operation) {
     int continuing = 0;
     QUEUE_FOREACH (&lane->queues, queue) {
-        continuing += scan_of(queue, operation)->after_seq > 0;
+        continuing += progress_of(queue, operation)->after_seq > 0;
     }
     int share = continuing > 0 ? HOLD_ROWS / continuing : 0;
     QUEUE_FOREACH (&lane->queues, queue) {
-        struct hold_scan *scan = scan_of(queue, operation);
-        if (scan->state != SCAN_DONE && !queue->version->active && !queue->removed &&
+        struct hold_progress *progress = progress_of(queue, operation);
+        if (progress->state != HOLD_DONE && !queue->version->active && !queue->removed &&
             queue_is_in(queue, lane_claimable(lane))) {
-            int rows = HOLD_FIRST_ROWS + (scan->after_seq > 0 ? share : 0);
+            int rows = HOLD_FIRST_ROWS + (progress->after_seq > 0 ? share : 0);
             lane_add_item(lane,
-                          (struct store_item){.subscription_id = queue->id, .count = rows, .seq = scan->after_seq});
-            scan->state = SCAN_ASKED;
+                          (struct store_item){.subscription_id = queue->id, .count = rows, .seq = progress->after_seq});
+            progress->state = HOLD_ASKED;
         }
     }
     lane_request_items(lane, operation);
@@ -78,16 +78,16 @@ void waiting_hold_retries(struct lane *lane) {
 
 void waiting_held(struct lane *lane, const struct store_answer *answer) {
     // Retries are scanned once. Ready jobs are scanned again, because a lease can run out later.
-    const struct hold_scan ended = {.state = answer->operation == STORE_HOLD_READY ? SCAN_DUE : SCAN_DONE};
+    const struct hold_progress ended = {.state = answer->operation == STORE_HOLD_READY ? HOLD_DUE : HOLD_DONE};
     QUEUE_FOREACH (&lane->queues, queue) {
-        if (scan_of(queue, answer->operation)->state == SCAN_ASKED) {
-            *scan_of(queue, answer->operation) = ended;
+        if (progress_of(queue, answer->operation)->state == HOLD_ASKED) {
+            *progress_of(queue, answer->operation) = ended;
         }
     }
     for (size_t i = 0; i < answer->item_count; i++) {
         struct queue *queue = queue_find(&lane->queues, answer->items[i].subscription_id);
         if (queue) {
-            *scan_of(queue, answer->operation) = (struct hold_scan){.after_seq = answer->items[i].seq};
+            *progress_of(queue, answer->operation) = (struct hold_progress){.after_seq = answer->items[i].seq};
             lane_schedule(lane, answer->operation, STEP_PAUSE_MS);
         }
     }

@@ -22,11 +22,31 @@ enum part {
     PARTS
 };
 
-// The types of the arrays that the statements take first. Some take only the beginning of a list.
+// The types of the arrays that the statements take first. Each statement about attempts takes a beginning of this list.
 static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
-    DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_SMALLINT, DB_BIGINT, DB_REAL,     DB_REAL,
-    DB_REAL,    DB_REAL,   DB_REAL,   DB_SMALLINT, DB_TEXT,   DB_TEXT,     DB_TEXT,
-    DB_BIGINT,  DB_TEXT,   DB_TEXT,   DB_BIGINT,   DB_TEXT,   DB_SMALLINT, DB_TEXT};
+    DB_INTEGER,  // @subscription_ids
+    DB_BIGINT,   // @seqs
+    DB_BIGINT,   // @tokens
+    DB_SMALLINT, // @attempts
+    DB_BIGINT,   // @age_ms
+    DB_REAL,     // @dns_ms
+    DB_REAL,     // @connect_ms
+    DB_REAL,     // @tls_ms
+    DB_REAL,     // @first_byte_ms
+    DB_REAL,     // @total_ms
+    DB_SMALLINT, // @statuses
+    DB_TEXT,     // @peers
+    DB_TEXT,     // @response_heads
+    DB_TEXT,     // @fates
+    DB_BIGINT,   // @delay_ms
+    DB_TEXT,     // @classes
+    DB_TEXT,     // @errors
+    DB_BIGINT,   // @pause_ms
+    DB_TEXT,     // @subjects
+    DB_SMALLINT, // @uncounted
+    DB_TEXT,     // @error_codes
+};
+enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_RESPONSE_HEADS = 13 };
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
 static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
@@ -37,12 +57,12 @@ static const struct {
     int arrays;
 } part_table[PARTS] = {
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
-    [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, 13},
+    [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_RESPONSE_HEADS},
     [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
     [ALERT] = {&sql_job_poisoned, poison_types, 3},
-    [RETURN] = {&sql_job_return, attempt_types, 3},
-    [RENEW] = {&sql_job_renew, attempt_types, 3},
-    [DISABLE] = {&sql_subscription_disable, attempt_types, 1},
+    [RETURN] = {&sql_job_return, attempt_types, UP_TO_TOKENS},
+    [RENEW] = {&sql_job_renew, attempt_types, UP_TO_TOKENS},
+    [DISABLE] = {&sql_subscription_disable, attempt_types, UP_TO_SUBSCRIPTIONS},
     [CLAIM] = {&sql_job_claim, claim_types, 5},
     [CLAIM_SIMPLE] = {&sql_job_claim_simple, claim_types, 5},
     [CLAIM_ORDERED] = {&sql_job_claim_ordered, claim_types, 5},
@@ -144,8 +164,8 @@ static void put_cost(struct db_batch *batch, enum part part) {
     }
 }
 
-// The last parameter of a claim.
-static const char *write_takers(struct buffer *text, const struct job_round *round) {
+// Writes @readers of job_claim.sql.
+static const char *write_readers(struct buffer *text, const struct job_round *round) {
     buffer_clear(text);
     buffer_char(text, '{');
     for (size_t i = 0; i < round->claim_count; i++) {
@@ -161,11 +181,11 @@ static const char *write_takers(struct buffer *text, const struct job_round *rou
 
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
-               *grace = DB_INT(round->throttle_grace_ms), *takers = write_takers(&pg->takers, round);
+               *grace = DB_INT(round->throttle_grace_ms), *readers = write_readers(&pg->readers, round);
     const char *const scalars[PARTS][5] = {[RENEW] = {DB_INT(round->lease_ms)},
-                                           [CLAIM] = {token, bytes, grace, takers},
+                                           [CLAIM] = {token, bytes, grace, readers},
                                            [CLAIM_SIMPLE] = {token, bytes},
-                                           [CLAIM_ORDERED] = {token, bytes, grace, takers},
+                                           [CLAIM_ORDERED] = {token, bytes, grace, readers},
                                            [CLAIM_ORDERED_SIMPLE] = {token, bytes}};
     pg->sent = 0;
     pg->now_ms = now_ms;
@@ -305,5 +325,5 @@ void round_pg_free(struct round_pg *pg) {
     buffer_free(&pg->renewed);
     buffer_free(&pg->claimed);
     buffer_free(&pg->texts);
-    buffer_free(&pg->takers);
+    buffer_free(&pg->readers);
 }

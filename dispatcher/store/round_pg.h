@@ -12,7 +12,7 @@ struct round_pg {
     unsigned sent; // a bit for each statement that the round in flight has
     uint64_t now_ms;
     struct db_column columns[ROUND_PG_COLUMNS];
-    struct buffer ended, renewed, claimed, texts, takers;
+    struct buffer ended, renewed, claimed, texts, readers;
 };
 
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms);

@@ -48,7 +48,7 @@ test_programs += {'dispatcher-unit': {
     'dispatcher/lane/test_job.c',
     'dispatcher/store/test_job_hints.c',
     'dispatcher/test_lanes.c',
-    'dispatcher/lane/test_pace.c',
+    'dispatcher/lane/test_rate_limit.c',
     'dispatcher/lane/test_retry_schedule.c',
     'dispatcher/lane/test_shard.c',
   ),

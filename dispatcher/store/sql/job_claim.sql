@@ -3,13 +3,14 @@
 --   @throttle_ms  for this long, 429 with Retry-After uses no retry
 --   @readers      the subscriptions that take row values or the context, as {"id": "version"}
 --                 (subscription_changes.sql)
--- Rows:
---   subscription_id, event_seq, attempts (including this attempt);
---   the event's microseconds since 1970, type, subject, op, key and data (all NULL if there is no such event);
---   uncounted, lost, lost_alone;
---   the size of data that is too large to be delivered, else NULL;
---   whether the first 429 is further back than @throttle_ms;
---   the rest of rowbell.values_to_send, whose data replaces op and data for the webhooks in @readers.
+-- Rows, one for each job:
+--   subscription_id, event_seq
+--   attempts                                   including this one
+--   occurred_us, type, subject, op, key, data  of the event; all NULL if there is no such event
+--   uncounted, lost, lost_alone                as in rowbell.jobs
+--   too_large                                  the size of data that cannot be delivered, else NULL
+--   throttled_long                             the first 429 is further back than @throttle_ms
+--   is_body, traceparent, denied               for @readers, from rowbell.values_to_send; its data replaces op and data
 -- If attempts is 0, this subscription's jobs from event_seq on did not fit.
 -- A claim that finds an expired lease records the attempt that held it as lost.
 -- Only the owner of the shard claims, so rows are not locked before they are updated: a lock of its own

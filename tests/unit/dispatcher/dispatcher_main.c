@@ -4,7 +4,7 @@ static void add_tests(Suite *suite) {
     add_retry_schedule_tests(suite);
     add_shard_tests(suite);
     add_lanes_tests(suite);
-    add_pace_tests(suite);
+    add_rate_limit_tests(suite);
     add_job_hints_tests(suite);
     add_fair_share_tests(suite);
     add_queue_tests(suite);

@@ -5,7 +5,7 @@
 void add_retry_schedule_tests(Suite *suite);
 void add_shard_tests(Suite *suite);
 void add_lanes_tests(Suite *suite);
-void add_pace_tests(Suite *suite);
+void add_rate_limit_tests(Suite *suite);
 void add_job_hints_tests(Suite *suite);
 void add_fair_share_tests(Suite *suite);
 void add_queue_tests(Suite *suite);

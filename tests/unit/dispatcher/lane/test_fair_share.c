@@ -5,11 +5,11 @@
 
 enum { TOTAL = 256, ROUND = 128, MOST = 400 };
 
-// An endpoint of a small simulation: it answers after hold_ms, and always has work for `window` slots.
+// An endpoint of a small simulation: it answers after hold_ms, and always has work for `concurrency` slots.
 struct neighbour {
     struct slot_use use;
     uint64_t hold_ms;
-    int window, unstarted; // unstarted: jobs that wait, -1 without end
+    int concurrency, unstarted; // unstarted: jobs that wait, -1 without end
     uint64_t started_ms[64];
     int served;
 };
@@ -39,7 +39,7 @@ static void step(struct neighbour *all, size_t count, uint64_t now_ms) {
         enum slot_class class = slot_use_note(&one->use, now_ms, &held_ms);
         pool.held[class] += one->use.running;
         held += one->use.running;
-        int slots = one->window - one->use.running;
+        int slots = one->concurrency - one->use.running;
         if (one->unstarted >= 0 && slots > one->unstarted) {
             slots = one->unstarted;
         }
@@ -78,9 +78,9 @@ static int held_by(const struct neighbour *all, size_t first, size_t count) {
     return held;
 }
 
-static void make(struct neighbour *all, size_t first, size_t count, uint64_t hold_ms, int window, int jobs) {
+static void make(struct neighbour *all, size_t first, size_t count, uint64_t hold_ms, int concurrency, int jobs) {
     for (size_t i = first; i < first + count; i++) {
-        all[i] = (struct neighbour){.hold_ms = hold_ms, .window = window, .unstarted = jobs};
+        all[i] = (struct neighbour){.hold_ms = hold_ms, .concurrency = concurrency, .unstarted = jobs};
     }
 }
 

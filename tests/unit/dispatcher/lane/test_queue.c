@@ -72,7 +72,7 @@ START_TEST(slots_are_shared_and_turns_are_taken) {
 }
 END_TEST
 
-// One that never answered may have its whole window; many of them together leave room.
+// One that never answered may have its whole concurrency; many of them together leave room.
 START_TEST(endpoints_that_never_answered_leave_a_quarter_free) {
     struct queue_table table;
     queue_table_init(&table, &sink);
@@ -255,7 +255,7 @@ START_TEST(the_window_follows_the_receiver) {
     ends(&table, 1, &delivered, now += 100);
     ends(&table, 1, &overloaded, now);
     ck_assert_int_eq(slots(&table, now), 4);
-    // It grows by one for each window, up to 64 while answers are quick, and no further.
+    // It grows by one each time that so many were delivered, up to 64 while answers are quick, and no further.
     for (int i = 0; i < 40; i++) {
         now += 100;
         ends(&table, slots(&table, now), &delivered, now);
@@ -266,7 +266,7 @@ START_TEST(the_window_follows_the_receiver) {
         now += 100;
         ends(&table, slots(&table, now), &delivered, now);
     }
-    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_WINDOW_MOST);
+    ck_assert_int_eq(slots(&table, now), SUBSCRIPTION_CONCURRENCY_MOST);
     // Answers that became slow take back what was above 16.
     struct attempt_outcome slow = delivered;
     slow.total_ms = 100;

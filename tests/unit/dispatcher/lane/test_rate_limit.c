@@ -1,5 +1,5 @@
 // A rate is kept in every time window, for any sequence of requests.
-#include "dispatcher/lane/pace.h"
+#include "dispatcher/lane/rate_limit.h"
 #include "tests/unit/dispatcher/dispatcher_tests.h"
 #include <limits.h>
 
@@ -9,15 +9,15 @@ enum { SECONDS = 30, MOST = 200000 };
 // ck_assert is a system call, so what is looked at a million times is an if.
 static int run(double rate, unsigned step_ms, uint64_t span_ms, int most) {
     static uint64_t sent_ms[MOST];
-    struct pace pace = {0};
+    struct rate_limit limit = {0};
     int count = 0, first = 0;
-    pace_set(&pace, rate, 1000);
+    rate_limit_set(&limit, rate, 1000);
     for (uint64_t now = 1000; now < 1000 + SECONDS * 1000; now += step_ms) {
-        int allowed = pace_allows(&pace, now);
+        int allowed = rate_limit_allows(&limit, now);
         if (allowed < 0) {
             ck_abort_msg("%d allowed", allowed);
         }
-        pace_take(&pace, now, allowed);
+        rate_limit_take(&limit, now, allowed);
         for (int i = 0; i < allowed; i++) {
             sent_ms[count++] = now;
         }
@@ -27,7 +27,7 @@ static int run(double rate, unsigned step_ms, uint64_t span_ms, int most) {
         if (count - first > most) {
             ck_abort_msg("%d in %d ms at rate %f", count - first, (int)span_ms, rate);
         }
-        if (pace_next_ms(&pace) < now) {
+        if (rate_limit_next_ms(&limit) < now) {
             ck_abort_msg("the next one was allowed before now");
         }
     }
@@ -46,53 +46,53 @@ START_TEST(no_second_holds_more_than_the_rate) {
 END_TEST
 
 START_TEST(one_a_minute_is_one_a_minute) {
-    struct pace pace = {0};
-    pace_set(&pace, 1.0 / 60, 1000);
-    ck_assert_int_eq(pace_allows(&pace, 1000), 1);
-    pace_take(&pace, 1000, 1);
-    ck_assert_int_eq(pace_allows(&pace, 60999), 0);
-    ck_assert_uint_eq(pace_next_ms(&pace), 61000);
+    struct rate_limit limit = {0};
+    rate_limit_set(&limit, 1.0 / 60, 1000);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1000), 1);
+    rate_limit_take(&limit, 1000, 1);
+    ck_assert_int_eq(rate_limit_allows(&limit, 60999), 0);
+    ck_assert_uint_eq(rate_limit_next_ms(&limit), 61000);
     // Late by far: the next one is a whole minute after it.
-    pace_take(&pace, 90000, 1);
-    ck_assert_int_eq(pace_allows(&pace, 149999), 0);
-    ck_assert_int_eq(pace_allows(&pace, 150000), 1);
+    rate_limit_take(&limit, 90000, 1);
+    ck_assert_int_eq(rate_limit_allows(&limit, 149999), 0);
+    ck_assert_int_eq(rate_limit_allows(&limit, 150000), 1);
     // A new owner: the last one went 50 s ago.
-    struct pace other = {0};
-    pace_set(&other, 1.0 / 60, 200000);
-    pace_continue(&other, 200000, 50000);
-    ck_assert_uint_eq(pace_next_ms(&other), 210000);
+    struct rate_limit other = {0};
+    rate_limit_set(&other, 1.0 / 60, 200000);
+    rate_limit_continue(&other, 200000, 50000);
+    ck_assert_uint_eq(rate_limit_next_ms(&other), 210000);
     // A new rate begins at once; the same one changes nothing.
-    pace_set(&other, 1.0 / 60, 200001);
-    ck_assert_int_eq(pace_allows(&other, 200001), 0);
-    pace_set(&other, 0, 200001);
-    ck_assert_int_eq(pace_allows(&other, 200001), INT_MAX);
+    rate_limit_set(&other, 1.0 / 60, 200001);
+    ck_assert_int_eq(rate_limit_allows(&other, 200001), 0);
+    rate_limit_set(&other, 0, 200001);
+    ck_assert_int_eq(rate_limit_allows(&other, 200001), INT_MAX);
 }
 END_TEST
 
 START_TEST(what_is_left_of_a_group_may_go_later) {
-    struct pace pace = {0};
-    pace_set(&pace, 1000, 1000);
-    ck_assert_int_eq(pace_allows(&pace, 1000), 20);
-    pace_take(&pace, 1000, 5);
-    ck_assert_int_eq(pace_allows(&pace, 1010), 15);
-    pace_take(&pace, 1010, 15);
-    ck_assert_int_eq(pace_allows(&pace, 1019), 0);
-    ck_assert_int_eq(pace_allows(&pace, 1020), 20);
+    struct rate_limit limit = {0};
+    rate_limit_set(&limit, 1000, 1000);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1000), 20);
+    rate_limit_take(&limit, 1000, 5);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1010), 15);
+    rate_limit_take(&limit, 1010, 15);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1019), 0);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1020), 20);
 }
 END_TEST
 
 START_TEST(a_ramp_doubles_each_second) {
-    struct pace_ramp ramp = {0};
-    ck_assert_int_eq(pace_ramp_allows(&ramp, 5000), INT_MAX);
-    pace_ramp_begin(&ramp, 5000);
+    struct ramp ramp = {0};
+    ck_assert_int_eq(ramp_allows(&ramp, 5000), INT_MAX);
+    ramp_begin(&ramp, 5000);
     int per_second[5] = {0};
     for (uint64_t ms = 0; ms < 5000; ms++) {
-        int allowed = pace_ramp_allows(&ramp, 5000 + ms);
+        int allowed = ramp_allows(&ramp, 5000 + ms);
         ck_assert_int_le(allowed, 1);
-        pace_ramp_take(&ramp, allowed);
+        ramp_take(&ramp, allowed);
         per_second[ms / 1000] += allowed;
         if (!allowed) {
-            ck_assert_uint_ge(pace_ramp_next_ms(&ramp), 5000 + ms);
+            ck_assert_uint_ge(ramp_next_ms(&ramp), 5000 + ms);
         }
     }
     static const int expected[] = {10, 20, 40, 80, 160};
@@ -100,22 +100,22 @@ START_TEST(a_ramp_doubles_each_second) {
         ck_assert_msg(per_second[i] >= expected[i] - 2 && per_second[i] <= expected[i] + 2, "%d in second %d",
                       per_second[i], i);
     }
-    ck_assert_int_eq(pace_ramp_allows(&ramp, 15000), INT_MAX);
+    ck_assert_int_eq(ramp_allows(&ramp, 15000), INT_MAX);
 }
 END_TEST
 
 START_TEST(a_reload_during_a_claim_does_not_shorten_the_interval) {
-    struct pace pace = {0};
-    pace_set(&pace, 2, 1000);
-    ck_assert_int_eq(pace_allows(&pace, 1000), 1);
-    pace_continue(&pace, 1005, 400);
-    pace_take(&pace, 1000, 1);
-    ck_assert_uint_eq(pace_next_ms(&pace), 1500);
+    struct rate_limit limit = {0};
+    rate_limit_set(&limit, 2, 1000);
+    ck_assert_int_eq(rate_limit_allows(&limit, 1000), 1);
+    rate_limit_continue(&limit, 1005, 400);
+    rate_limit_take(&limit, 1000, 1);
+    ck_assert_uint_eq(rate_limit_next_ms(&limit), 1500);
 }
 END_TEST
 
-void add_pace_tests(Suite *suite) {
-    TCase *tcase = suite_case(suite, "pace", 10);
+void add_rate_limit_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "rate_limit", 10);
     tcase_add_test(tcase, no_second_holds_more_than_the_rate);
     tcase_add_test(tcase, one_a_minute_is_one_a_minute);
     tcase_add_test(tcase, what_is_left_of_a_group_may_go_later);
