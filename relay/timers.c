@@ -23,6 +23,8 @@ enum {
     BUSY_REST_MOST_MS = 250,
     // Rounds cover these last seconds again, because their timers may not be committed yet.
     COMMIT_S = 2,
+    SWEEP_STEP_MOST_S = 1800,
+    SWEEP_FIRST_S = 86400,
     WAIT_MOST_MS = 3600000,
 };
 
@@ -64,6 +66,17 @@ static void account(const PGresult *row) {
     }
 }
 
+// The start of the gauges passes only seconds that a round has found empty.
+static void follow_oldest(struct timers *timers) {
+    struct scan_range range = timers->scan.range;
+    int64_t next = timers->round.next;
+    if (timers->gauges_from >= range.lowest && timers->gauges_from <= range.highest) {
+        timers->gauges_from = next <= range.highest ? next : range.highest + 1;
+    } else {
+        timers->gauges_from = MIN(timers->gauges_from, next);
+    }
+}
+
 static void follow_round(struct timers *timers, const PGresult *row) {
     if (timers->resume == 0) {
         int64_t settled = (int64_t)db_double(row, 0, NOW_S) - COMMIT_S;
@@ -71,6 +84,7 @@ static void follow_round(struct timers *timers, const PGresult *row) {
         timers->round = (struct scan_result){.next = MIN(first, settled),
                                              .took_ms = (uint64_t)MAX(db_double(row, 0, SEEK_MS), 0),
                                              .cost.newest = settled - 1};
+        follow_oldest(timers);
     }
     timers->round.cost.entries += db_int64(row, 0, ENTRIES);
     timers->resume = PQgetisnull(row, 0, RESUME_AT) ? 0 : db_int64(row, 0, RESUME_AT);
@@ -140,6 +154,7 @@ static void step(struct timers *timers) {
 void timers_init(struct timers *timers, uv_loop_t *loop, struct db_conn *conn) {
     timers->conn = conn;
     timers->step_size = STEP_LEAST;
+    timers->scan = (struct queue_scan){.most_width = SWEEP_STEP_MOST_S, .most_seqs = SWEEP_FIRST_S};
     uv_timer_init(loop, &timers->timer);
     timers->timer.data = timers;
 }
@@ -163,8 +178,8 @@ static void on_measured(void *arg, const struct db_reply *reply, const struct er
 }
 
 void timers_measure(struct timers *timers) {
-    db_query(timers->conn, &sql_timers_backlog, DB_VALUES(DB_INT(MIN(timers->scan.from, timers->round.next))),
-             DEADLINE_MS, on_measured, timers);
+    db_query(timers->conn, &sql_timers_backlog, DB_VALUES(DB_INT(timers->gauges_from)), DEADLINE_MS, on_measured,
+             timers);
 }
 
 void timers_close(struct timers *timers, struct closing *closing) {

@@ -29,6 +29,7 @@ struct timers {
     struct queue_scan scan;
     struct scan_result round; // so far. more: it has found timers
     int64_t resume;           // the second at which the round goes on; 0 between rounds
+    int64_t gauges_from;      // no timer is known before this second
 };
 
 // Borrows conn. The memory of timers must live until conn has closed.

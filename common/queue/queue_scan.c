@@ -54,7 +54,8 @@ static uint64_t step_due_ms(const struct queue_scan *scan) {
     return scan->base > 0 ? scan->sweep.due_ms : UINT64_MAX;
 }
 
-static struct scan_range begin_step(struct sweep *sweep, int64_t base, uint64_t now_ms) {
+static struct scan_range begin_step(struct queue_scan *scan, uint64_t now_ms) {
+    struct sweep *sweep = &scan->sweep;
     if (!sweep->under_way) {
         sweep->first = sweep->step.lowest = now_ms >= sweep->due_ms ? 0 : sweep->wanted_from;
         sweep->under_way = true;
@@ -64,8 +65,9 @@ static struct scan_range begin_step(struct sweep *sweep, int64_t base, uint64_t 
         sweep->step_ms = now_ms;
         sweep->search_ms = sweep->backlog_ms = 0;
     }
-    int64_t cheap_below = MAX(sweep->cheap_below, sweep->newest - ((int64_t)MOST_SEQS << sweep->timeouts));
-    sweep->step.highest = MIN(MAX(sweep->step.lowest + sweep->width, cheap_below), base) - 1;
+    int64_t most_seqs = scan->most_seqs ? scan->most_seqs : MOST_SEQS;
+    int64_t cheap_below = MAX(sweep->cheap_below, sweep->newest - (most_seqs << sweep->timeouts));
+    sweep->step.highest = MIN(MAX(sweep->step.lowest + sweep->width, cheap_below), scan->base) - 1;
     return sweep->step;
 }
 
@@ -94,7 +96,7 @@ static void end_step(struct queue_scan *scan, int64_t entries, int64_t reached, 
         sweep->cheap_below = 0; // that range now has many finished rows
     }
     int64_t fitting = sweep->width * SCAN_ENTRIES / MAX(entries, SCAN_ENTRIES / 2); // at most twice as wide
-    sweep->width = MIN(MAX(fitting, LEAST_WIDTH), MOST_WIDTH);
+    sweep->width = MIN(MAX(fitting, LEAST_WIDTH), scan->most_width ? scan->most_width : MOST_WIDTH);
     sweep->backlog = reached <= sweep->step.highest;
     *(sweep->backlog ? &sweep->backlog_ms : &sweep->search_ms) += now_ms - sweep->step_ms;
     sweep->step_ms = now_ms;
@@ -117,7 +119,7 @@ struct scan_range queue_scan_next(struct queue_scan *scan, uint64_t now_ms) {
     if (scan->kind != SCAN_STEP && scan->base != INT64_MAX && now_ms >= step_due_ms(scan)) {
         scan->kind = SCAN_STEP;
         scan->measured = true;
-        return scan->range = begin_step(&scan->sweep, scan->base, now_ms);
+        return scan->range = begin_step(scan, now_ms);
     }
     bool from_base = now_ms >= scan->base_at_ms || scan->from <= scan->base;
     bool may_be_long = scan->base_ms >= SCAN_CHEAP_MS && now_ms >= scan->measured_ms + MEASURE_MS;

@@ -42,6 +42,8 @@ struct scan_result {
 struct queue_scan {
     uint64_t pause_ms;     // the shortest pause between two claims from the base
     uint64_t rest_most_ms; // the longest pause between two sweeps from seq 0
+    int64_t most_width;    // of a step
+    int64_t most_seqs;     // a first sweep assumes that all finished rows are among so many of the newest seqs
 
     int64_t base;         // INT64_MAX after a timeout, until a claim from the base has been measured
     int64_t from;         // where the next claim starts

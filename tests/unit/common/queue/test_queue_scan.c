@@ -210,10 +210,27 @@ START_TEST(a_stored_start_spares_the_first_claim_but_hides_nothing) {
 }
 END_TEST
 
+START_TEST(a_queue_of_seconds_is_swept_in_few_narrow_steps) {
+    enum { NOW_S = 1800000000, HOUR_S = 3600 };
+    scan = (struct queue_scan){.most_width = HOUR_S, .most_seqs = (int64_t)24 * HOUR_S};
+    struct scan_result empty = {.next = NOW_S, .cost = {.entries = SCAN_ENTRIES + 1, .newest = NOW_S - 1}};
+    int claims = 0;
+    do {
+        struct scan_range range = queue_scan_next(&scan, 1000);
+        ck_assert(scan.kind != SCAN_STEP || range.lowest == 0 || range.highest - range.lowest < HOUR_S);
+        queue_scan_done(&scan, &empty, 1000);
+        empty.cost.entries = 0;
+        claims++;
+    } while (queue_scan_due_ms(&scan) == 0);
+    ck_assert_msg(claims > 48 && claims < 80, "%d claims", claims);
+}
+END_TEST
+
 void queue_scan_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "scan", 60);
     tcase_add_loop_test(tcase, claims_go_on_behind_their_work_and_return_to_the_base_after_a_pause, 0, 2);
     tcase_add_test(tcase, a_stored_start_spares_the_first_claim_but_hides_nothing);
+    tcase_add_test(tcase, a_queue_of_seconds_is_swept_in_few_narrow_steps);
     tcase_add_test(tcase, a_vacuumed_queue_takes_no_steps);
     tcase_add_loop_test(tcase, no_claim_grows_with_the_finished_rows, 0, 2);
     tcase_add_test(tcase, work_below_the_base_is_found_at_once_if_it_is_named_and_later_if_not);
