@@ -9,3 +9,15 @@ create table rowbell.join_steps (
   links           jsonb[],
   primary key (event_seq, subscription_id)
 );
+
+-- Links are row values, so default privileges that were meant for the other tables must not open this one.
+do $$
+declare
+  grantee regrole;
+begin
+  for grantee in
+      select distinct a.grantee from pg_class c cross join aclexplode(c.relacl) a
+       where c.oid = 'rowbell.join_steps'::regclass and a.grantee not in (0, c.relowner) loop
+    execute format('revoke all on rowbell.join_steps from %s', grantee);
+  end loop;
+end $$;

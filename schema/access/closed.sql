@@ -43,7 +43,7 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
 grant execute on function rowbell.source to public;
 -- They only read the catalog. A dispatcher's login from before the upgrade reaches them, and may have no group role.
 grant execute on function rowbell.capture_gone_sql, rowbell.columns_denied, rowbell.table_denied, rowbell.role_is_trusted,
-  rowbell.table_tree, rowbell.table_code, rowbell.table_risks, rowbell.table_unreadable, rowbell.table_rows_expected, rowbell.type_base,
+  rowbell.table_tree, rowbell.table_code, rowbell.table_risks, rowbell.table_computes, rowbell.table_rows_expected, rowbell.type_base,
   rowbell.type_is_built_in, rowbell.type_element, rowbell.row_key_columns_sql, rowbell.key_values_sql, rowbell.row_alive_sql,
   rowbell.row_scope_sql, rowbell.column_json_sql, rowbell.column_bytes_sql, rowbell.table_page_sql, rowbell.writers_ended to public;
 -- The same holds for these. They compute, or read with the caller's rights.

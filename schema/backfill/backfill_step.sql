@@ -98,13 +98,13 @@ begin
   update rowbell.index_walks o set refused = o.refused + jobs.cancelled, rows_sent = o.rows_sent - jobs.cancelled
    where o.subscription_id = target.id and o.name = walk.name;
   walk := rowbell.walk_save(target.id, walk.name, walk.mark, 'done', null, 0);
-  perform rowbell.queue_direct(
+  perform rowbell.queue_direct(target, rowbell.direct_events(
     target, 'rowbell.backfill.done', array[rowbell.published_subject(publication)],
     array[jsonb_build_object('table', publication.name, 'rows', walk.rows_sent, 'skipped', walk.refused,
                              'version', rowbell.row_version(walk.version_mark, 0, 0),
                              'tables_left', (select count(*) from rowbell.index_walks o
                                               where o.subscription_id = target.id and o.phase <> 'done'))],
-    scopes => array[coalesce(target.scope, rowbell.scope_of(publication.tenant::text))]);
+    scopes => array[coalesce(target.scope, rowbell.scope_of(publication.tenant::text))]));
   perform rowbell.backfill_go_on(target.id);
 end $$;
 
@@ -213,26 +213,30 @@ begin
   end if;
 end $$;
 
--- Applies a subscription's condition to jobs that this transaction has queued, with the same input and outcomes as
--- relay/sql/fan_out.sql. It poisons the jobs that have no verdict, removes the unwanted ones, and returns their number.
-create or replace function rowbell.backfill_filter(subscription int, seqs bigint[]) returns int
+-- Queues the jobs of some new events, and returns their number. A condition has the same input and outcomes as in
+-- relay/sql/fan_out.sql: an unwanted event is removed, and the job of one without a verdict is poisoned.
+create or replace function rowbell.backfill_fan_out(target rowbell.subscriptions, seqs bigint[]) returns int
 language plpgsql as $$
 declare
   unwanted bigint[];
   poisoned bigint[];
 begin
-  select array_agg(seq) filter (where verdict <> 'true'), array_agg(seq) filter (where verdict is null)
-    into unwanted, poisoned
-    from unnest(seqs) as seq cross join rowbell.condition_on_values(subscription, seq) as verdict;
-  -- The range serves the index, because the planner may use an array only as a filter.
-  delete from rowbell.jobs j
-   where j.subscription_id = subscription and j.event_seq >= seqs[1] and j.event_seq = any (unwanted);
-  delete from rowbell.event_values v where v.event_seq = any (unwanted);
-  delete from rowbell.events e where e.seq = any (unwanted);
-  perform rowbell.job_fail(j, 'condition', null) from rowbell.jobs j
-    where j.subscription_id = subscription and j.event_seq >= seqs[1] and j.event_seq = any (poisoned);
-  perform rowbell.jobs_alert_poisoned(subscription, 'condition', poisoned);
-  return coalesce(cardinality(unwanted), 0);
+  if target.condition is not null then
+    select coalesce(array_agg(seq order by seq) filter (where verdict = 'true' or verdict is null), '{}'),
+           array_agg(seq) filter (where verdict <> 'true'), array_agg(seq) filter (where verdict is null)
+      into seqs, unwanted, poisoned
+      from unnest(seqs) as seq cross join rowbell.condition_on_values(target.id, seq) as verdict;
+    delete from rowbell.event_values v where v.event_seq = any (unwanted);
+    delete from rowbell.events e where e.seq = any (unwanted);
+  end if;
+  perform rowbell.queue_direct(target, seqs);
+  if poisoned is not null then
+    -- The range serves the index, because the planner may use an array only as a filter.
+    perform rowbell.job_fail(j, 'condition', null) from rowbell.jobs j
+      where j.subscription_id = target.id and j.event_seq >= seqs[1] and j.event_seq = any (poisoned);
+    perform rowbell.jobs_alert_poisoned(target.id, 'condition', poisoned);
+  end if;
+  return cardinality(seqs);
 end $$;
 
 -- Makes events and jobs of the rows that backfill_read returned, and saves the walk. Returns the number of jobs.
@@ -261,7 +265,7 @@ begin
     return 0;   -- the shape changed while the rows were read, so the next step starts again
   end if;
 
-  select rowbell.queue_direct(
+  select rowbell.direct_events(
            target, 'rowbell.backfill.read', array_agg((select rowbell.published_subject(publication)) || '/' || r.key),
            array_agg(jsonb_build_object('table', publication.name, 'key', r.key, 'op', 'read')),
            array_agg(r.key), array_agg(r.scope)),
@@ -275,8 +279,7 @@ begin
         from unnest(seqs, images) as r (seq, image);
   end if;
 
-  sent := cardinality(seqs)
-          - case when target.condition is null then 0 else rowbell.backfill_filter(target.id, seqs) end;
+  sent := rowbell.backfill_fan_out(target, seqs);
   update rowbell.index_walks o set rows_sent = o.rows_sent + sent
    where o.subscription_id = target.id and o.name = walk.name;
   perform rowbell.walk_save(

@@ -1,6 +1,9 @@
 -- Writes the bodies of the capture functions. capture_body, at the end, puts the parts together.
 -- The parts that read the catalog are in PL/pgSQL, which keeps its plans: doctor writes every body of every table.
 -- schema/samples.md shows the SQL that these functions write.
+--
+-- In that SQL, a row is `gone` if it is soft-deleted, and its `image` is a record of its watched columns, which *<>
+-- compares byte by byte. `perform where` only sets FOUND, which tells the function's ending whether there are events.
 
 -- True if statements on a table preserve lastval(). `told` is the option lastval. If it is NULL, they preserve it if a
 -- column takes values from a sequence. A column's default is read as a tree, because its text depends on the session's

@@ -44,7 +44,7 @@ return coalesce(
     where not exists (select from pg_attribute a
                        where a.attrelid = (publication).relation and a.attname = c and a.attnum > 0)
     limit 1),
-  rowbell.table_unreadable((publication).relation),
+  rowbell.table_computes((publication).relation),
   (select format('%s does not allow the index name %L: change the option index, or publish the table with another name',
                  settings ->> 'target', name)
      from replace(coalesce(settings ->> 'index', '{table}'), '{table}', (publication).name) as name

@@ -7,9 +7,9 @@ create or replace function rowbell.queue_repairs(
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  perform rowbell.queue_direct(target, table_name || '.update', array_agg(table_name || '/' || key),
-                               array_agg(noted || jsonb_build_object('repair', target.name)), array_agg(key),
-                               op => 'update')
+  perform rowbell.queue_direct(target, rowbell.direct_events(
+            target, table_name || '.update', array_agg(table_name || '/' || key),
+            array_agg(noted || jsonb_build_object('repair', target.name)), array_agg(key), op => 'update'))
      from unnest(keys) as key;
 end $$;
 

@@ -3,7 +3,8 @@
 -- Queues a walk of one table for an index subscription, and returns its event. `noted` is added to the event's data.
 create or replace function rowbell.queue_walk(s rowbell.subscriptions, table_name text, noted jsonb default '{}') returns bigint
 language sql
-return (rowbell.queue_direct(s, 'rowbell.index.rebuild', array[table_name], array[noted || jsonb_build_object('table', table_name)]))[1];
+return (rowbell.queue_direct(s, rowbell.direct_events(
+          s, 'rowbell.index.rebuild', array[table_name], array[noted || jsonb_build_object('table', table_name)])))[1];
 
 -- The tables of an index subscription.
 create or replace function rowbell.index_tables(subscription int) returns setof rowbell.published

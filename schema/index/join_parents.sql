@@ -62,13 +62,15 @@ returns table (node int, links jsonb[], after_key text, causes jsonb)
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   settings constant jsonb := (select s.settings from rowbell.subscriptions s where s.id = subscription);
-  untaken  constant rowbell.events[] := array(
+  untaken  rowbell.events[];
+begin
+  -- The lock makes a second taker wait, and then find the continuation taken.
+  untaken := array(
     select x.e from unnest(seqs) as job
      -- `offset 0` keeps this one lookup for each job (docs/decisions/0006-plans.md).
      cross join lateral (select e from rowbell.events e where e.seq = job and subscription = any (e.fanout) offset 0) x
      where (select s.links is null from rowbell.join_steps s
-             where s.event_seq = job and s.subscription_id = subscription) is not true);
-begin
+             where s.event_seq = job and s.subscription_id = subscription for update) is not true);
   return query select * from rowbell.join_work_of_changes(settings, untaken);
   -- Continuations of another tree are dropped: the change of the joins has queued a walk, which replaces them.
   return query
@@ -196,12 +198,13 @@ begin
   end if;
   perform rowbell.queue_repairs(target, root.name, array(select distinct k from unnest(keys) as k), noted);
   if links is not null then
-    seqs := rowbell.queue_direct(
+    seqs := rowbell.direct_events(
       target, root.name || '.update', array[(target.settings -> 'joined' -> (node - 1) ->> 'name') || '/*'],
       array[noted || jsonb_build_object('repair', target.name, 'join', node,
                                         'tree', hashtextextended(target.settings ->> 'joined', 0))],
       array[keys[cardinality(keys)]], op => 'update');
     insert into rowbell.join_steps (event_seq, subscription_id, links) values (seqs[1], target.id, links);
+    perform rowbell.queue_direct(target, seqs);
   end if;
 end $$;
 

@@ -1,14 +1,14 @@
 -- Work that Rowbell makes for one subscription: walks and repairs of an index, and the rows of a backfill.
 
--- Records events that no relay sees, because they are stored as fanned out, and queues a job of `target` for each.
+-- Records events that no relay sees, because they are stored as fanned out to `target`.
 -- The arrays have an element for each event. Returns the seqs, ascending and in the order of the arrays.
-create or replace function rowbell.queue_direct(
+create or replace function rowbell.direct_events(
   target rowbell.subscriptions, type text, subjects text[], data jsonb[],
   keys text[] default null, scopes text[] default null, op text default null)
 returns bigint[]
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  declared constant int := (select t.id from rowbell.event_types t where t.type = queue_direct.type);
+  declared constant int := (select t.id from rowbell.event_types t where t.type = direct_events.type);
   seqs     bigint[];
 begin
   perform pg_current_xact_id();   -- a transaction needs its id before it takes a seq (docs/decisions/0003)
@@ -17,6 +17,13 @@ begin
     overriding system value
     select e.seq, declared, e.scope, e.key, op, e.subject, e.payload, now(), array[target.id]
       from unnest(seqs, scopes, keys, subjects, data) as e (seq, scope, key, subject, payload);
+  return seqs;
+end $$;
+
+-- Queues a job for each of these events, which come from direct_events, and returns the same seqs.
+create or replace function rowbell.queue_direct(target rowbell.subscriptions, seqs bigint[]) returns bigint[]
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
   insert into rowbell.jobs (subscription_id, event_seq) select target.id, unnest(seqs);
   if found then
     perform rowbell.jobs_announce(target, seqs[1]);

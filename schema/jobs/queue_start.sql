@@ -1,5 +1,12 @@
--- The stored start of a subscription's queue is a seq below which it has no open job and no event waits. It lets claims
--- skip the finished rows that vacuum cannot remove yet. docs/decisions/0003 explains why they miss nothing.
+-- The stored start of a subscription's queue is a seq below which no job is ready or running, and no event waits for a
+-- relay. It lets claims skip the finished rows that vacuum cannot remove yet. docs/decisions/0003 explains why they
+-- miss nothing. The housekeeper calls raise_order_marks, which keeps these columns of subscription_state:
+--
+--   order_top      the start, unless one of the next two has changed
+--   order_parked   seqs below the top that may become ready: waiting jobs, and events whose fan-out has failed
+--   order_writers  open transactions that may add events below the top. order_floors has the lowest seq for each
+--   order_mark     the lowest of all these seqs, which is always safe
+--   order_sample   the newest seq at the last call. The next top is at most this, so all its writers are known by then
 --
 -- Ordered webhooks and indexes always have a stored start, because each claim must see every open job. All other
 -- subscriptions have one while vacuum is behind.

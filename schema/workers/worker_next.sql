@@ -1,15 +1,15 @@
 -- The one call of a worker's loop: it ends the jobs that are done, and leases the next ones. The rules at the top of
 -- worker_finish.sql apply here too. Each statement costs a worker several percent, so the steps use few.
+--
+-- `ticket` proves who is calling (access/caller.sql), and `kept` is the caller's lastval() (base/lastval.sql).
 
 -- Finds the caller's worker subscription, or raises an error.
---   has_held  it has jobs that were held during a pause
---   reader    its whole row if its jobs carry row values or the context, else NULL
+--   has_held      it has jobs that were held during a pause
+--   takes_values  its jobs carry row values or the context
 create or replace function rowbell.worker_find(
   caller name, subscription text, out id int, out active boolean, out ordered boolean, out max_in_flight int,
-  out has_held boolean, out reader rowbell.subscriptions)
+  out has_held boolean, out takes_values boolean)
 language plpgsql as $$
-declare
-  takes_values boolean;
 begin
   select s.id, s.state = 'active', s.ordered, (s.settings -> 'max_in_flight')::int, s.settings ?| '{include,context}',
          (select true from rowbell.jobs_waiting w   -- held.sql explains this form
@@ -23,13 +23,21 @@ begin
       quote_ident(caller), quote_nullable(subscription)
       using errcode = 'undefined_object',
             hint = 'See rowbell subscription add worker, and rowbell subscription set-owner.';
-  elsif takes_values then
-    select * into reader from rowbell.subscriptions s where s.id = worker_find.id;
-    if reader.settings ? 'include' and reader.owner <> caller then
-      perform rowbell.acts_as_check('rowbell', caller, reader.owner,
-                                    format('subscription %s reads row values', reader.name));
-    end if;
   end if;
+end $$;
+
+-- Returns the whole row of a subscription, for values_of_job. Only its owner may fetch row values, not an operator.
+create or replace function rowbell.worker_reader(caller name, worker_id int) returns rowbell.subscriptions
+language plpgsql as $$
+declare
+  reader rowbell.subscriptions;
+begin
+  select * into reader from rowbell.subscriptions s where s.id = worker_id;
+  if reader.settings ? 'include' and reader.owner <> caller then
+    perform rowbell.acts_as_check('rowbell', caller, reader.owner,
+                                  format('subscription %s reads row values', reader.name));
+  end if;
+  return reader;
 end $$;
 
 -- Ends the jobs of these tokens as done, and ignores stale tokens. The usual case is one token of the subscription that
@@ -114,10 +122,11 @@ set enable_seqscan = off set enable_bitmapscan = off set enable_sort = off set j
 declare
   caller  constant name := rowbell.caller_of(ticket);
   worker  record;
+  reader  rowbell.subscriptions;
   clock   timestamptz;
   stamp   bigint;     -- identifies this fetch, in jobs.lease_token and in the tokens
   slots   tid[];      -- NULL without max_in_flight
-  heads   bigint[];   -- the jobs that are the first of their subjects; NULL unless it is ordered
+  heads   bigint[];   -- the first job of each subject, in ascending order; NULL unless it is ordered
   taken   tid[] := '{}'::tid[];
   filled  float8 := 0;
   job     tid;
@@ -128,6 +137,7 @@ begin
     raise exception 'rowbell: qty must be 1 to 1000, not %', qty using errcode = 'invalid_parameter_value';
   end if;
   worker := rowbell.worker_find(caller, subscription);
+  reader := case when worker.takes_values then rowbell.worker_reader(caller, worker.id) end;
   perform rowbell.worker_end_previous(caller, worker.id, worker.ordered, done);
   clock := clock_timestamp();
   stamp := date_part('epoch', clock) * 1e6;
@@ -162,12 +172,12 @@ begin
         left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at,
                                   (select t.type from rowbell.event_types t where t.id = v.type_id)
                              from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
-    if (worker.reader).id is not null and id is not null then
-      select v.data, v.denied into data, denied from rowbell.values_of_job(worker.reader, rowbell.event_seq(id)) v;
+    if worker.takes_values and id is not null then
+      select v.data, v.denied into data, denied from rowbell.values_of_job(reader, rowbell.event_seq(id)) v;
     end if;
     if qty > 1 then
       filled := filled + rowbell.worker_job_share(lost, data, subject);
-      exit when filled > 1 and taken <> '{}';
+      exit when filled > 1 and taken <> '{}';   -- the first job always fits
     end if;
     if lost > 0 or id is null or denied is not null then
       continue when rowbell.worker_give_up(job, lost, id is not null, denied, stamp, kept);

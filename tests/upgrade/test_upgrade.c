@@ -25,7 +25,8 @@ START_TEST(programs_refuse_a_schema_that_is_too_old) {
     static const char *const programs[] = {"relay", "dispatcher", "gateway"};
     set_up();
     ck_assert_int_eq(sql_int(conn, "select max(version) from rowbell.migrations"), SCHEMA_VERSION);
-    sql_run(conn, "delete from rowbell.migrations where version = (select max(version) from rowbell.migrations)");
+    sql_run(conn, "create temp table last as select * from rowbell.migrations order by version desc nulls last limit 1;"
+                  "delete from rowbell.migrations where version = (select version from last)");
     setenv("ROWBELL_AUTH", "none", 1);
     setenv("ROWBELL_LISTEN", "127.0.0.1:0", 1);
     for (size_t i = 0; i < sizeof programs / sizeof *programs; i++) {
@@ -37,6 +38,7 @@ START_TEST(programs_refuse_a_schema_that_is_too_old) {
         expect_text(err, "run `rowbell migrate`");
     }
     expect_status(RUN("status"), 4);
+    sql_run(conn, "insert into rowbell.migrations table last");
     expect_status(RUN("migrate"), 0);
     expect_status(RUN("check", "relay"), 0);
 }
