@@ -32,6 +32,7 @@ enum {
 // In order of priority.
 enum chore_id {
     FOLLOW_FAILOVER,
+    ORDER_MARKS, // deliveries depend on it just when the other chores are slow: while vacuum is held back
     SURVEY,
     RELEASE_STREAM,
     PENDING_ALERTS,
@@ -43,7 +44,6 @@ enum chore_id {
     PRUNE_SET_ASIDE,
     DISABLE_FAILING,
     UNBLOCK,
-    ORDER_MARKS,
     BACKLOG,
     LIST_SET_ASIDE,
     BACKFILL,
@@ -68,6 +68,7 @@ static const struct chore {
     bool rests; // it is slow with many subscriptions, or while an old snapshot keeps deleted rows in the indexes
 } chores[CHORES] = {
     [FOLLOW_FAILOVER] = {"failover_followed", &sql_follow_failover, 5000, ONE_STEP, 0, false},
+    [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0, false},
     [SURVEY] = {"surveyed", &sql_survey, 5000, ONE_STEP, 0, true},
     [RELEASE_STREAM] = {"stream_jobs_released", &sql_release_stream_jobs, 5000, WHILE_FULL, 1000, false},
     [PENDING_ALERTS] = {"poison_alerted", &sql_alert_pending, 5000, WHILE_FULL, 1000, false},
@@ -79,7 +80,6 @@ static const struct chore {
     [PRUNE_SET_ASIDE] = {"set_aside_pruned", &sql_prune_set_aside, 60000, SCAN_SLOWLY, 0, false},
     [DISABLE_FAILING] = {"subscriptions_disabled", &sql_disable_failing, 60000, ONE_STEP, 0, false},
     [UNBLOCK] = {"subjects_unblocked", &sql_unblock_subjects, 5000, SCAN_SLOWLY, 0, false},
-    [ORDER_MARKS] = {"order_marks_raised", &sql_raise_order_marks, 2000, SCAN_SLOWLY, 0, false},
     [BACKLOG] = {"backlog_alerted", &sql_alert_backlog, 30000, ONE_STEP, 0, true},
     [LIST_SET_ASIDE] = {"set_aside_listed", &sql_list_set_aside, 60000, SCAN_ONWARDS, 0, false},
     [BACKFILL] = {"rows_backfilled", &sql_backfill_step, 2000, AS_TOLD, 0, false},
