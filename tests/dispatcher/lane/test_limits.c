@@ -3,7 +3,7 @@
 #include "tests/dispatcher/world.h"
 #include <signal.h>
 
-// How a rate is spread, to the millisecond, is in test_pace.c. Here: a new owner continues from the last request.
+// How a rate is spread, to the millisecond, is in test_rate_limit.c. Here: a new owner continues from the last request.
 START_TEST(a_rate_is_kept_while_owners_change) {
     PGconn *conn = fresh();
     struct receiver *receiver = receiver_start(), *other = receiver_start();
