@@ -36,7 +36,7 @@ table_migrations = [
   '0035_brokers.sql',
   '0036_release.sql',
   '0037_replaced_functions.sql',
-  '0038_join_steps.sql',
+  '0038_joins_and_columns.sql',
 ]
 add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
 

@@ -50,6 +50,8 @@ test('relays: 200 kills lose no timer and double none (G9, G10)', { ...HANG, ...
     }
   }));
   assert.ok(await admin.one('select count(*) > 200 from rowbell.events'), 'the relays that were killed did the work');
+  // A running relay rests between its steps, the longer the busier the machine is. With --once, it does not.
+  await once(await start('--once'), 'exit');
   await start();
   await until('all have fired', () => admin.one(`select not exists (select from rowbell.timers where cron is null or due_at < now())
                                                     and not exists (select from rowbell.events where fanned_out_at is null)`));

@@ -196,7 +196,8 @@ END_TEST
 START_TEST(names_that_look_like_parts_of_a_query_stay_names) {
     create_films();
     sql_run(conn, "alter table films rename studio to \"{place}%s\"; alter table films rename title to \"{key}%1$s\";"
-                  "alter table films add asked int, add stored int, add found int, add root int, add bytes int");
+                  "alter table films add asked int, add stored int, add found int, add root int, add bytes int;"
+                  "select rowbell.published_follow()"); // else the dispatcher's look would start a walk at any time
     expect_status(ADD("--join", "studios.name"), 0);
     start();
     ck_assert_str_eq(field(1, "{key}%1$s"), "\"One\"");
