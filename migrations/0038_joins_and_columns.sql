@@ -1,8 +1,23 @@
--- What the joins of an index remember about its jobs. Schema 35 keeps that in event_values, where it stays until the
--- events are pruned. A continuation from then has no links here, so it causes a walk.
+-- What Rowbell remembers about changed columns, and about the jobs of joins.
 -- compatible_from: 6
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
+-- The generator of capture functions takes a row of this table, so another table cannot serve.
+alter table rowbell.published
+  add sources    name[],
+  add renamed    jsonb not null default '{}',
+  add reused_seq bigint,
+  add cluster    bigint;
+
+create table rowbell.rewrites (
+  event_seq    bigint primary key,
+  published_id int not null,
+  columns      text[],
+  cause        text not null
+);
+
+-- Schema 35 keeps these in event_values, where they stay until the events are pruned. A continuation from then has no
+-- links here, so it causes a walk.
 create table rowbell.join_steps (
   event_seq       bigint not null,
   subscription_id int not null,

@@ -38,7 +38,7 @@ begin
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
       ('search',             'access exclusive',    15,   1),
-      ('published',          'access exclusive',    31,   3),
+      ('published',          'access exclusive',    38,   3),
       ('installation',       'access exclusive',    28,   3),
       ('event_types',        'access exclusive',    15,   3))
   select string_agg(c.oid::regclass::text, ', ') filter (where c.relkind = 'r'),

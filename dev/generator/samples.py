@@ -50,14 +50,18 @@ Each call runs as `select rowbell.CALL`, followed by:
 ```"""
 
 CALLS = (
+    "capture_adapt_sql(tags, 'update')",
     "capture_body(users, 'update')",
     "capture_body(stock, 'update')",
+    "capture_check_sql(stock)",
     "capture_context_sql(stock, 'insert into rowbell.events ...')",
     "capture_cursors_sql(users)",
     "capture_end_sql(tags)",
+    "capture_events_sql(users, 'delete')",
     "capture_gone_sql(tags, 'r')",
     "capture_image_sql(tags, 'r')",
     "capture_key_sql(tags.relation, tags.key, 'r')",
+    "capture_pairing_sql(users, false)",
     "capture_rows_sql(users, 'create')",
     "capture_scope_sql(tags, 'r')",
     "capture_scopes_sql(users, 'delete')",
@@ -70,6 +74,7 @@ CALLS = (
     "capture_updated_rows_sql(users)",
     "capture_value_pairing_sql(stock, 'update')",
     "capture_value_rows_sql(stock, 'create')",
+    "capture_value_side_sql(stock, 'create', 'old', 'KEY')",
     "capture_value_updated_rows_sql(stock)",
     "capture_values_declare_sql(stock, 'update')",
     "capture_values_sql(stock, 'r')",

@@ -89,7 +89,9 @@ begin
          then 'wider access: without a scope, its changes reach subscribers of all tenants'
          when cardinality((was).subscope) > coalesce(cardinality((publication).subscope), 0)
          then 'wider access: its scope has fewer columns' end,
-    case when (was).id is not null and not (publication).include <@ coalesce((was).include, '{}')
+    case when (was).id is not null and exists (
+                select rowbell.included_column(publication, c) from unnest((publication).include) c
+                except select rowbell.included_column(was, c) from unnest((was).include) c)
          then 'wider access: its events carry the values of more columns' end,
     case when (publication).webhook and not (was).webhook
          then 'wider access: its events may be sent to webhooks' end], null);
@@ -144,8 +146,8 @@ begin
     changes := array(select case when locks then 'its triggers are missing or disabled'
                                  else 'it has changed since it was published' end
                       where locks
-                         or (was.scope, was.tenant, was.attnums)
-                            is distinct from (wanted.scope, wanted.tenant, wanted.attnums)
+                         or (was.scope, was.tenant, rowbell.published_uses(was))
+                            is distinct from (wanted.scope, wanted.tenant, rowbell.published_uses(wanted))
                          or not rowbell.capture_is_current(was));
     if changes = '{}' then
       return case when manager is distinct from file then jsonb_build_object('action', 'none') end;

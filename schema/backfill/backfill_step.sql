@@ -23,7 +23,8 @@ return jsonb_build_array((publication).relation::oid, (publication).name, (publi
                          (publication).scope, (publication).subscope, (publication).scope_lost,
                          (publication).tenant, (publication).soft_delete,
                          array(select a.atttypid || ' ' || a.attcollation from pg_attribute a
-                                where a.attrelid = (publication).relation and a.attname = any ((publication).key)
+                                where a.attrelid = (publication).relation
+                                  and a.attname = any (rowbell.columns_to_read(publication, (publication).key))
                                 order by a.attnum),
                          (target).scope, (target).condition::text, rowbell.backfill_columns(target, publication))::text;
 
@@ -185,8 +186,11 @@ declare
 begin
   select * into target from rowbell.subscriptions o where o.id = subscription;
   select * into publication from rowbell.published_tables() o where o.id = published_id;
-  source := rowbell.table_open(target.owner, publication, columns || publication.subscope::text[]);
+  perform rowbell.table_lock(publication);   -- first, so that the names keep their columns
+  publication := rowbell.published_to_read(publication);
+  publication.sources := rowbell.backfill_sources(publication, columns);
   publication.include := columns;
+  source := rowbell.table_open(target.owner, publication, publication.sources || publication.subscope);
   wanted := format('%s and ($3::text is null or split_part(%s, chr(31), 1) = $3::text)',
                    rowbell.row_alive_sql(publication), rowbell.capture_scope_sql(publication, alias));
   keys := '{}';
@@ -194,7 +198,7 @@ begin
   images := '{}';
   looked := 0;
   for key, scope, image in execute rowbell.table_page_sql(publication, after_key is not null, source, format(
-        ', %s, case when %s then coalesce(%s, ''{}'')::text end',
+        ', %s, case when %s then %s::text end',
         rowbell.capture_scope_sql(publication, alias), wanted, rowbell.capture_values_sql(publication, alias)))
       using after_key, most_looked, target.scope loop
     looked := looked + 1;
@@ -275,7 +279,10 @@ begin
    where rowbell.key_fits(r.key) and (target.scope is null or split_part(r.scope, chr(31), 1) = target.scope);
   if rowbell.values_columns(target) <> '{}' then
     insert into rowbell.event_values (event_seq, subscription_id, published_id, mark, place, columns, new)
-      select r.seq, target.id, publication.id, walk.version_mark, 0, columns, r.image::jsonb[]
+      select r.seq, target.id, publication.id, walk.version_mark, 0,
+             (select rowbell.values_label(publication.relation, rowbell.table_columns(publication.relation),
+                                          columns::name[], rowbell.backfill_sources(publication, columns))),
+             r.image::jsonb[]
         from unnest(seqs, images) as r (seq, image);
   end if;
 

@@ -20,7 +20,12 @@ create or replace function rowbell.backfill_columns(target rowbell.subscriptions
 returns text[]
 language sql immutable
 return array(select c from unnest(rowbell.values_columns(target)) c
-              where c = any ((publication).include) order by c collate "C");
+              where c = any (rowbell.included_names(publication)) order by c collate "C");
+
+-- Returns the present column for each of these included names, or NULL for a name whose column is lost.
+create or replace function rowbell.backfill_sources(publication rowbell.published, names text[]) returns name[]
+language sql stable
+return array(select rowbell.included_column(publication, n) from unnest(names) n);
 
 -- Returns true if a user's text names this table: by its published name, or as SCHEMA.TABLE. NULL names all tables.
 create or replace function rowbell.backfill_is_named(publication rowbell.published, wanted text) returns boolean
@@ -35,8 +40,9 @@ create or replace function rowbell.backfill_check(
 returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  fault text := rowbell.table_denied(target.owner, publication,
-                                     rowbell.backfill_columns(target, publication) || publication.subscope::text[]);
+  fault text := rowbell.table_denied(
+    target.owner, publication,
+    rowbell.backfill_sources(publication, rowbell.backfill_columns(target, publication)) || publication.subscope);
   code  record;
 begin
   -- Operators see the keys of all events. They must not use another role's rights to learn the keys of a table.

@@ -18,7 +18,7 @@ create or replace function rowbell.capture_inputs(p rowbell.published) returns t
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return encode(sha256(convert_to(jsonb_build_array(
-    to_jsonb(p) - '{attnums,relation_schema,relation_name,relation_oid,function_oid,parts,shape,former_names}'::text[],
+    to_jsonb(p) - '{attnums,relation_schema,relation_name,relation_oid,function_oid,parts,shape,former_names,renamed,reused_seq,cluster}'::text[],
     array(select concat(a.attnum, '.', a.xmin, '.', a.cmin) from pg_attribute a where a.attrelid = p.relation and a.attnum > 0 order by a.attnum),
     array(select t.id from rowbell.event_types t where t.type in (p.name || '.create', p.name || '.update', p.name || '.delete') order by t.type),
     (select i.wake from rowbell.installation i),
@@ -58,7 +58,7 @@ declare
   name   text;
 begin
   if exists (select from pg_attribute a
-              where a.attrelid = p.relation and a.attname = any (p.key || p.scope || p.subscope)
+              where a.attrelid = p.relation and a.attname = any (rowbell.columns_to_read(p, (p.key || p.scope || p.subscope)::text[]))
                 and not rowbell.capture_settled_type(a.atttypid)) then
     pinned := $set$ set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601'
       set bytea_output = 'hex' set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off$set$;

@@ -19,11 +19,10 @@ begin
               or strpos(d.adbin::text, format(':funcid %s ', 'nextval(regclass)'::regprocedure::oid)) > 0))));
 end $$;
 
--- Returns the alias of a row in the generated SQL; `which` is row, old row or new row. PostgreSQL's error quotes the
--- alias when a captured column is missing, so the alias gives the remedy.
+-- Returns the alias of a row in the generated SQL; `which` is row, old row or new row. No column may have such a name.
 create or replace function rowbell.capture_alias(which text default 'row') returns text
 language sql immutable
-return '"rowbell.publish must be called again: ' || which || '"';
+return '"rowbell$' || which || '"';
 
 -- Returns the id of a table's event type for create, update or delete.
 create or replace function rowbell.capture_type_id(publication rowbell.published, event_op text) returns int
@@ -85,6 +84,23 @@ return format($sql$
     open new_rows no scroll for %s;$sql$,
   rowbell.capture_side_sql(publication, 'old'), rowbell.capture_side_sql(publication, 'new'));
 
+-- Writes the statements that record the events for the rows of the two open cursors, and close them.
+create or replace function rowbell.capture_pairing_sql(publication rowbell.published, unfit_keys boolean) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return rowbell.fill(case when rowbell.capture_has_values(publication) then $sql$
+    perform where rowbell.capture_value_updates(old_rows, new_rows, {name}, '{{types}}', {unfit keys}, {shared});$sql$
+                           else $sql$
+    perform where rowbell.capture_updates(old_rows, new_rows, {name}, {types}, {unfit keys});$sql$ end || $sql$
+    close old_rows;
+    close new_rows;$sql$,
+    'name', quote_nullable(rowbell.published_subject(publication)),
+    'types', concat_ws(', ', rowbell.capture_type_id(publication, 'create'),
+                       rowbell.capture_type_id(publication, 'update'), rowbell.capture_type_id(publication, 'delete')),
+    'unfit keys', unfit_keys::text,
+    'shared', rowbell.capture_shared_sql(publication));
+end $$;
+
 -- Writes the statements that record an event for each row of one transition table. Rows with unfit keys get one
 -- collection event for each scope instead. For an UPDATE, the surrounding code has found that no key is unfit.
 create or replace function rowbell.capture_rows_sql(publication rowbell.published, event_op text) returns text
@@ -106,7 +122,8 @@ begin
     select true into unfit from "rowbell${side}" as {row} where {unfit} limit 1;
     if found then{insert rows} and rowbell.key_fits(s.key)
     union all
-    select distinct {type}, s.scope, null, {op}, {name} from sides s where not s.gone and not rowbell.key_fits(s.key);
+    select distinct {type}, s.scope, null, {op}, {name} from sides s
+     where not s.gone and rowbell.key_fits(s.key) is not true;
     else{insert rows};
     end if;$sql$,
     'side', side,
@@ -149,11 +166,7 @@ begin
       || $sql$ then {old image} *<> {new image} end into changed
       from "rowbell$old" as {old row} left join "rowbell$new" as {new row} on true limit 1;
     if changed then{insert row}
-    elsif found and changed is null then{open cursors}
-    perform where rowbell.capture_updates(old_rows, new_rows, {name},$sql$
-      || $sql$ {create type}, {update type}, {delete type}, {unfit keys});
-    close old_rows;
-    close new_rows;
+    elsif found and changed is null then{open cursors}{pair rows}
     else
       return old;
     end if;$sql$,
@@ -164,12 +177,7 @@ begin
     'new row', new_row,
     'insert row', rowbell.capture_rows_sql(publication, 'update'),
     'open cursors', rowbell.capture_cursors_sql(publication),
-    'name', quote_nullable(rowbell.published_subject(publication)),
-    'create type', rowbell.capture_type_id(publication, 'create')::text,
-    'update type', rowbell.capture_type_id(publication, 'update')::text,
-    'delete type', rowbell.capture_type_id(publication, 'delete')::text,
-    'unfit keys', quote_nullable(case when rowbell.capture_unfit_sql(publication, new_row) is null
-                                      then 'f' else 't' end));
+    'pair rows', rowbell.capture_pairing_sql(publication, rowbell.capture_unfit_sql(publication, new_row) is not null));
 end $$;
 
 -- Writes the statements that record a collection event for each scope that a statement touched.
@@ -246,28 +254,43 @@ return concat(
       perform rowbell.wake_relay();
     end if;$sql$ end);
 
+-- Writes the statements that record the events of an INSERT, UPDATE or DELETE. Of the publication `given`, they capture
+-- what the table's columns allow.
+create or replace function rowbell.capture_events_sql(given rowbell.published, event_op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  present  constant rowbell.published := rowbell.published_to_capture(given, rowbell.table_columns(given.relation));
+  rows_sql text;   -- NULL: there are no events for rows
+begin
+  if cardinality(present.key) > 0 and rowbell.capture_has_values(present) then
+    rows_sql := case event_op when 'update' then rowbell.capture_value_updated_rows_sql(present)
+                              else rowbell.capture_value_rows_sql(present, event_op) end;
+  elsif cardinality(present.key) > 0 then
+    rows_sql := case event_op when 'update' then rowbell.capture_updated_rows_sql(present)
+                              else rowbell.capture_rows_sql(present, event_op) end;
+  end if;
+  return rowbell.fill(case when given.include is null then $sql$
+    if {check} is null$sql$ else $sql$
+    label := {check};
+    if label is null$sql$ end || $sql$ then{adapt}{rows}
+    else{scopes}
+    end if;$sql$,
+    'check', rowbell.capture_check_sql(given),
+    'adapt', rowbell.capture_adapt_sql(given, event_op),
+    'rows', $sql$
+    elsif current_setting('rowbell.capture', true) is distinct from 'collection' then$sql$ || rows_sql,
+    'scopes', rowbell.capture_scopes_sql(present, event_op));
+end $$;
+
 -- Writes the body of a table's capture function. `op` is one of rowbell.capture_kinds().
 create or replace function rowbell.capture_body(publication rowbell.published, op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
-  event_op  constant text := case op when 'insert' then 'create' else op end;
-  by_row    constant text := $sql$current_setting('rowbell.capture', true) is distinct from 'collection'$sql$;
-  whole_sql text;
-  rows_sql  text;   -- NULL: there are no events for rows
-  class     record;
+  class record;
 begin
   if op = 'lastval' then
     return rowbell.capture_lastval_body(publication);
-  end if;
-  whole_sql := case op when 'truncate' then rowbell.capture_truncate_sql(publication)
-                       else rowbell.capture_scopes_sql(publication, event_op) end;
-  if op <> 'truncate' and cardinality(publication.key) > 0 and rowbell.capture_has_values(publication) then
-    rows_sql := case op when 'update' then rowbell.capture_value_updated_rows_sql(publication)
-                        else rowbell.capture_value_rows_sql(publication, event_op) end;
-  elsif op <> 'truncate' and cardinality(publication.key) > 0 then
-    rows_sql := case op when 'update' then rowbell.capture_updated_rows_sql(publication)
-                        else rowbell.capture_rows_sql(publication, event_op) end;
   end if;
   select c.relname, n.nspname into class
     from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = publication.relation;
@@ -285,18 +308,21 @@ begin
   end if;
   return old;
 end $body$,
-    'variables', case when op = 'update' then E'\n  changed  boolean;\n  old_rows refcursor;\n  new_rows refcursor;'
-                      when rowbell.capture_unfit_sql(publication, rowbell.capture_alias()) is not null
-                        then E'\n  unfit boolean;' end,
+    'variables', case when op <> 'truncate' then format($sql$
+  %s boolean;
+  label text[];
+  old_query text;
+  new_query text;
+  old_rows refcursor;
+  new_rows refcursor;$sql$, case op when 'update' then 'changed' else 'unfit' end) end,
     'value variables', case when op <> 'truncate' and rowbell.capture_has_values(publication)
                             then rowbell.capture_values_declare_sql(publication, op) end,
     'id', publication.id::text,
     'create type', rowbell.capture_type_id(publication, 'create')::text,
     'table', quote_nullable(class.relname),
     'schema', quote_nullable(class.nspname),
-    'record events', case when rows_sql is null then whole_sql else format($sql$
-    if %s then%s
-    else%s
-    end if;$sql$, by_row, rows_sql, whole_sql) end,
+    'record events', case op when 'truncate' then rowbell.capture_truncate_sql(publication)
+                             when 'insert' then rowbell.capture_events_sql(publication, 'create')
+                             else rowbell.capture_events_sql(publication, op) end,
     'after events', rowbell.capture_end_sql(publication));
 end $$;

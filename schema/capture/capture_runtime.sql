@@ -42,8 +42,7 @@ begin
                         and f.pronamespace = 'rowbell'::regnamespace);
 end $$;
 
--- Returns the relation's OID if the relation has this name, else NULL. The capture functions of schema 24 call it while
--- an upgrade commits.
+-- Returns the relation's OID if the relation has this name now, whatever the snapshot. Otherwise returns NULL.
 create or replace function rowbell.oid_if_named(relation oid, table_name text, schema_name text) returns oid
 language sql immutable
 return case when (pg_identify_object_as_address('pg_class'::regclass, relation, 0)).object_names
@@ -106,9 +105,9 @@ begin atomic
   select v.op,
          case v.op when 'delete' then v.old_scope else v.new_scope end,
          case v.op when 'delete' then v.old_key else v.new_key end
-    from (select r.*, unnest(case when r.old_key is null or r.old_gone
+    from (select r.*, unnest(case when r.old_gone is not false
                                     then case when not r.new_gone then '{create}'::text[] end
-                                  when r.new_key is null or r.new_gone then '{delete}'
+                                  when r.new_gone is not false then '{delete}'
                                   when r.old_scope is distinct from r.new_scope then '{delete,create}'
                                   when r.changed then '{update}' end) as op
             from rows r) v;
@@ -125,7 +124,7 @@ begin
   if not unfit_keys then
     insert into rowbell.events (type_id, scope, key, op, subject)
     select case c.op when 'create' then create_id when 'update' then update_id else delete_id end,
-           c.scope, c.key, c.op, name || '/' || c.key
+           c.scope, c.key, c.op, coalesce(name || '/' || c.key, name)
       from rowbell.capture_changes(old_rows, new_rows) c;
     return found;
   end if;
@@ -135,7 +134,7 @@ begin
   insert into rowbell.events (type_id, scope, key, op, subject)
   select c.type_id, c.scope, c.key, c.op, name || '/' || c.key from changes c where rowbell.key_fits(c.key)
   union all
-  select distinct c.type_id, c.scope, null, c.op, name from changes c where not rowbell.key_fits(c.key);
+  select distinct c.type_id, c.scope, null, c.op, name from changes c where rowbell.key_fits(c.key) is not true;
   return found;
 end $$;
 

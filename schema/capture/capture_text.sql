@@ -32,6 +32,7 @@ set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off
 set search_path = pg_catalog, pg_temp as $$
   select case pg_typeof(value) when 'bool'::regtype then case concat(value) when 't' then 'true' else 'false' end
                                when 'bpchar'::regtype then rtrim(concat(value), ' ')
+                               when 'inet'::regtype then concat(value)::inet::text
                                else concat(value) end collate "C" $$;
 
 -- Writes the expression that renders a column reference as text. `escape` names a function to apply, or is NULL. Plain
@@ -43,6 +44,9 @@ create or replace function rowbell.capture_text_sql(attribute pg_attribute, refe
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
+  if attribute.atttypid is null then   -- the type is not known
+    return format('(%s(rowbell.text_of(%s)) collate "C")', escape, reference);
+  end if;
   return (
     select case
       when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
@@ -61,7 +65,7 @@ end $$;
 create or replace function rowbell.capture_key_sql(relation oid, key name[], alias text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (select string_agg(coalesce(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'), r.reference),
+  return (select string_agg(rowbell.capture_text_sql(a, r.reference, 'rowbell.percent_encode'),
                             ' || ''/'' || ' order by k.i)
             from unnest(key) with ordinality as k(attname, i)
            cross join format('%s.%I', alias, k.attname) as r(reference)
@@ -81,8 +85,6 @@ begin
       select c.i, case when (publication).scope_lost and (publication).subscope is null
                          then 'chr(31)'   -- two empty parts; NULL would mean no scope
                        when c.attname is null or c.i = 1 and (publication).scope_lost then 'null::text'
-                       when a.attname is null
-                         then format('%s.%I', alias, c.attname)   -- the column is missing; the error will name it
                        else rowbell.capture_text_sql(a, format('%s.%I', alias, c.attname), 'rowbell.scope_of')
                   end as sql
         from unnest((publication).scope || (publication).subscope) with ordinality as c(attname, i)
@@ -105,7 +107,7 @@ begin
                               where a.attrelid = (publication).relation and a.attname = (publication).soft_delete
                                 and t.typcategory = 'B'),
                             format('(case when rowbell.type_is(case when false then %1$s.%2$I end, %3$s) '
-                                   'then rowbell.text_of(%1$s.%2$I) = ''true'' is true '
+                                   'then rowbell.text_of(%1$s.%2$I) in (''t'', ''true'') is true '
                                    'else %1$s.%2$I is distinct from null end)',
                                    alias, (publication).soft_delete, 'bool'::regtype::oid)) end;
 end $$;

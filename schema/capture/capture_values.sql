@@ -74,8 +74,8 @@ return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
 -- rowbell.value_of. coalesce with NULL turns a domain into its base type.
 create or replace function rowbell.capture_values_sql(publication rowbell.published, alias text) returns text
 language sql stable
-return coalesce('array[' || (
-  select string_agg(format($sql$
+return case when (publication).include is null then 'null::jsonb[]' else format('array[%s]::jsonb[]', (
+  select string_agg(case when c.name is null then 'null' else format($sql$
         case rowbell.value_way(case when false then %1$s end)
           when 'fixed' then coalesce(to_jsonb(%1$s), 'null')
           when 'varying' then case when pg_column_size(%1$s) > 256 then rowbell.value_of(coalesce(%1$s, null))
@@ -83,8 +83,8 @@ return coalesce('array[' || (
           else case when %1$s is not distinct from null then 'null'
                     when rowbell.value_way(case when false then %1$s end) = 'enum' then to_jsonb(concat(%1$s))
                     else rowbell.value_of(coalesce(%1$s, null)) end end$sql$,
-           format('%s.%I', alias, c.name)), ',' order by c.i)
-    from unnest((publication).include) with ordinality as c (name, i)) || ']', 'null::jsonb[]');
+           format('%s.%I', alias, c.name)) end, ',' order by c.i)
+    from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
 
 -- ---- versions
 --
@@ -174,7 +174,7 @@ begin
     changed := o.image *<> n.image;   -- NULL: one of the two is missing
     unchanged := null;
     if changed and array_position(old_values || new_values, null) is not null then
-      for i in 1 .. cardinality(columns) loop
+      for i in 1 .. cardinality(old_values) loop
         if o.cells[i] *= n.cells[i] then
           unchanged := unchanged || columns[i];
         end if;
@@ -217,9 +217,9 @@ begin atomic
          case v.op when 'delete' then v.old_key else v.new_key end,
          case when v.op <> 'create' then v.old_values end, case when v.op <> 'delete' then v.new_values end,
          case when v.op = 'update' then v.unchanged end, case v.op when 'delete' then v.old_turn else v.new_turn end
-    from (select r.*, unnest(case when r.old_key is null or r.old_gone
+    from (select r.*, unnest(case when r.old_gone is not false
                                     then case when not r.new_gone then '{create}'::text[] end
-                                  when r.new_key is null or r.new_gone then '{delete}'
+                                  when r.new_gone is not false then '{delete}'
                                   when r.old_scope is distinct from r.new_scope then '{delete,create}'
                                   when r.changed then '{update}' end) as op
             from rows r) v;
@@ -270,7 +270,7 @@ create or replace function rowbell.capture_values_declare_sql(publication rowbel
 language sql stable
 return concat(
   case op when 'update' then E'\n  row_key    text;\n  row_scope  text;\n  old_values jsonb[];\n  new_values jsonb[];'
-          else E'\n  old_rows refcursor;\n  new_rows refcursor;' end,
+  end,
   case when (publication).include is not null then format($sql$
   marked constant text := split_part(split_part(current_setting('rowbell.marks', true), %1$L, 2), ';', 1);
   others constant text := set_config('rowbell.marks', replace(current_setting('rowbell.marks', true),$sql$
@@ -282,13 +282,13 @@ return concat(
 create or replace function rowbell.capture_shared_sql(publication rowbell.published) returns text
 language sql stable
 return format(
-  '%s, %s, %s, %L::text[]',
+  '%s, %s, %s, %s',
   (publication).id,
   case when (publication).include is null then 'null::bigint, null::int'
        else $sql$nullif(split_part(marked, ':', 3), '')::bigint, nullif(split_part(marked, ':', 2), '')::int$sql$ end,
   case when (publication).context then 'rowbell.context_now(), rowbell.traceparent_now()'
        else 'null::text, null::text' end,
-  (publication).include);
+  case when (publication).include is null then 'null::text[]' else 'label' end);
 
 -- Adds the context to an INSERT of collection events, if the table has that option.
 create or replace function rowbell.capture_context_sql(publication rowbell.published, insert_sql text) returns text
@@ -299,41 +299,45 @@ return case when (publication).context then format($sql$
     select m.seq, %s, rowbell.context_now(), rowbell.traceparent_now() from made m;$sql$, insert_sql, (publication).id)
             else insert_sql || ';' end;
 
--- Writes the code that passes the rows of a statement to rowbell.capture_value_updates. The old side of an INSERT and
--- the new side of a DELETE are empty.
+-- Writes the query of a statement's old or new rows for rowbell.capture_value_pairs. The old side of an INSERT and the
+-- new side of a DELETE are empty. all_changed: each row counts as changed.
+create or replace function rowbell.capture_value_side_sql(
+  publication rowbell.published, event_op text, side text, key_sql text, all_changed boolean default false)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  alias  constant text := rowbell.capture_alias();
+  source constant text := case event_op when 'create' then 'new' when 'delete' then 'old' else side end;
+begin
+  return rowbell.fill(
+    'select {key} collate "C" as key, {scope} as scope, {gone} as gone, {image} as image, {values} as "values", '
+    'array[{cells}]::record[] as cells from "rowbell${source}" as {row}{limit}',
+    'key', key_sql,
+    'scope', rowbell.capture_scope_sql(publication, alias),
+    'gone', rowbell.capture_gone_sql(publication, alias),
+    'image', case when all_changed then format('row(%L::text)::record', side)
+                  else rowbell.capture_image_sql(publication, alias) end,
+    'values', rowbell.capture_values_sql(publication, alias),
+    'cells', (select string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i)
+                from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i)),
+    'source', source,
+    'row', alias,
+    'limit', case when source <> side then ' limit 0' end);
+end $$;
+
+-- Writes the code that passes the rows of a statement to rowbell.capture_value_updates.
 create or replace function rowbell.capture_value_pairing_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  alias constant text := rowbell.capture_alias();
-  side  constant text := rowbell.fill(
-    'select {key} collate "C" as key, {scope} as scope, {gone} as gone, {image} as image, {values} as "values", '
-    'array[{cells}]::record[] as cells',
-    'key', rowbell.capture_key_sql(publication.relation, publication.key, alias),
-    'scope', rowbell.capture_scope_sql(publication, alias),
-    'gone', rowbell.capture_gone_sql(publication, alias),
-    'image', rowbell.capture_image_sql(publication, alias),
-    'values', rowbell.capture_values_sql(publication, alias),
-    'cells', (select string_agg(format('row(%s.%I)::record', alias, c.name), ', ' order by c.i)
-                from unnest(publication.include) with ordinality as c (name, i)));
+  alias   constant text := rowbell.capture_alias();
+  key_sql constant text := rowbell.capture_key_sql(publication.relation, publication.key, alias);
 begin
-  return rowbell.fill($sql$
-    open old_rows no scroll for {select} from {old rows};
-    open new_rows no scroll for {select} from {new rows};
-    perform where rowbell.capture_value_updates(old_rows, new_rows, {name},$sql$
-      || $sql$ '{{create type},{update type},{delete type}}', {unfit keys}, {shared});
-    close old_rows;
-    close new_rows;$sql$,
-    'select', side,
-    'old rows', format(case event_op when 'create' then '"rowbell$new" as %s limit 0'
-                                     else '"rowbell$old" as %s' end, alias),
-    'new rows', format(case event_op when 'delete' then '"rowbell$old" as %s limit 0'
-                                     else '"rowbell$new" as %s' end, alias),
-    'name', quote_nullable(rowbell.published_subject(publication)),
-    'create type', rowbell.capture_type_id(publication, 'create')::text,
-    'update type', rowbell.capture_type_id(publication, 'update')::text,
-    'delete type', rowbell.capture_type_id(publication, 'delete')::text,
-    'unfit keys', quote_nullable(case when rowbell.capture_unfit_sql(publication, alias) is null then 'f' else 't' end),
-    'shared', rowbell.capture_shared_sql(publication));
+  return format($sql$
+    open old_rows no scroll for %s;
+    open new_rows no scroll for %s;$sql$,
+    rowbell.capture_value_side_sql(publication, event_op, 'old', key_sql),
+    rowbell.capture_value_side_sql(publication, event_op, 'new', key_sql))
+    || rowbell.capture_pairing_sql(publication, rowbell.capture_unfit_sql(publication, alias) is not null);
 end $$;
 
 -- Writes the statements that record an event and its values for each row of an INSERT or a DELETE.

@@ -17,6 +17,7 @@ begin atomic
     select c.oid, true as known
       from pg_proc f join pg_class c on c.oid = (p).relation_oid
      where f.oid = (p).function_oid and f.pronamespace = 'rowbell'::regnamespace and f.proname = 'capture_' || (p).id || '_insert'
+       and ((p).cluster <> rowbell.cluster_id()) is not true
     union all
     select c.oid, false
       from pg_namespace n join pg_class c on c.relnamespace = n.oid and c.relname = (p).relation_name where n.nspname = (p).relation_schema)
@@ -36,7 +37,7 @@ language sql stable
 begin atomic
   select f.relation::regclass, t.name, t.key, t.scope, t.soft_delete, t.watch, case when f.known then t.attnums else '{}' end, t.webhook, t.id,
          t.relation_schema, t.relation_name, case when f.known then t.relation_oid end, case when f.known then t.function_oid end, t.parts, t.capture, t.lastval,
-         t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant, t.include, t.context
+         t.subscope, t.shape, t.former_names, t.scope_lost, t.tenant, t.include, t.context, t.sources, t.renamed, t.reused_seq, t.cluster
     from rowbell.published t
     left join lateral (select c.relation, c.known from rowbell.published_candidates(t) c where c.proven order by c.known desc limit 1) f on true;
 end;
@@ -83,16 +84,13 @@ begin
   return p;
 end $$;
 
--- The current names of the captured columns. A column with the same name wins, even if it was dropped and added again. Otherwise the
--- column number finds a renamed column. NULL means that the column was dropped.
+-- The current names of the captured columns (column_names.sql). NULL means that the column is lost.
 create or replace function rowbell.published_columns(p rowbell.published) returns table (was name, now name)
 language sql stable
 begin atomic
-  select w.name, coalesce(same.attname, moved.attname)
-    from (select distinct c as name from unnest((p).key || (p).scope || (p).subscope || (p).soft_delete || (p).watch || (p).include) as c
-           where c is not null) w
-    left join pg_attribute same on same.attrelid = (p).relation and same.attname = w.name and same.attnum > 0 and not same.attisdropped
-    left join pg_attribute moved on moved.attrelid = (p).relation and moved.attnum = ((p).attnums ->> w.name)::int and not moved.attisdropped;
+  select w.name, (rowbell.column_trail(p, t.columns, w.name))[1]
+    from rowbell.table_columns((p).relation) as t (columns)
+   cross join (select distinct c as name from unnest(rowbell.published_uses(p)) as c) w;
 end;
 
 -- The OIDs and names of a table's descendants, including foreign tables.
@@ -176,8 +174,7 @@ begin atomic
          function_oid = to_regprocedure(format('rowbell.capture_%s_insert()', (p).id)),
          former_names = array(select unnest(o.former_names || rowbell.qualified_name(o.relation_schema, o.relation_name))
                               except values (rowbell.qualified_name(n.nspname, c.relname)), (null) order by 1),
-         attnums = coalesce((select jsonb_object_agg(w.was, a.attnum) from rowbell.published_columns(p) w
-                               join pg_attribute a on a.attrelid = c.oid and a.attname = w.now), '{}')
+         attnums = rowbell.table_attnums(c.oid), renamed = rowbell.published_renames(p), cluster = rowbell.cluster_id()
     from pg_class c join pg_namespace n on n.oid = c.relnamespace where o.id = (p).id and c.oid = (p).relation;
 end;
 

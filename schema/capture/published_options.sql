@@ -10,16 +10,29 @@ begin
            where i.indrelid = relation and i.indisprimary and k.i <= i.indnkeyatts);
 end $$;
 
+-- Returns the option include without its lost columns. An entry is COLUMN or NAME=COLUMN. as_given: a renamed column
+-- has the name that it was given, so that a new column can still take that name over.
+create or replace function rowbell.published_include(publication rowbell.published, as_given boolean) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select array_agg(concat_ws('=', c.name, nullif(case when as_given then c.source else now end, c.name))
+                           order by c.place)
+            from unnest(publication.include, rowbell.published_sources(publication))
+                 with ordinality as c (name, source, place)
+           cross join rowbell.included_column(publication, c.name) as now
+           where now is not null);
+end $$;
+
 -- Returns all options of a publication, with the current names of its columns. `lost` lists dropped columns; in
--- subscope, a dropped column is null.
+-- subscope, a dropped column is null. The primary key stands in for a lost key.
 create or replace function rowbell.published_settings(publication rowbell.published) returns jsonb
 language sql stable
 begin atomic
   select jsonb_build_object(
            'name', (publication).name,
-           'key', coalesce(case when bool_and(c.now is not null) filter (where c.was = any ((publication).key))
-                             then array_agg(c.now::text order by array_position((publication).key, c.was))
-                     filter (where c.was = any ((publication).key)) end, '{}'),
+           'key', case when bool_or(c.now is null and c.was = any ((publication).key))
+                       then rowbell.primary_key((publication).relation)::text[]
+                       else rowbell.columns_to_read(publication, (publication).key) end,
            'scope', min(c.now::text) filter (where c.was = (publication).scope),
            'subscope', array(select n.now::text from unnest((publication).subscope) with ordinality as s(was, i)
                                left join rowbell.published_columns(publication) n on n.was = s.was order by s.i),
@@ -29,15 +42,15 @@ begin atomic
                          then coalesce(array_agg(c.now::text order by array_position((publication).watch, c.was))
                                          filter (where c.was = any ((publication).watch) and c.now is not null),
                                        '{}') end,
-           'include', array_agg(c.now::text order by array_position((publication).include, c.was))
-                        filter (where c.was = any ((publication).include) and c.now is not null),
+           'include', rowbell.published_include(publication, as_given => false),
            'context', nullif((publication).context, false),
            'webhook', (publication).webhook, 'capture', (publication).capture, 'lastval', (publication).lastval,
            'lost', array_agg(c.was::text) filter (where c.now is null))
     from rowbell.published_columns(publication) c;
 end;
 
--- Returns the options that differ from their defaults, as rowbell.publish_table takes them.
+-- Returns the options that differ from their defaults, as rowbell.publish_table takes them. A lost scope keeps its
+-- name, so that these options never publish a table to all tenants.
 create or replace function rowbell.published_options(publication rowbell.published) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -47,7 +60,8 @@ declare
     'subscope', '[]'::jsonb, 'webhook', rowbell.webhook_default(), 'capture', 'rows');
 begin
   return (select coalesce(jsonb_object_agg(o.key, o.value), '{}')
-            from jsonb_each(rowbell.published_settings(publication) - 'lost') o
+            from jsonb_each(jsonb_build_object('scope', publication.scope)
+                            || jsonb_strip_nulls(rowbell.published_settings(publication) - 'lost')) o
            where o.value <> 'null' and o.value is distinct from defaults -> o.key);
 end $$;
 

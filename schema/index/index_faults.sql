@@ -9,7 +9,8 @@ begin atomic
   select f.fault
     from sources j left join rowbell.join_nodes(settings) n on n.id = j.node
    cross join lateral (select array(
-     select unnest(n.theirs) except select unnest((j.source).key || (j.source).include)::text
+     select unnest(rowbell.columns_to_read(j.source, n.theirs))
+     except select unnest(rowbell.columns_to_read(j.source, (j.source).key || rowbell.published_sources(j.source)))
       order by 1)) as lacks (columns)
    cross join lateral (select coalesce(
      rowbell.join_unreadable(j.node, j.source, j.reads, settings),
@@ -20,12 +21,14 @@ begin atomic
           then format('the events of table %s do not tell which parent a row had: '
                       'run rowbell published set %s --include %s',
                       (j.source).name, (j.source).relation,
-                      array_to_string((j.source).include::text[] || lacks.columns, ',')) end,
+                      array_to_string(rowbell.published_include(j.source, false) || lacks.columns, ',')) end,
      (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)
         from rowbell.join_nodes(settings) m
        cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
        where (j.source).watch is not null
-         and (c = any ((j.source).watch || (j.source).key || (j.source).scope)) is not true
+         and (rowbell.column_to_read(j.source, c)
+              = any (rowbell.columns_to_read(j.source, (j.source).watch || (j.source).key || (j.source).scope)))
+             is not true
        limit 1),
      (select format('the field %1$s is also a column of table %2$s: name the join, as in other=%1$s',
                     m.field, (j.source).name)
@@ -42,7 +45,8 @@ language sql stable set search_path = pg_catalog, pg_temp
 return coalesce(
   (select format('table %s has no column %I', (publication).relation, c) from unnest(rowbell.index_columns(settings)) c
     where not exists (select from pg_attribute a
-                       where a.attrelid = (publication).relation and a.attname = c and a.attnum > 0)
+                       where a.attrelid = (publication).relation and a.attnum > 0
+                         and a.attname = rowbell.column_to_read(publication, c))
     limit 1),
   rowbell.table_computes((publication).relation),
   (select format('%s does not allow the index name %L: change the option index, or publish the table with another name',

@@ -31,14 +31,15 @@ declare
   members text;
   bytes   text;
 begin
+  p := rowbell.published_to_read(p);
   columns := coalesce(columns, array(select a.attname::text from pg_attribute a
                                       where a.attrelid = p.relation and a.attnum > 0 and not a.attisdropped));
   -- A column that is gone stays in the query, whose error then names it.
   select string_agg(format('%s as %I', rowbell.column_json_sql(a.atttypid, reference), name), ', '),
          string_agg(rowbell.column_bytes_sql(a.atttypid, reference), ' + ') filter (where a.attlen < 0)
     into members, bytes
-    from unnest(columns) as name cross join format('"rowbell$r".%I', name) as reference
-    left join pg_attribute a on a.attrelid = p.relation and a.attname = name and not a.attisdropped;
+    from unnest(columns) as name cross join rowbell.column_to_read(p, name) as present cross join format('"rowbell$r".%I', present) as reference
+    left join pg_attribute a on a.attrelid = p.relation and a.attname = present and not a.attisdropped;
   -- Each `offset 0` has its size computed once.
   return rowbell.fill($sql$
     select asked.i, asked.key, found.scope,
@@ -176,7 +177,7 @@ declare
   source constant text := rowbell.index_lock(s, p);
   keys text[];
 begin
-  execute format('select array(%s)', rowbell.table_page_sql(p, after_key is not null, source, '')) into keys using after_key, "limit";
+  execute format('select array(%s)', rowbell.table_page_sql(rowbell.published_to_read(p), after_key is not null, source, '')) into keys using after_key, "limit";
   return keys;
 end $$;
 

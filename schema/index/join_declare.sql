@@ -156,7 +156,7 @@ begin
   for remedy in
       select distinct format('create index on %s (%s)', (j.source).relation, rowbell.join_list_sql('{name}', l.columns))
         from rowbell.join_sources(root, settings) j join rowbell.join_nodes(settings) n on j.node in (n.id, n.parent)
-       cross join lateral (select case j.node when n.id then n.theirs else n.ours end) as l (columns)
+       cross join rowbell.columns_to_read(j.source, case j.node when n.id then n.theirs else n.ours end) as l (columns)
        where (j.source).relation is not null and not exists (
                select from pg_index x join pg_attribute a on a.attrelid = x.indrelid and a.attnum = x.indkey[0]
                 where x.indrelid = (j.source).relation and x.indisvalid and x.indpred is null

@@ -21,13 +21,16 @@ begin atomic
   select case when bool_and(x.value is not null) then jsonb_agg(x.value #>> '{}' order by c.i) end
     from (values ('old'), ('new')) as side (name) cross join unnest(columns) with ordinality as c (name, i)
     -- `offset 0` keeps this a lookup by the event's seq.
-    left join lateral (select o.* from rowbell.event_values o
+    left join lateral (select o as stored from rowbell.event_values o
                         where o.event_seq = (event).seq and o.subscription_id = 0 offset 0) v
-      on v.published_id = (publication).id
+      on (v.stored).published_id = (publication).id
+   cross join lateral (select case side.name when 'old' then (v.stored).old else (v.stored).new end) as s (cells)
    cross join lateral (select coalesce(
-     (case side.name when 'old' then v.old else v.new end)[array_position(v.columns, c.name)],
-     to_jsonb(rowbell.percent_decode(
-       split_part((event).key, '/', array_position((publication).key::text[], c.name)))))) as x (value)
+     s.cells[array_position((v.stored).columns, c.name)],
+     (select to_jsonb(rowbell.percent_decode(split_part((event).key, '/', k.place::int)))
+        from unnest((publication).key) with ordinality as k (name, place)
+       where rowbell.column_noted(publication, k.name) = rowbell.column_noted(publication, c.name) limit 1),
+     (select s.cells[f.place] from rowbell.values_find(v.stored, array[c.name]) f))) as x (value)
    where (event).op <> case side.name when 'old' then 'create' else 'delete' end
    group by side.name;
 end;
@@ -121,16 +124,20 @@ declare
   parents text;   -- FROM and WHERE for the rows that the child's links name
 begin
   select * into child from rowbell.join_nodes(settings) n where n.id = node;
-  path := format('(%s) as j%s (%s)', rowbell.join_links_sql((sources[node]).relation, child.theirs, links), node,
-                 rowbell.join_list_sql('l{place}', child.theirs));
+  path := format('(%s) as j%s (%s)',
+                 rowbell.join_links_sql((sources[node]).relation,
+                                        rowbell.columns_to_read(sources[node], child.theirs), links),
+                 node, rowbell.join_list_sql('l{place}', child.theirs));
   loop
     parents := format('from %s as "rowbell$r" where (%s) = (%s)', (sources[child.parent]).relation,
-                      rowbell.join_list_sql('"rowbell$r".{name}', child.ours),
+                      rowbell.join_list_sql('"rowbell$r".{name}',
+                                            rowbell.columns_to_read(sources[child.parent], child.ours)),
                       rowbell.join_list_sql('j' || child.id || '.l{place}', child.ours));
     exit when child.parent = 1;
     select * into child from rowbell.join_nodes(settings) n where n.id = child.parent;
     path := path || format(' cross join lateral (select %s %s) as j%s',
-                           rowbell.join_list_sql('"rowbell$r".{name} as l{place}', child.theirs),
+                           rowbell.join_list_sql('"rowbell$r".{name} as l{place}',
+                                                 rowbell.columns_to_read(sources[child.id], child.theirs)),
                            parents || fence, child.id);
   end loop;
   return rowbell.fill($sql$

@@ -60,7 +60,8 @@ return case
                                 'but tables are joined only by built-in types that are no arrays',
                                 c, (source).relation, a.atttypid::regtype) end
           from unnest(reads) as c
-          left join pg_attribute a on a.attrelid = (source).relation and a.attname = c and a.attnum > 0
+          left join pg_attribute a
+            on a.attrelid = (source).relation and a.attname = rowbell.column_to_read(source, c) and a.attnum > 0
          where a.attname is null
             or (not rowbell.type_is_built_in(a.atttypid) or rowbell.type_element(a.atttypid) is not null)
                and exists (select from rowbell.join_nodes(settings) n
@@ -89,7 +90,7 @@ begin
       raise exception 'table % was replaced meanwhile', (node_table.source).name
         using errcode = 'serialization_failure';
     end if;
-    sources := array_append(sources, node_table.source);
+    sources := array_append(sources, rowbell.published_to_read(node_table.source));
   end loop;
   return sources;
 exception when insufficient_privilege then
@@ -129,11 +130,12 @@ declare
   rows    text;
   value   text;
 begin
-  select array_agg(format('%s as %I', rowbell.column_json_sql(a.atttypid, r.reference), a.attname)),
+  select array_agg(format('%s as %I', rowbell.column_json_sql(a.atttypid, r.reference), c.name)),
          string_agg(rowbell.column_bytes_sql(a.atttypid, r.reference), ' + ') filter (where a.attlen < 0)
     into members, bytes
-    from rowbell.join_nodes(settings) n
-    join pg_attribute a on a.attrelid = (sources[node]).relation and a.attname = any (n.columns)
+    from rowbell.join_nodes(settings) n cross join unnest(n.columns) as c (name)
+    join pg_attribute a
+      on a.attrelid = (sources[node]).relation and a.attname = rowbell.column_to_read(sources[node], c.name)
    cross join format('"rowbell$r".%I', a.attname) as r (reference) where n.id = node;
   for child in select * from rowbell.join_nodes(settings) n where n.parent = node loop
     source := sources[child.id];
@@ -141,10 +143,10 @@ begin
     rows := format(
       '(select %s) as "rowbell$p" cross join lateral ('
       'select %s, %s from %s as "rowbell$r" where (%s) = (%s) and %s and %s %s) as o (value, %s)',
-      rowbell.join_list_sql('"rowbell$r".{name} as l{place}', child.ours),
+      rowbell.join_list_sql('"rowbell$r".{name} as l{place}', rowbell.columns_to_read(sources[node], child.ours)),
       rowbell.join_object_sql(settings, sources, child.id),
       rowbell.row_key_columns_sql(source), source.relation,
-      rowbell.join_list_sql('"rowbell$r".{name}', child.theirs),
+      rowbell.join_list_sql('"rowbell$r".{name}', rowbell.columns_to_read(source, child.theirs)),
       rowbell.join_list_sql('"rowbell$p".l{place}', child.ours), rowbell.row_alive_sql(source),
       case when source.scope is null then 'true'
            else rowbell.row_scope_sql(source) || ' is not distinct from "rowbell$d".scope' end,
@@ -178,6 +180,7 @@ begin
     return rows_sql;
   end if;
   sources := rowbell.join_lock(target, publication, checked);   -- a separate statement: see table_open
+  publication := sources[1];
   return rowbell.fill($sql$
     select "rowbell$d".i, "rowbell$d".key, "rowbell$d".scope, joined.document, "rowbell$d".problem
       from ({rows} offset 0) as "rowbell$d"

@@ -31,42 +31,69 @@ begin
                   from tree t));
 end $$;
 
--- True if the values of rows may differ between the stored shape and this one.
-create or replace function rowbell.shape_rewritten(publication rowbell.published, shape jsonb) returns boolean
+-- Returns the columns whose values may differ between the stored shape and this one. Returns NULL if anything may
+-- differ, or if tenants may have missed changes.
+create or replace function rowbell.shape_rewrites(publication rowbell.published, shape jsonb) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  restored  constant boolean := publication.shape -> 'function' <> shape -> 'function';
-  has_moved constant boolean := exists (select from jsonb_each(shape -> 'storage') s
-                                         where publication.shape -> 'storage' -> s.key <> s.value);
+  restored  constant boolean := publication.shape -> 'function' <> shape -> 'function'
+                                or (publication.cluster <> rowbell.cluster_id()) is true;
+  has_moved boolean;
+  replaced  text[];   -- the names that mean another column now
 begin
-  if publication.shape = shape then
-    return false;
+  if publication.shape = shape or publication.shape is null then
+    return '{}'::text[];
   elsif restored then
     -- A restore makes the triggers after the columns. Only the grants on columns come later.
-    perform from pg_attribute a join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
-      where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin);
-    if found then
-      return true;
-    end if;
+    replaced := array(
+      select a.attname from pg_attribute a join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
+       where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin));
   elsif publication.shape -> 'relation' <> shape -> 'relation' then
-    return true;
+    return null;
   end if;
-  -- A column of the address was missing at the last look, and another has its name now.
-  if exists (select from unnest(publication.key || publication.scope || publication.subscope
-                                || publication.soft_delete) c
-              where not publication.shape -> 'columns' ? c
-                and shape -> 'columns' -> c -> 'number' <> coalesce(publication.attnums -> c, '0')) then
-    return true;
+  replaced := replaced || array(
+    select n.name from jsonb_each(shape -> 'columns') as n (name, facts)
+     where case when publication.shape -> 'columns' ? n.name
+                  then not restored and n.facts -> 'number' <> publication.shape -> 'columns' -> n.name -> 'number'
+                -- The name was missing at the last look, and somebody may still use it.
+                when n.name = any (rowbell.published_uses(publication)) or publication.renamed ->> n.name is not null
+                     or n.name in (select r.value from jsonb_each_text(publication.renamed) r)
+                  then n.facts -> 'number'
+                       is distinct from publication.attnums -> rowbell.column_noted(publication, n.name) end);
+  if replaced && rowbell.columns_to_read(publication, publication.scope || publication.subscope) then
+    return null;
   end if;
-  return exists (
-    select from jsonb_each(publication.shape -> 'columns') as o (name, facts)
+  has_moved := exists (select from jsonb_each(shape -> 'storage') s
+                        where publication.shape -> 'storage' -> s.key <> s.value);
+  return array(
+    select unnest(replaced)
+    union
+    select n.name from jsonb_each(publication.shape -> 'columns') as o (name, facts)
       join jsonb_each(shape -> 'columns') as n (name, facts)
-        on n.name = o.name or not restored and n.facts -> 'number' = o.facts -> 'number'
+        on case when restored then n.name = o.name else n.facts -> 'number' = o.facts -> 'number' end
      where n.facts -> 'type' <> o.facts -> 'type'
-        or not restored and (n.facts -> 'number' <> o.facts -> 'number'
-                             or has_moved and n.facts -> 'version' <> o.facts -> 'version')
+        or not restored and has_moved and n.facts -> 'version' <> o.facts -> 'version'
         -- An enum may gain labels, but a renamed label changes rows.
-        or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts));
+        or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts)
+    order by 1);
+end $$;
+
+-- Sends the collection event for rows that have changed without a write, and notes why. `columns` is the result of
+-- rowbell.shape_rewrites.
+create or replace function rowbell.published_tell_rewrite(publication rowbell.published, columns text[]) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.published_tell(publication, 'update');
+  insert into rowbell.rewrites (event_seq, published_id, columns, cause)
+  values (currval('rowbell.events_seq_seq'), publication.id,
+          case when columns is not null then array(
+            select distinct name
+              from unnest(columns || rowbell.included_names(publication) || rowbell.published_uses(publication)::text[])
+                as name
+             where rowbell.included_column(publication, name) = any (columns)) end,
+          coalesce('a migration gave other values to the column ' || array_to_string(columns, ', '),
+                   'changes may have been missed while the table lacked its triggers or its scope column'))
+  on conflict do nothing;
 end $$;
 
 -- Returns the indexes that get events of a publication. A table without a key has no documents.
@@ -108,7 +135,8 @@ create or replace function rowbell.published_catch_up(publication rowbell.publis
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  present constant jsonb := rowbell.published_shape(publication);
+  present   constant jsonb := rowbell.published_shape(publication);
+  rewritten text[];
 begin
   if present = publication.shape and not missed then
     return;
@@ -121,13 +149,19 @@ begin
   end;
   if not found then
     return;
-  elsif missed or rowbell.shape_rewritten(publication, present) then
-    perform rowbell.published_tell(publication, 'update');
+  end if;
+  rewritten := case when not missed then rowbell.shape_rewrites(publication, present) end;
+  if rewritten is distinct from '{}' then
+    perform rowbell.published_tell_rewrite(publication, rewritten);
   else
     perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
     perform rowbell.join_follow_table(publication, rowbell.shape_changed_columns(publication, present));
   end if;
-  update rowbell.published o set shape = present where o.id = publication.id and o.shape is distinct from present;
+  update rowbell.published o
+     set shape = present,
+         reused_seq = case when rowbell.names_reused(publication)
+                           then (select q.last_value from rowbell.events_seq_seq q) else o.reused_seq end
+   where o.id = publication.id and o.shape is distinct from present;
 end $$;
 
 -- True if the subscribers of a name may have missed changes, which capture will see from now on. `was` is the table's
@@ -146,8 +180,9 @@ begin
                         where rowbell.may_have_had_rows(r)));
   end if;
   -- published_parts_tell reports new partitions. follow_ddl has called that function already, and enables no trigger.
-  return was.scope_lost and not publication.scope_lost
-      or rowbell.shape_rewritten(was, rowbell.published_shape(was))
+  return (rowbell.published_to_capture(was, rowbell.table_columns(was.relation))).scope_lost
+         and not publication.scope_lost
+      or rowbell.shape_rewrites(was, rowbell.published_shape(was)) is null
       or exists (
         select from rowbell.publish_relations(publication.relation) r
          where (select count(*) from pg_trigger g
@@ -177,24 +212,37 @@ begin
             left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
 end $$;
 
--- Reports tables that changed without a write. Regenerates the capture functions of tables that were restored or
--- renamed, unless another session publishes.
+-- True if a table was restored or renamed, or has other columns, since its names and numbers were noted.
+create or replace function rowbell.published_has_moved(publication rowbell.published) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return publication.relation is not null
+     and (publication.function_oid is null or publication.cluster is distinct from rowbell.cluster_id()
+          or rowbell.oid_if_named(publication.relation, publication.relation_name, publication.relation_schema) is null
+          or publication.attnums <> rowbell.table_attnums(publication.relation));
+end $$;
+
+-- Reports tables that changed without a write. Notes the names and numbers of tables that have moved, and writes their
+-- capture functions again, unless another session publishes. It changes no option.
 create or replace function rowbell.published_follow() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
+  moved_id    int;
   publication rowbell.published;
 begin
   perform rowbell.published_catch_up(t) from rowbell.published_tables() t where t.relation is not null;
-  for publication in
-      select t.* from rowbell.published_tables() t
-        join pg_class c on c.oid = t.relation
-        join pg_namespace n on n.oid = c.relnamespace
-       where t.function_oid is null or (n.nspname, c.relname) is distinct from (t.relation_schema, t.relation_name) loop
+  for moved_id in select t.id from rowbell.published_tables() t where rowbell.published_has_moved(t) loop
     exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
+    -- Its owner may have published it before we had the lock.
+    select * into publication from rowbell.published_tables() t where t.id = moved_id and t.relation is not null;
+    continue when not found;
     begin
       perform rowbell.published_parts_tell(publication);
-      perform rowbell.capture_create(publication);
-      perform rowbell.published_note(publication);
+      if publication.function_oid is null or not rowbell.capture_is_current(publication) then
+        perform rowbell.capture_create(publication);
+      end if;
+      -- A change since the look above must not be noted before it is reported.
+      perform rowbell.published_note(publication) where publication.shape = rowbell.published_shape(publication);
     exception when others then
       raise warning 'rowbell: table % is not followed: %', publication.relation, sqlerrm;   -- rowbell doctor names it
     end;

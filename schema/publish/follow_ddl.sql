@@ -37,7 +37,8 @@ begin
     perform rowbell.published_catch_up(publication);
     continue when not rowbell.owns(caller, publication.relation);
     return next rowbell.published_settings(publication)
-                || jsonb_build_object('relation', publication.relation::oid::text, 'gone', gone);
+                || jsonb_build_object('relation', publication.relation::oid::text, 'gone', gone,
+                                      'include', rowbell.published_include(publication, as_given => true));
   end loop;
   perform rowbell.lastval_put(kept);
 end $$;
@@ -96,7 +97,7 @@ begin
       end if;
     exception when others then
       raise warning 'rowbell: cannot follow the change of table %: %', publication.relation::regclass, sqlerrm
-        using hint = 'Call rowbell.set_published for it, else writes to it may fail.';
+        using hint = 'Call rowbell.set_published for it.';
     end;
     -- The command has already locked the detached tables.
     for target in

@@ -44,6 +44,7 @@ end $$;
 create or replace function rowbell.publish_wanted(class pg_class, arguments jsonb) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  was    constant rowbell.published := rowbell.published_of(class.oid);
   wanted rowbell.published;
 begin
   wanted.relation := class.oid;
@@ -59,19 +60,24 @@ begin
   wanted.capture := coalesce(arguments ->> 'capture', 'rows');
   wanted.lastval := (arguments ->> 'lastval')::boolean;
   wanted.watch := rowbell.call_texts(arguments, 'watch');
-  wanted.include := nullif(rowbell.call_texts(arguments, 'include'), '{}');
   wanted.context := coalesce((arguments ->> 'context')::boolean, false);
   wanted.key := rowbell.call_texts(arguments, 'key');
   wanted.subscope := nullif(rowbell.call_texts(arguments, 'subscope'), '{}');
   if wanted.key is null then
     wanted.key := rowbell.primary_key(wanted.relation);
   end if;
-  wanted.attnums := coalesce(
-    (select jsonb_object_agg(a.attname, a.attnum) from pg_attribute a
-      where a.attrelid = wanted.relation
-        and a.attname = any (wanted.key || wanted.scope || wanted.subscope || wanted.soft_delete
-                             || wanted.watch || wanted.include)),
-    '{}');
+  wanted.attnums := coalesce(was.attnums, '{}');
+  wanted.renamed := coalesce(was.renamed, '{}');
+  wanted.reused_seq := was.reused_seq;
+  wanted.cluster := was.cluster;
+  -- An entry of include is NAME=COLUMN, unless it is the name of a column as it stands.
+  select array_agg(p.parts[1] order by e.place),
+         nullif(array_agg(p.parts[2] order by e.place), array_agg(p.parts[1] order by e.place))
+    into wanted.include, wanted.sources
+    from unnest(rowbell.call_texts(arguments, 'include')) with ordinality as e (entry, place)
+   cross join coalesce(case when rowbell.included_column(wanted, e.entry) is null
+                            then regexp_match(e.entry, '^(.*[^ ]) *= *([^= ][^=]*)$') end,
+                       array[e.entry, e.entry]) as p (parts);
   wanted.relation_schema := (select n.nspname from pg_namespace n where n.oid = class.relnamespace);
   wanted.tenant := case when arguments -> 'schema_scope' = 'true' then wanted.relation_schema end;
   wanted.relation_name := class.relname;
@@ -152,11 +158,14 @@ end $$;
 create or replace function rowbell.publish_check_columns(publication rowbell.published) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  -- include may give a column by a former name.
+  columns     constant name[] :=
+    publication.key || publication.scope || publication.subscope || publication.soft_delete || publication.watch
+    || array(select coalesce(rowbell.included_column(publication, c.name), c.source)
+               from unnest(publication.include, rowbell.published_sources(publication)) as c (name, source));
   column_name name;
 begin
-  foreach column_name in array
-      publication.key || publication.scope || publication.subscope || publication.soft_delete
-      || coalesce(publication.watch, '{}') || publication.include loop
+  foreach column_name in array columns loop
     continue when column_name is null;
     if not exists (select from pg_attribute a where a.attrelid = publication.relation and a.attname = column_name
                    and a.attnum > 0 and not a.attisdropped) then
@@ -172,10 +181,7 @@ begin
   -- PostgreSQL 18 computes a virtual column when it is read, so triggers never see its value. Its value changes only if
   -- a stored column changes.
   select a.attname into column_name from pg_attribute a
-   where a.attrelid = publication.relation
-     and a.attname = any (publication.key || publication.scope || publication.subscope || publication.soft_delete
-                          || publication.watch || publication.include)
-     and a.attgenerated not in ('', 's') limit 1;
+   where a.attrelid = publication.relation and a.attname = any (columns) and a.attgenerated not in ('', 's') limit 1;
   if found then
     raise exception 'rowbell.publish: column % of table % is a virtual generated column',
       quote_ident(column_name), publication.relation

@@ -48,6 +48,12 @@ begin
   perform rowbell.publish_check_options(wanted);
   perform rowbell.publish_check_columns(wanted);
   perform rowbell.publish_check_key(wanted);
+  if warns and not rowbell.is_following()
+     and rowbell.published_include(wanted, as_given => true) <> rowbell.published_include(wanted, as_given => false) then
+    raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know',
+      wanted.relation using hint = format('Subscribers keep their names if you include %s.',
+                                          array_to_string(rowbell.published_include(wanted, as_given => false), ','));
+  end if;
   -- follow_ddl must let writes go on without a dropped scope column, and must not widen access.
   if wanted.scope is null and wanted.tenant is null and was.scope is not null and options ->> 'scope' is null then
     wanted.scope := was.scope;
@@ -84,6 +90,12 @@ begin
 
   subscribers := rowbell.published_subscribers(earlier);
   perform rowbell.publish_keep_values(caller, was);
+  -- Stored values must not get the rights of a column to which the owner now gives their name.
+  update rowbell.published p set reused_seq = (select q.last_value from rowbell.events_seq_seq q)
+   where p.id = was.id
+     and exists (select from unnest(was.include || wanted.include) as c
+                  where rowbell.included_column(was, c) is distinct from rowbell.included_column(wanted, c)
+                    and (c = any (was.include) or was.attnums ? c or was.renamed ? c));
   wanted.id := rowbell.publish_store(wanted, types_owner);
   perform rowbell.capture_create(wanted);
 
@@ -131,7 +143,8 @@ declare
   missed  constant boolean := rowbell.publish_missed(was, wanted);
 begin
   id := was.id;
-  changed := (was = wanted and not missed and rowbell.capture_is_current(wanted)) is not true;
+  changed := (was = wanted and not missed and rowbell.shape_rewrites(was, rowbell.published_shape(was)) = '{}'
+              and rowbell.capture_is_current(wanted)) is not true;
   if not changed then
     perform rowbell.published_catch_up(wanted);
   elsif not dry_run then

@@ -72,6 +72,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   before   constant jsonb := rowbell.published_settings(was);
   after    constant jsonb := rowbell.published_settings(publication);
+  included constant text[] := rowbell.included_names(
+    jsonb_populate_record(publication, jsonb_build_object('renamed', rowbell.published_renames(publication))));
   dropped  text;
   silenced text;
 begin
@@ -97,13 +99,13 @@ begin
       publication.relation, silenced;
   end if;
 
-  if not was.include <@ coalesce(publication.include, '{}') then
+  if not rowbell.included_names(was) <@ included then
     select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                      nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
       into silenced from rowbell.subscriptions s
      where s.id = any (subscribers)
-       and rowbell.values_columns(s) && array(select unnest(was.include::text[])
-                                              except select unnest(publication.include::text[]));
+       and rowbell.values_columns(s) && array(select unnest(rowbell.included_names(was))
+                                              except select unnest(included));
     if silenced <> '' then
       raise warning 'rowbell.publish: these subscriptions receive or filter by a column '
                     'that table % no longer includes: %', publication.relation, silenced;

@@ -71,9 +71,8 @@ return format('(%s) is not true', rowbell.capture_gone_sql(publication, '"rowbel
 create or replace function rowbell.row_scope_sql(publication rowbell.published) returns text
 language sql stable
 return case when publication.scope is null then 'null::text'
-            else format('rowbell.scope_of(%s)', coalesce(
-              (select rowbell.capture_text_sql(a, format('"rowbell$r".%I', publication.scope)) from pg_attribute a
-                where a.attrelid = publication.relation and a.attname = publication.scope and not a.attisdropped),
+            else format('rowbell.scope_of(%s)', rowbell.capture_text_sql(
+              (select a from pg_attribute a where a.attrelid = publication.relation and a.attname = publication.scope),
               format('"rowbell$r".%I', publication.scope))) end;
 
 -- Writes the query for the next rows of a table in the order of its key. It returns their key, and what `more` adds to

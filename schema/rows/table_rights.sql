@@ -40,7 +40,8 @@ begin
     return format('table %s is gone', publication.name);
   end if;
   return rowbell.columns_denied(reader, publication.relation,
-                                case when columns is not null then columns || address end);
+                                case when columns is not null
+                                     then rowbell.columns_to_read(publication, columns || address) end);
 end $$;
 
 -- True if code of this role gains nothing by running with the rights of the current user.

@@ -26,29 +26,22 @@ begin
          -- One statement, so that a publish that fails undoes the unpublish. The old table's column numbers mean nothing in the new one.
          concat('select ', 'rowbell.unpublish(' || quote_literal(p.relation) || '), ',
                 substr(rowbell.publish_command(jsonb_populate_record(
-                  p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_settings(p)) end
-                     || jsonb_build_object('relation', h::oid::bigint, 'attnums', '{}'::jsonb))), 8))
+                  p, case when p.relation is null then '{}' else jsonb_strip_nulls(rowbell.published_settings(p) - 'include') end
+                     || jsonb_build_object('relation', h::oid::bigint, 'attnums', '{}'::jsonb, 'renamed', rowbell.published_renames(p)))), 8))
     from rowbell.published_tables() p cross join rowbell.published_heirs(p) h
    where p.relation is not null or h not in (select c.relation from rowbell.published_candidates(p) c)
   union all
   select 'rows changed without events', p.relation::text,
          case when s.rewritten then 'the table was rewritten or made again, or a column has other values' else 'an index has its former columns' end,
          rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape) cross join rowbell.shape_rewritten(p, n.shape) as s (rewritten)
+    from rowbell.published_tables() p cross join rowbell.published_shape(p) as n (shape)
+   cross join lateral (select rowbell.shape_rewrites(p, n.shape) is distinct from '{}' offset 0) as s (rewritten)
    where p.relation is not null and (s.rewritten or exists (select from rowbell.shape_stale_indexes(p, n.shape)))
-  union all
-  select 'not captured', p.relation::text, format('its scope column %I is back, but no tenant gets its changes', p.scope), rowbell.publish_command(p)
-    from rowbell.published_tables() p join pg_attribute a on a.attrelid = p.relation and a.attname = p.scope where p.scope_lost
   union all
   select 'scope is not its schema', p.relation::text, format('its events still go to the scope %L', p.tenant), rowbell.publish_command(p)
     from rowbell.published_tables() p join pg_class c on c.oid = p.relation join pg_namespace n on n.oid = c.relnamespace where n.nspname <> p.tenant
   union all
-  select 'column is gone', p.relation::regclass::text, string_agg(c.was, ', ')
-         || case when bool_or(c.was = p.scope and c.now is null) then ': choose another scope; without one, its addresses go to all subscribers of unscoped events' else '' end,
-         rowbell.publish_command(p)
-    from rowbell.published_tables() p cross join rowbell.published_columns(p) c
-   where p.relation is not null and c.was is distinct from c.now
-   group by p.*, p.relation
+  select * from rowbell.doctor_columns()
   union all
   select distinct 'not captured', t.target::text,
          case when t.target = p.relation and exists (select from jsonb_object_keys(rowbell.published_parts(p.relation)) k join pg_class c on c.oid = k::oid where c.relkind = 'f')
@@ -70,7 +63,7 @@ begin
     from rowbell.published_tables() p cross join rowbell.published_parts_changed(p) c group by p.*, p.relation
   union all
   select 'captured as it was', p.relation::text,
-         'a captured column was renamed or has another type, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
+         'a captured column has another type or has returned, or the table has another name, or a dump was restored, or an upgrade was interrupted', rowbell.publish_command(p)
     from rowbell.published_tables() p
    where p.relation is not null and (p.function_oid is null or not rowbell.capture_is_current(p))
      and not exists (select from rowbell.published_columns(p) c where c.was is distinct from c.now)

@@ -73,11 +73,14 @@ declare
   columns constant text[] := rowbell.values_columns(target);
 begin
   return (select d.problem
-            from (select p.id, array(select unnest(p.include::text[]) intersect select unnest(columns)) as columns
-                    from rowbell.values_tables(target) p where p.include::text[] && columns) t
-           cross join rowbell.values_relation(t.id) as r (relation)
-           cross join rowbell.columns_denied(target.owner, r.relation, t.columns) as d (problem)
-           where r.relation is not null and d.problem is not null limit 1);
+            from rowbell.published_tables() p
+           cross join rowbell.columns_denied(
+             target.owner, p.relation,
+             array(select rowbell.included_column(p, c)::text from unnest(columns) c
+                    where c = any (rowbell.included_names(p)))) as d (problem)
+           where p.id = any (array(select t.id from rowbell.values_tables(target) t
+                                    where rowbell.included_names(t) && columns))
+             and p.relation is not null and d.problem is not null limit 1);
 end $$;
 
 -- Returns the columns of a subscription that none of its tables includes.
@@ -85,7 +88,7 @@ create or replace function rowbell.values_unknown(target rowbell.subscriptions) 
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(select unnest(rowbell.values_columns(target))
-               except select unnest(p.include::text[]) from rowbell.values_tables(target) p order by 1);
+               except select unnest(rowbell.included_names(p)) from rowbell.values_tables(target) p order by 1);
 end $$;
 
 -- Checks the columns that a subscription reads, just after it was stored. `was` is its previous row, or NULL.
@@ -194,8 +197,8 @@ begin
   return array(
     select c from unnest(columns) c
      where c = any (stored)
-        or exists (select from rowbell.published p where p.name = table_name and c = any (p.include))
-        or not exists (select from rowbell.values_tables(target) p where c = any (p.include)));
+        or exists (select from rowbell.published p where p.name = table_name and c = any (rowbell.included_names(p)))
+        or not exists (select from rowbell.values_tables(target) p where c = any (rowbell.included_names(p))));
 end $$;
 
 -- Returns the members that values add to an event's data: op, old, new, changed and omitted. An expected column that is
@@ -246,6 +249,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp set standard_confo
 declare
   event    rowbell.events;
   stored   rowbell.event_values;
+  share    record;
   readable text[] := '{}'::text[];
   added    record;
 begin
@@ -260,22 +264,21 @@ begin
     return;
   end if;
 
-  if stored.columns && columns then
+  if stored.columns is not null then
     relation := rowbell.values_relation(stored.published_id);
+    share := rowbell.values_share(target.owner, relation, columns, stored);
+    relation := case when share.needed is not null then relation end;
   end if;
   if relation is not null then
     denied := case when target.scope is not null and target.scope is distinct from split_part(event.scope, chr(31), 1)
                    then 'the event is from before the subscription''s scope was changed'
-                   else rowbell.columns_denied(
-                     target.owner, relation, array(select unnest(stored.columns) intersect select unnest(columns))) end;
+                   else rowbell.columns_denied(target.owner, relation, share.needed) end;
     if denied is not null then
       data := null;
       return;
     end if;
-    -- The rights on a column that is gone cannot be checked, so only an owner who may read the whole table gets it.
-    readable := case when has_table_privilege(target.owner, relation, 'select') then stored.columns
-                     else array(select a.attname::text from pg_attribute a
-                                 where a.attrelid = relation and a.attnum > 0 and not a.attisdropped) end;
+    stored := share.stored;
+    readable := stored.columns;
   end if;
 
   added := rowbell.values_members(stored, rowbell.event_op(event),
@@ -313,7 +316,9 @@ begin
       data := (rowbell.values_read(target, seq, '{}')).data;
       return;
     end if;
-    select format('the event lacks the value of %s, which the condition needs', o.name) into problem
+    select format('the event lacks the value of %s, which the condition needs: %s',
+                  o.name, rowbell.value_missing_cause(seq, o.name))
+      into problem
       from rowbell.condition_reads(target.condition) r
       join jsonb_array_elements_text(data -> 'omitted') as o (name) on o.name = coalesce(r.name, o.name)
      where case r.side when 'any' then true
@@ -324,6 +329,17 @@ begin
   if problem is not null then
     data := null;
   end if;
+end $$;
+
+-- True if an event only tells that columns were rewritten which a subscription's condition does not read.
+create or replace function rowbell.condition_is_spared(target rowbell.subscriptions, seq bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (
+    select from rowbell.rewrites w
+     where w.event_seq = seq and w.columns is not null
+       and not exists (select from rowbell.condition_reads(target.condition) r
+                        where coalesce(r.name = any (w.columns), rowbell.values_columns(target) && w.columns)));
 end $$;
 
 -- Returns the result of a subscription's condition for an event, as rowbell.condition_alone gives it. The relay learns
@@ -337,6 +353,9 @@ declare
 begin
   select * into subscription from rowbell.subscriptions x where x.id = subscription_id;
   verdict := rowbell.condition_alone((rowbell.condition_input(subscription, seq)).data, subscription.condition);
+  if verdict is null and rowbell.condition_is_spared(subscription, seq) then
+    return 'false'::jsonb;
+  end if;
   return case when verdict in ('true', 'false', 'null') then verdict end;   -- a path alone would return a value
 end $$;
 
@@ -384,9 +403,8 @@ begin
   select g.latest, g.subscription_id, (g.last).published_id, (g.last).mark, (g.last).turn, (g.last).place,
          (g.last).columns,
          case when g.first_op in ('update', 'delete') then   -- the table may have included other columns then
-           array(select case when (g.first).published_id = (g.last).published_id
-                             then (g.first).old[array_position((g.first).columns, c.name)] end
-                   from unnest((g.last).columns) with ordinality as c (name, i) order by c.i) end,
+           array(select (g.first).old[rowbell.values_same_column(g.first, g.last, place)]
+                   from generate_subscripts(rowbell.values_names(g.last), 1) as place order by place) end,
          (g.last).new, (g.last).context, (g.last).traceparent
     from ends g where (g.last).columns is not null
   on conflict do nothing;

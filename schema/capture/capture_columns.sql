@@ -1,0 +1,172 @@
+-- Keeps capture working when the table's columns are no longer those that its functions were written for. Each function
+-- first calls capture_check. If that fails, capture_adapt writes queries for the columns as they are, and the function
+-- runs those. That is slow, so a dispatcher soon writes the functions again (publish/catch_up.sql).
+--
+-- A REPEATABLE READ writer can have a snapshot from before an ALTER TABLE. So writers never select from pg_attribute.
+
+-- Returns what rowbell.table_columns would return under a new snapshot. Both built-in functions read the catalog cache.
+create or replace function rowbell.table_columns_now(relation oid) returns name[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  columns     name[] := '{}'::name[];
+  column_name name;
+begin
+  for number in 1 .. 1600 loop
+    column_name := (pg_identify_object_as_address('pg_class'::regclass, relation, number)).object_names[3];
+    exit when column_name is null;
+    columns[number] := case when has_column_privilege(relation, number::int2, 'select') is not null   -- not dropped
+                            then column_name end;
+  end loop;
+  return columns;
+end $$;
+
+-- Returns a publication as it is captured while its table has these columns: with their present names, and without
+-- the lost ones.
+create or replace function rowbell.published_to_capture(given rowbell.published, columns name[])
+returns rowbell.published
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  present rowbell.published := given;
+begin
+  if rowbell.published_uses(given) <@ columns then
+    present.scope_lost := false;
+    return present;
+  end if;
+  present.key := rowbell.columns_found(given, columns, given.key);
+  present.scope := (rowbell.column_trail(given, columns, given.scope))[1];
+  present.subscope := rowbell.columns_found(given, columns, given.subscope);
+  present.soft_delete := (rowbell.column_trail(given, columns, given.soft_delete))[1];
+  present.watch := array_remove(rowbell.columns_found(given, columns, given.watch), null);
+  if given.include is not null then
+    select coalesce(array_agg(c.name), '{}'), coalesce(array_agg(c.source), '{}') into present.include, present.sources
+      from unnest(given.include, rowbell.columns_found(given, columns, rowbell.published_sources(given)))
+        as c (name, source)
+     where c.source is not null;
+  end if;
+
+  present.scope_lost := given.scope is not null and present.scope is null;
+  present.scope := coalesce(present.scope, given.scope);
+  -- The rest of a key would be another row's address, and without its mark a deleted row would seem alive.
+  if array_position(present.key, null) is not null or given.soft_delete is not null and present.soft_delete is null then
+    present.key := '{}';
+  end if;
+  -- A lost column that is not known to be dropped may be any of the others.
+  if exists (select from unnest(rowbell.published_uses(given)) c
+              cross join rowbell.column_trail(given, columns, c) as trail
+              where trail[1] is null and ((given.attnums || given.renamed) ? trail[2]) is not true) then
+    present.watch := null;
+  end if;
+  return present;
+end $$;
+
+-- Identifies the numbering of a table's columns. A restored table has another, even if it gets the same OID.
+create or replace function rowbell.table_numbering(relation oid) returns int
+language sql immutable
+return hashint8(coalesce(rowbell.cluster_id(), 0) # relation::bigint);
+
+-- Returns event_values.columns for some values: their names, and then their origin, as in {status,total,"{-7141,3,5}"}.
+-- The origin is the table's numbering, followed by the number of each value's column.
+create or replace function rowbell.values_label(relation oid, columns name[], names name[], sources name[])
+returns text[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return names::text[]
+      || (rowbell.table_numbering(relation) || array(select array_position(columns, c) from unnest(sources) c))::text;
+end $$;
+
+-- Returns the table of a publication if it has this name, else NULL. It is declared immutable for capture_check.
+create or replace function rowbell.capture_table(published_id int, table_name text, schema_name text) returns oid
+language plpgsql immutable set search_path = pg_catalog, pg_temp set enable_seqscan = off as $$
+begin
+  return (select rowbell.oid_if_named(p.relation_oid, table_name, schema_name)
+            from rowbell.published p where p.id = published_id);
+end $$;
+
+-- Does the work of capture_check. It is declared immutable for that function.
+create or replace function rowbell.capture_check_table(
+  relation oid, needed name[], absent name[], names name[], sources name[])
+returns text[]
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  columns constant name[] := rowbell.table_columns_now(relation);
+begin
+  return case when needed <@ columns and not absent && columns
+              then rowbell.values_label(relation, columns, names, sources) end;
+end $$;
+
+-- Returns NULL if the table lacks a column of `needed`, or has one of `absent`. Otherwise returns the label of its
+-- values. `written` is the trigger's table, which may be a partition, and `root` is the result of capture_table.
+--
+-- The planner inlines this function and computes the result. coalesce keeps root's OID in the plan as a constant, and
+-- PostgreSQL discards such a plan when that table changes. If the root is not known, each statement makes the check.
+create or replace function rowbell.capture_check(
+  written oid, root oid, needed name[], absent name[], names name[], sources name[])
+returns text[]
+language sql immutable
+return case when root is null then rowbell.capture_check_table(written, needed, absent, names, sources)
+            when coalesce(written, root) is not null
+              then rowbell.capture_check_table(root, needed, absent, names, sources) end;
+
+-- Writes the call of capture_check that succeeds while each column of a publication is found as it is now.
+create or replace function rowbell.capture_check_sql(given rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  columns constant name[] := rowbell.table_columns(given.relation);
+  present constant rowbell.published := rowbell.published_to_capture(given, columns);
+  passed  constant name[] := array(
+    select distinct name from unnest(rowbell.published_uses(given)) c
+     cross join unnest(rowbell.column_trail(given, columns, c)) as name where name is not null order by name);
+begin
+  return (select format('rowbell.capture_check(tg_relid, rowbell.capture_table(%s, %L, %L), %L, %L, %L, %L)',
+                        given.id, t.relname, n.nspname,
+                        array(select c from unnest(passed) c where c = any (columns)),
+                        array(select c from unnest(passed) c where array_position(columns, c) is null),
+                        coalesce(present.include, '{}'), coalesce(rowbell.published_sources(present), '{}'))
+            from pg_class t join pg_namespace n on n.oid = t.relnamespace where t.oid = given.relation);
+end $$;
+
+-- Returns the label of a statement's values, and the queries of its old and new rows for rowbell.capture_pairs. The
+-- options come from the capture function, because the writer's snapshot may have older ones.
+create or replace function rowbell.capture_adapt(
+  options jsonb, written oid, event_op text, out label text[], out old_query text, out new_query text)
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off
+set plan_cache_mode = force_generic_plan as $$
+declare
+  unfit_key   constant text := $sql$'..'::text$sql$;   -- rows with such a key get collection events
+  whole       constant boolean := current_setting('rowbell.capture', true) is not distinct from 'collection';
+  visible     constant name[] := rowbell.table_columns_now(written);
+  publication rowbell.published := jsonb_populate_record(null::rowbell.published, options);
+  root        oid;
+  columns     name[] := visible;
+  key_sql     text;
+begin
+  -- publication.relation stays NULL, so the queries assume nothing about the types of columns.
+  select t.relation, t.attnums, t.renamed into root, publication.attnums, publication.renamed
+    from rowbell.published_tables() t where t.id = publication.id;
+  if root <> written then   -- a partition has the names of its root's columns, but numbers of its own
+    columns := array(select case when c = any (visible) then c end from unnest(rowbell.table_columns_now(root)) c);
+  end if;
+  publication := rowbell.published_to_capture(publication, columns);
+  if publication.include is not null then
+    label := rowbell.values_label(coalesce(root, written), columns, publication.include,
+                                  rowbell.published_sources(publication));
+  end if;
+  key_sql := coalesce(case when not whole
+                           then rowbell.capture_key_sql(null, publication.key, rowbell.capture_alias()) end, unfit_key);
+  old_query := rowbell.capture_value_side_sql(publication, event_op, 'old', key_sql, whole);
+  new_query := rowbell.capture_value_side_sql(publication, event_op, 'new', key_sql, whole);
+end $$;
+
+-- Writes the statements that record the events of a statement after capture_check has failed.
+create or replace function rowbell.capture_adapt_sql(given rowbell.published, event_op text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return format($sql$
+    select * into label, old_query, new_query from rowbell.capture_adapt(%L, tg_relid, %L);
+    open old_rows no scroll for execute old_query;
+    open new_rows no scroll for execute new_query;$sql$,
+    jsonb_strip_nulls(jsonb_build_object(
+      'id', given.id, 'key', given.key, 'scope', given.scope, 'subscope', given.subscope, 'tenant', given.tenant,
+      'soft_delete', given.soft_delete, 'watch', given.watch, 'include', given.include, 'sources', given.sources)),
+    event_op) || rowbell.capture_pairing_sql(given, unfit_keys => true);
+end $$;

@@ -1,0 +1,142 @@
+-- Finds the column that a name means today. Options, subscriptions and documents keep the names that they were given,
+-- while the application's migrations rename and drop columns.
+--
+--   1. A column that has the name wins.
+--   2. Otherwise a rename that Rowbell has noted (published.renamed) gives the next name, and the search starts again.
+--   3. Otherwise the column's number at the last look (published.attnums) finds it. A restore renumbers columns, so
+--      rowbell.published_tables() gives no numbers from before one.
+--   4. Otherwise the column is lost.
+
+-- Returns the id that this cluster shares with its standbys, or NULL if it may not be read. It cannot change during a
+-- session, so the planner may compute it.
+create or replace function rowbell.cluster_id() returns bigint
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if has_function_privilege('pg_control_system()', 'execute') then
+    return (pg_control_system()).system_identifier;
+  end if;
+  return null;
+end $$;
+
+-- Returns the names of a table's columns. A name's place is the column's number, and a dropped column is NULL.
+create or replace function rowbell.table_columns(relation oid) returns name[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(select case when not a.attisdropped then a.attname end from pg_attribute a
+                where a.attrelid = relation and a.attnum > 0 order by a.attnum);
+end $$;
+
+-- Returns the number of each column of a table, by its name.
+create or replace function rowbell.table_attnums(relation oid) returns jsonb
+language sql stable
+return (select coalesce(jsonb_object_agg(c.name, c.number), '{}')
+          from unnest(rowbell.table_columns(relation)) with ordinality as c (name, number) where c.name is not null);
+
+-- Returns the names that the search for a column passes, the last one first. That one is NULL if the column is lost.
+-- `columns` is the result of rowbell.table_columns.
+create or replace function rowbell.column_trail(publication rowbell.published, columns name[], given text)
+returns name[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  trail name[] := array[given];
+begin
+  while trail[1] is not null and array_position(columns, trail[1]) is null loop
+    trail := array_prepend(coalesce((publication.renamed ->> trail[1])::name,
+                                    columns[(publication.attnums ->> trail[1])::int]), trail);
+    publication.renamed := publication.renamed - trail[2];   -- no rename is followed twice, whatever is stored
+  end loop;
+  return trail;
+end $$;
+
+-- Returns the result of the search for each of some names, in their order.
+create or replace function rowbell.columns_found(publication rowbell.published, columns name[], given name[])
+returns name[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  for i in 1 .. coalesce(cardinality(given), 0) loop
+    given[i] := (rowbell.column_trail(publication, columns, given[i]))[1];
+  end loop;
+  return given;
+end $$;
+
+-- Returns the name that a column had when Rowbell last saw it. It reads no catalog, so any row of rowbell.published
+-- will do.
+create or replace function rowbell.column_noted(publication rowbell.published, given text) returns text
+language sql immutable
+return case when (publication).renamed ? given then (rowbell.column_trail(publication, '{}', given))[2]::text
+            else given end;
+
+-- Returns the columns whose values a table captures, in the order of `include`, by the names that they were given.
+create or replace function rowbell.published_sources(publication rowbell.published) returns name[]
+language sql immutable
+return coalesce((publication).sources, (publication).include);
+
+-- Returns all columns that the options of a table name.
+create or replace function rowbell.published_uses(publication rowbell.published) returns name[]
+language sql immutable
+return array_remove((publication).key || (publication).scope || (publication).subscope || (publication).soft_delete
+                    || (publication).watch || rowbell.published_sources(publication), null);
+
+-- Returns the column whose values subscriptions get under a name, or NULL if it is lost.
+create or replace function rowbell.included_column(publication rowbell.published, given text) returns name
+language sql stable
+return (rowbell.column_trail(
+  publication, rowbell.table_columns((publication).relation),
+  coalesce((publication).sources[array_position((publication).include::text[], given)]::text, given)))[1];
+
+-- Returns the names under which subscriptions can get a table's values: those of `include`, and the present and former
+-- names of their columns.
+create or replace function rowbell.included_names(publication rowbell.published) returns text[]
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  if publication.sources is null and coalesce(publication.renamed, '{}') = '{}' then
+    return coalesce(publication.include::text[], '{}');
+  end if;
+  return array(
+    with sources as (
+      select rowbell.column_noted(publication, c) as name from unnest(rowbell.published_sources(publication)) c)
+    select unnest(publication.include::text[])
+    union select s.name from sources s
+    union select former from jsonb_object_keys(publication.renamed) as former
+           where rowbell.column_noted(publication, former) in (select s.name from sources s));
+end $$;
+
+-- Returns the column that a reader of the table's rows gets for a name. The name of a lost column is returned as it
+-- is, so that the query's error names it.
+create or replace function rowbell.column_to_read(publication rowbell.published, given text) returns name
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  perform from pg_attribute a where a.attrelid = publication.relation and a.attname = given::name;
+  return case when found then given::name else coalesce(rowbell.included_column(publication, given), given::name) end;
+end $$;
+
+-- Returns rowbell.column_to_read of each name, in their order.
+create or replace function rowbell.columns_to_read(publication rowbell.published, given text[]) returns text[]
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  for i in 1 .. cardinality(given) loop
+    given[i] := rowbell.column_to_read(publication, given[i]);
+  end loop;
+  return given;
+end $$;
+
+-- Returns a publication for a reader of its rows: the columns of a row's address have their present names.
+create or replace function rowbell.published_to_read(publication rowbell.published) returns rowbell.published
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  publication.key := rowbell.columns_to_read(publication, publication.key::text[]);
+  publication.scope := rowbell.column_to_read(publication, publication.scope);
+  publication.scope_lost := false;
+  publication.subscope := rowbell.columns_to_read(publication, publication.subscope::text[]);
+  publication.soft_delete := rowbell.column_to_read(publication, publication.soft_delete);
+  return publication;
+end $$;
+
+-- Returns published.renamed for the table as it is now.
+create or replace function rowbell.published_renames(publication rowbell.published) returns jsonb
+language sql stable
+return (select (coalesce((publication).renamed, '{}')
+                || (select coalesce(jsonb_object_agg(n.key, t.columns[n.value::int]), '{}')
+                      from jsonb_each_text((publication).attnums) n))
+               - t.columns::text[]
+          from rowbell.table_columns((publication).relation) as t (columns));

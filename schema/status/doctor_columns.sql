@@ -1,0 +1,49 @@
+-- The checks of rowbell.doctor for what migrations have done to the columns of published tables.
+
+-- Returns what capture does without a lost column, or NULL if only the column's own values and changes are missing.
+create or replace function rowbell.lost_column_effect(publication rowbell.published, lost name) returns text
+language sql immutable
+return case when lost = (publication).scope
+              then 'no tenant gets its changes. Bring it back, or choose another scope; without one, its addresses go '
+                   'to all subscribers of unscoped events'
+            when lost = any ((publication).subscope) then 'only streams of a wider scope get its changes'
+            when lost = any ((publication).key || (publication).soft_delete) then 'its events name no row' end;
+
+-- Returns the findings about captured columns that were lost or renamed.
+create or replace function rowbell.doctor_columns() returns table (problem text, subject text, detail text, remedy text)
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  return query
+  select case when count(e.effect) > 0 then 'column is gone'
+              when bool_or(c.now is null) then 'column is not captured' else 'column was renamed' end,
+         p.relation::text,
+         string_agg(case when c.now is null then concat_ws(': ', c.was, e.effect)
+                         else format('%s is now %s', c.was, c.now) end, '; ' order by c.was),
+         rowbell.publish_command(p)
+    from rowbell.published_tables() p cross join rowbell.published_columns(p) c
+    left join rowbell.lost_column_effect(p, c.was) as e (effect) on c.now is null
+   where p.relation is not null and c.was is distinct from c.now
+   group by p.*, p.relation
+  having bool_or(c.now is null) or not rowbell.capture_is_current(p);
+end $$;
+
+-- Returns the subscriptions that receive a rewritten column, but whose conditions kept the news from them. A finding
+-- ends with a backfill, or when the rewrite's event is pruned.
+create or replace function rowbell.doctor_copies() returns table (problem text, subject text, detail text, remedy text)
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  return query
+  select 'copy is out of date', 'subscription ' || s.name,
+         string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '), 'rowbell backfill ' || s.name
+    from rowbell.rewrites w
+    join rowbell.published p on p.id = w.published_id
+    -- `offset 0` keeps this a lookup by the event's seq.
+   cross join lateral (select x.* from rowbell.events x where x.seq = w.event_seq offset 0) e
+    join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or e.scope in ('*', r.scope))
+    join rowbell.subscriptions s on s.id = r.subscription_id
+   where s.condition is not null and s.settings ? 'include' and s.created_at < e.occurred_at
+     and (w.columns && (rowbell.values_columns(s) || (p.key || p.scope || p.soft_delete)::text[])) is not false
+     and not exists (select from rowbell.index_walks k
+                      where k.subscription_id = s.id and k.published_id = p.id and k.version_mark > w.event_seq)
+   group by s.name;
+end $$;
