@@ -14,8 +14,8 @@
 #   arguments  of a program
 test_programs = {}
 test_scripts = {}
-foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'dispatcher', 'docs',
-                  'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'migrate', 'package', 'reconcile', 'relay', 'restore',
+foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'deploys', 'dispatcher',
+                  'docs', 'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'migrate', 'package', 'reconcile', 'relay', 'restore',
                   'sim', 'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach

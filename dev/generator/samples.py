@@ -61,6 +61,7 @@ CALLS = (
     "capture_gone_sql(tags, 'r')",
     "capture_image_sql(tags, 'r')",
     "capture_key_sql(tags.relation, tags.key, 'r')",
+    "capture_keyless_sql(users)",
     "capture_pairing_sql(users, false)",
     "capture_rows_sql(users, 'create')",
     "capture_scope_sql(tags, 'r')",

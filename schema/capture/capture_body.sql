@@ -180,22 +180,27 @@ begin
     'pair rows', rowbell.capture_pairing_sql(publication, rowbell.capture_unfit_sql(publication, new_row) is not null));
 end $$;
 
+-- Writes the statements that record a collection event for each scope in which an UPDATE changed a table without a key.
+-- They read and close the two cursors. A wrong pair can only add an event: if every pair is equal, nothing has changed.
+create or replace function rowbell.capture_keyless_sql(publication rowbell.published) returns text
+language sql stable
+return rowbell.capture_context_sql(publication, format($sql$
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select distinct %s, v.scope, null, 'update', %L
+      from rowbell.capture_pairs(old_rows, new_rows) p
+     cross join lateral (values (p.old_scope), (p.new_scope)) as v(scope)
+     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope
+        or p.old_gone is distinct from p.new_gone$sql$,
+  rowbell.capture_type_id(publication, 'update'), rowbell.published_subject(publication))) || $sql$
+    close old_rows;
+    close new_rows;$sql$;
+
 -- Writes the statements that record a collection event for each scope that a statement touched.
 create or replace function rowbell.capture_scopes_sql(publication rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   if event_op = 'update' and cardinality(publication.key) = 0 then
-    -- A wrong pair can only add an event: if every pair is equal, the table is as it was.
-    return rowbell.capture_cursors_sql(publication) || rowbell.capture_context_sql(publication, format($sql$
-    insert into rowbell.events (type_id, scope, key, op, subject)
-    select distinct %s, v.scope, null, 'update', %L
-      from rowbell.capture_pairs(old_rows, new_rows) p cross join lateral (values (p.old_scope),$sql$
-      || $sql$ (p.new_scope)) as v(scope)
-     where p.changed is distinct from false or p.old_scope is distinct from p.new_scope$sql$
-      || $sql$ or p.old_gone is distinct from p.new_gone$sql$,
-      rowbell.capture_type_id(publication, 'update'), rowbell.published_subject(publication))) || $sql$
-    close old_rows;
-    close new_rows;$sql$;
+    return rowbell.capture_cursors_sql(publication) || rowbell.capture_keyless_sql(publication);
   end if;
   return rowbell.capture_context_sql(publication, format($sql$
     with sides as (%s)

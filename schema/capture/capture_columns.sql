@@ -53,7 +53,7 @@ begin
   -- A lost column that is not known to be dropped may be any of the others.
   if exists (select from unnest(rowbell.published_uses(given)) c
               cross join rowbell.column_trail(given, columns, c) as trail
-              where trail[1] is null and ((given.attnums || given.renamed) ? trail[2]) is not true) then
+              where trail[1] is null and (given.attnums ? trail[2] or given.renamed -> trail[2] = 'null') is not true) then
     present.watch := null;
   end if;
   return present;
@@ -168,5 +168,7 @@ begin
     jsonb_strip_nulls(jsonb_build_object(
       'id', given.id, 'key', given.key, 'scope', given.scope, 'subscope', given.subscope, 'tenant', given.tenant,
       'soft_delete', given.soft_delete, 'watch', given.watch, 'include', given.include, 'sources', given.sources)),
-    event_op) || rowbell.capture_pairing_sql(given, unfit_keys => true);
+    event_op)
+    || case when event_op = 'update' and cardinality(given.key) = 0 then rowbell.capture_keyless_sql(given)
+            else rowbell.capture_pairing_sql(given, unfit_keys => true) end;
 end $$;

@@ -132,11 +132,11 @@ begin
   return publication;
 end $$;
 
--- Returns published.renamed for the table as it is now.
+-- Returns published.renamed for the table as it is now. A captured column whose fate is unknown leads to itself.
 create or replace function rowbell.published_renames(publication rowbell.published) returns jsonb
 language sql stable
-return (select (coalesce((publication).renamed, '{}')
-                || (select coalesce(jsonb_object_agg(n.key, t.columns[n.value::int]), '{}')
+return (select (jsonb_object(used::text[], used::text[]) || (publication).renamed
+                || (select coalesce(jsonb_object_agg(n.key, columns[n.value::int]), '{}')
                       from jsonb_each_text((publication).attnums) n))
-               - t.columns::text[]
-          from rowbell.table_columns((publication).relation) as t (columns));
+               - columns::text[]
+          from rowbell.table_columns((publication).relation) as columns, rowbell.published_uses(publication) as used);

@@ -56,7 +56,9 @@ begin
      where case when publication.shape -> 'columns' ? n.name
                   then not restored and n.facts -> 'number' <> publication.shape -> 'columns' -> n.name -> 'number'
                 -- The name was missing at the last look, and somebody may still use it.
-                when n.name = any (rowbell.published_uses(publication)) or publication.renamed ->> n.name is not null
+                when n.name = any (rowbell.published_uses(publication))
+                       and (publication.attnums || publication.renamed) ? n.name
+                     or publication.renamed ->> n.name is not null
                      or n.name in (select r.value from jsonb_each_text(publication.renamed) r)
                   then n.facts -> 'number'
                        is distinct from publication.attnums -> rowbell.column_noted(publication, n.name) end);

@@ -406,11 +406,11 @@ START_TEST(a_table_owner_publishes_without_being_superuser) {
     // Again, with other options, and after a column was renamed.
     sql_run(owner, "alter table own.p add tenant text; select rowbell.publish('own.p', scope => 'tenant');"
                    "alter table own.p rename tenant to org");
-    ck_assert_str_eq(sql_error(owner, "insert into own.p values (2, 'a')"), "42703");
+    sql_run(owner, "insert into own.p values (4, 'a')");
     sql_run(owner, "select rowbell.publish('own.p', scope => 'org'); insert into own.p values (2, 'a')");
     ck_assert_str_eq(sql_text(owner, "select rowbell.unpublish('own.p')"), "t");
     sql_run(owner, "insert into own.p values (3)");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 2);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 3);
 }
 END_TEST
 
@@ -508,20 +508,6 @@ START_TEST(writers_do_not_wait_for_each_other) { // G8
 }
 END_TEST
 
-START_TEST(a_dropped_column_is_an_error_that_says_what_to_do) {
-    PGconn *conn =
-        fresh("create table p (id int primary key, tenant text); select rowbell.publish('p', scope => 'tenant');"
-              "alter table p drop column tenant");
-    PGresult *result = PQexec(conn, "insert into p values (1)");
-    ck_assert_str_eq(PQresultErrorField(result, PG_DIAG_SQLSTATE), "42703");
-    ck_assert_ptr_nonnull(strstr(PQresultErrorMessage(result), "rowbell.publish must be called again"));
-    PQclear(result);
-    ck_assert_str_eq(sql_error(conn, "select rowbell.publish('p')"), "42703"); // that would widen access
-    sql_run(conn, "select rowbell.set_published('p', '{\"scope\": null}'); insert into p values (1)");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.events"), 1);
-}
-END_TEST
-
 START_TEST(with_the_event_trigger_migrations_of_the_application_are_followed) {
     PGconn *conn = fresh("create table p (id int primary key, tenant text, gone timestamptz, a int, b int);"
                          "select rowbell.publish('p', scope => 'tenant', soft_delete => 'gone', watch => '{a,b}');"
@@ -581,7 +567,6 @@ static void add_tests(Suite *suite) {
         record_is_part_of_the_transaction,
         event_ids_are_uuid_v7_and_name_the_seq,
         writers_do_not_wait_for_each_other,
-        a_dropped_column_is_an_error_that_says_what_to_do,
         with_the_event_trigger_migrations_of_the_application_are_followed,
     };
     TCase *tcase = suite_case(suite, "capture", 60);

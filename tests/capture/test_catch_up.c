@@ -168,11 +168,14 @@ START_TEST(a_renamed_column_never_shortens_a_key) {
         "  rowbell.add_index('i', '{pair.*}', null, '{\"target\": \"postgres\"}', true);"
         "alter table pair rename b to c; alter table pair rename to renamed");
     look(conn); // writes the capture functions again
-    ck_assert_str_eq(sql_error(conn, "insert into renamed values (1, 3)"), "42703");
+    const char *walk = "select min(r.key) from rowbell.subscriptions s, rowbell.index_walk_rows(s.id, 'pair', null, 9) r "
+                       "where s.name = 'i'";
+    ck_assert_str_eq(sql_text(conn, walk), "1/2");
+    sql_run(conn, "insert into renamed values (1, 3); alter table renamed drop c; insert into renamed values (2)");
     ck_assert_str_eq(
-        sql_error(conn,
-                  "select rowbell.index_walk_rows(id, 'pair', null, 9) from rowbell.subscriptions where name = 'i'"),
-        "42703");
+        sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events where op = 'create'"),
+        "pair/1/3 pair");
+    ck_assert_str_eq(sql_error(conn, walk), "42703");
 }
 END_TEST
 
@@ -250,10 +253,9 @@ START_TEST(a_scope_column_that_goes_with_its_type_is_followed) {
     sql_run(conn, "alter table t add m text");
     look(conn);
     ck_assert_str_eq(told(conn), "update * -");
-    ck_assert_str_eq(problems(conn), "not captured: public.t");
-    mend(conn);
+    ck_assert_str_eq(problems(conn), "");
     sql_run(conn, "insert into t (id, m) values (3, 'a')");
-    ck_assert_str_eq(told(conn), "update * -, create a 3");
+    ck_assert_str_eq(told(conn), "create a 3");
 }
 END_TEST
 

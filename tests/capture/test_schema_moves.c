@@ -1,5 +1,5 @@
 // The application's schema moves on under a published table: columns and tables are renamed, dropped, added again,
-// given other types and collations. Capture goes on, or the write fails with an error that says what to do: an address
+// given other types and collations. Capture goes on, and an address
 // never goes to a scope that is not its own. doctor names what drifted, with the command that mends it; the event
 // trigger runs that command itself.
 #include "tests/support/fixture.h"
@@ -77,75 +77,60 @@ END_TEST
 #define WATCH(names) ", watch => '{" names "}'"
 #define AS_BEFORE COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id")
 
-// t (id int, tenant text, gone timestamptz, v int, w int) has a row 1, acme. `write` gives `events`; where capture
-// cannot know, before it is published again, it fails. `remedy` is doctor's; none: nothing is wrong. followed: the
+// t (id int, tenant text, gone timestamptz, v int, w int) has a row 1, acme. `write` gives `events`.
+// `remedy` is doctor's; none: nothing is wrong. followed: the
 // events with the event trigger, where they differ.
 static const struct {
     const char *change, *write, *events;
-    bool fails;
     const char *remedy, *followed;
 } moves[] = {
-    {"alter table t rename tenant to org", "update t set org = 'b', v = 1", "delete acme 1, create b 1", true,
-     COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t rename id to number", "update t set number = 2", "delete acme 1, create acme 2", true,
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "number"), NULL},
-    {"alter table t rename gone to removed", "update t set removed = now()", "delete acme 1", true,
-     COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v,w"), "id"), NULL},
-    {"alter table t rename v to u", "update t set u = 5", "update acme 1", true,
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u,w"), "id"), NULL},
-    {"alter table t drop v", "update t set w = 5", "update acme 1", true,
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
-    {"alter table t drop v, drop w", "update t set other = 5", "update acme 1", true,
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), ""},
-    {"alter table t drop gone", "update t set v = 5", "update acme 1", true,
-     COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), NULL},
+    {"alter table t rename tenant to org", "update t set org = 'b', v = 1", "delete acme 1, create b 1", COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t rename id to number", "update t set number = 2", "delete acme 1, create acme 2", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "number"), NULL},
+    {"alter table t rename gone to removed", "update t set removed = now()", "delete acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v,w"), "id"), NULL},
+    {"alter table t rename v to u", "update t set u = 5", "update acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u,w"), "id"), NULL},
+    {"alter table t drop v", "update t set w = 5", "update acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
+    {"alter table t drop v, drop w", "update t set other = 5", "", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), NULL},
+    {"alter table t drop gone", "update t set v = 5", "update acme -", COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), "update acme 1"},
     // Another column of the same name is what the application means by it.
-    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", false, AS_BEFORE, ""},
-    {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", false, AS_BEFORE, NULL},
+    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, ""},
+    {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
     {"alter table t drop tenant, add tenant text default 'b'", "update t set v = 5; update t set tenant = '*'",
-     "update b 1, delete b 1, create - 1", false, AS_BEFORE, NULL},
+     "update b 1, delete b 1, create - 1", AS_BEFORE, NULL},
     {"alter table t add org text; update t set org = 'b'; alter table t drop tenant; alter table t rename org to "
      "tenant",
-     "update t set v = 5", "update b 1", false, AS_BEFORE, NULL},
-    {"alter table t alter gone type date using gone::date", "update t set gone = '2026-12-01'", "delete acme 1", false,
-     AS_BEFORE, NULL},
+     "update t set v = 5", "update b 1", AS_BEFORE, NULL},
+    {"alter table t alter gone type date using gone::date", "update t set gone = '2026-12-01'", "delete acme 1", AS_BEFORE, NULL},
     {"alter table t alter gone type boolean using null", "update t set gone = false, v = 5; update t set gone = true",
-     "update acme 1, delete acme 1", false, AS_BEFORE, NULL},
-    {"alter table t alter tenant type varchar(20)", "update t set tenant = '*', v = 5", "delete acme 1, create - 1",
-     false, AS_BEFORE, NULL},
+     "update acme 1, delete acme 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type varchar(20)", "update t set tenant = '*', v = 5", "delete acme 1, create - 1", AS_BEFORE, NULL},
     {"alter table t alter tenant type char(6)", "update t set v = 5; update t set tenant = '*'",
-     "update acme 1, delete acme 1, create - 1", false, AS_BEFORE, NULL},
-    {"alter table t alter tenant type int using 4", "update t set v = 5", "update 4 1", false, AS_BEFORE, NULL},
+     "update acme 1, delete acme 1, create - 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type int using 4", "update t set v = 5", "update 4 1", AS_BEFORE, NULL},
     {"create domain kind as text check (value <> ''); alter table t alter tenant type kind",
-     "update t set tenant = '*', v = 5", "delete acme 1, create - 1", false, AS_BEFORE, NULL},
+     "update t set tenant = '*', v = 5", "delete acme 1, create - 1", AS_BEFORE, NULL},
     {"create type colour as enum ('red', '*'); alter table t alter tenant type colour using 'red'",
-     "update t set v = 5; update t set tenant = '*'", "update red 1, delete red 1, create - 1", false, AS_BEFORE, NULL},
+     "update t set v = 5; update t set tenant = '*'", "update red 1, delete red 1, create - 1", AS_BEFORE, NULL},
     {"create type colour as enum ('red', 'blue'); alter table t alter tenant type colour using 'red'; alter type "
      "colour rename value 'red' to '*'",
-     "update t set v = 5", "update - 1", false, AS_BEFORE, NULL},
+     "update t set v = 5", "update - 1", AS_BEFORE, NULL},
     {"create type pair as (a text, b int); alter table t alter tenant type pair using row(tenant, null)::pair",
-     "update t set v = 5", "update (acme,) 1", false, AS_BEFORE, NULL},
-    {"alter table t alter tenant type text[] using array[tenant]", "update t set v = 5", "update {acme} 1", false,
-     AS_BEFORE, NULL},
-    {"alter table t alter tenant type json using to_json(tenant)", "update t set v = 5", "update \"acme\" 1", false,
-     AS_BEFORE, NULL},
+     "update t set v = 5", "update (acme,) 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type text[] using array[tenant]", "update t set v = 5", "update {acme} 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type json using to_json(tenant)", "update t set v = 5", "update \"acme\" 1", AS_BEFORE, NULL},
     {"alter table t alter id type date using '2026-12-01'", "set datestyle = 'German'; update t set v = 5",
-     "update acme 2026-12-01", false, AS_BEFORE, NULL},
+     "update acme 2026-12-01", AS_BEFORE, NULL},
     {"create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false); alter table t alter "
      "tenant type text collate ci",
-     "update t set tenant = 'ACME'", "delete acme 1, create ACME 1", false, "none", NULL},
+     "update t set tenant = 'ACME'", "delete acme 1, create ACME 1", "none", NULL},
     {"alter table t drop tenant, add tenant text generated always as ('s' || v) stored", "update t set v = 5",
-     "delete s0 1, create s5 1", false, AS_BEFORE, NULL},
-    {"alter table t rename to things", "update things set v = 5", "update acme 1", false,
-     COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t set schema app", "update app.t set v = 5", "update acme 1", false,
-     COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1", false,
-     "create unique index concurrently on public.t (id)", NULL},
+     "delete s0 1, create s5 1", AS_BEFORE, NULL},
+    {"alter table t rename to things", "update things set v = 5", "update acme 1", COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t set schema app", "update app.t set v = 5", "update acme 1", COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1", "create unique index concurrently on public.t (id)", NULL},
     {"alter table t drop constraint t_pkey; alter table t add unique (id), alter id drop not null",
-     "update t set v = 5", "update acme 1", false, "alter table public.t alter id set not null", NULL},
+     "update t set v = 5", "update acme 1", "alter table public.t alter id set not null", NULL},
     {"alter table t add x int, alter v set default 3, alter w set statistics 5; create index on t (v)",
-     "update t set v = 5", "update acme 1", false, "none", NULL},
+     "update t set v = 5", "update acme 1", "none", NULL},
 };
 
 // False: this server cannot make the move.
@@ -186,12 +171,6 @@ START_TEST(what_drifted_is_named_and_mended) {
             continue;
         }
         expect(i, "doctor", remedies(conn), moves[i].remedy);
-        if (moves[i].fails) {
-            expect(i, "error", sql_error(conn, moves[i].write), "42703");
-            ck_assert_ptr_nonnull(strstr(PQerrorMessage(conn), "rowbell.publish must be called again"));
-            expect(i, "the write that failed", told(conn), "");
-            sql_run(conn, moves[i].remedy);
-        }
         sql_run(conn, moves[i].write);
         expect(i, "events", told(conn), moves[i].events);
         if (strncmp(moves[i].remedy, "select ", 7) == 0) {
@@ -223,24 +202,25 @@ START_TEST(what_drifted_is_followed) {
 }
 END_TEST
 
-// A scope that is gone is not left out by doctor's command: addresses would go to others. With the event trigger, which
-// must let the application go on, events have a scope that no grant can name.
+// A scope that is gone is not left out by doctor's command: addresses would go to others. Meanwhile,
+// events have a scope that no grant can name.
 START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
     fixture_database();
     PGconn *conn = fixture_connect();
     sql_run(conn, "create table t (id int primary key, tenant text, org text); select rowbell.publish('t', scope => "
                   "'tenant'); alter table t drop tenant");
-    ck_assert_str_eq(sql_error(conn, "insert into t values (1)"), "42703");
+    sql_run(conn, "insert into t values (7)");
     ck_assert_str_eq(
         sql_text(conn, "select detail from rowbell.doctor() where problem = 'column is gone'"),
-        "tenant: choose another scope; without one, its addresses go to all subscribers of unscoped events");
+        "tenant: no tenant gets its changes. Bring it back, or choose another scope; "
+"without one, its addresses go to all subscribers of unscoped events");
     ck_assert_str_eq(remedies(conn),
                      "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
     ck_assert_str_eq(sql_error(conn, remedies(conn)), "42703");
     sql_run(conn, "select rowbell.publish('t', scope => 'org')");
     sql_run(fixture_admin(), "select rowbell.follow_ddl()");
     sql_run(conn, "alter table t drop org; insert into t values (1)");
-    ck_assert_str_eq(told(conn), "create \x1f 1");
+    ck_assert_str_eq(told(conn), "create \x1f 7, update * -, create \x1f 1");
     ck_assert_str_eq(remedies(conn), "select rowbell.publish('public.t', scope => 'org', key => '{id}', name => 't')");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('t')"), "42703");
     ck_assert_str_eq(sql_error(conn, "select rowbell.set_published('t', '{}')"), "42703");

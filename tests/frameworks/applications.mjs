@@ -17,6 +17,7 @@ DATABASES = {"default": {"ENGINE": "django.db.backends.postgresql", "NAME": os.e
 class Post(models.Model):
     title = models.TextField()
     team_id = models.TextField()
+    draft = models.TextField(null=True)
     class Meta:
         db_table = "posts"
 `,
@@ -61,7 +62,7 @@ end
 `,
   'db/migrate/20260101000000_create_posts.rb': `class CreatePosts < ActiveRecord::Migration[6.1]
   def change
-    create_table(:posts) { |t| t.text :title, :team_id }
+    create_table(:posts) { |t| t.text :title, :team_id, :draft }
   end
 end
 `,
@@ -80,12 +81,13 @@ class Post(Base):
     id = Column(Integer, primary_key=True)
     title = Column(Text)
     team_id = Column(Text)
+    draft = Column(Text)
 `,
 };
 
 export const drizzle = {
   'package.json': '{"type": "module"}\n',
   'schema.ts': `import { pgTable, serial, text } from 'drizzle-orm/pg-core';
-export const posts = pgTable('posts', { id: serial().primaryKey(), title: text(), teamId: text('team_id') });
+export const posts = pgTable('posts', { id: serial().primaryKey(), title: text(), teamId: text('team_id'), draft: text() });
 `,
 };

@@ -1,5 +1,5 @@
 // The recipes of docs/frameworks.md, with the real frameworks and a login that is no superuser. Production has the first migrations
-// before the column changes. Each test also shows the failure that its recipe prevents.
+// before the column changes. Where a recipe prevents a failure, its test also shows that failure.
 import assert from 'node:assert/strict';
 import { symlinkSync } from 'node:fs';
 import { test } from 'node:test';
@@ -7,34 +7,33 @@ import { alembic, django, drizzle, rails } from './applications.mjs';
 import { recipe, titles } from './recipe.mjs';
 
 const options = { timeout: 600_000 };
-const notFollowed = /rowbell\.publish must be called again/;
 
 test('every recipe has a test', () => {
   assert.deepEqual(titles, ['Django', 'Rails', 'SQLAlchemy with Alembic', 'Drizzle']);
 });
 
-test('Django: publish in a migration, and manage.py test', options, t => {
+test('Django: publish in a migration, and manage.py test', options, async t => {
   const app = recipe(t, 'Django', django);
   app.database('django');
   app.sh('python manage.py makemigrations blog');
   app.follow('sh', 'blog/migrations/0002_rowbell.py');
   app.sh('python manage.py migrate');
 
-  app.edit('blog/models.py', 'team_id', 'org_id');
+  app.edit('blog/models.py', /team_id(.*\n).*draft.*\n/, 'org_id$1');
   app.follow('blog/migrations/0003_rename_team.py');
   assert.match(app.follow('blog/tests.py', 'sh'), /^Ran 1 test .*\n\nOK$/m);
   const undo = app.edit('blog/migrations/0003_rename_team.py', /^.*RunSQL\(follow.*\n/m, '');
-  assert.match(app.fails('python manage.py test'), notFollowed);
+  app.sh('python manage.py test');
   undo();
 
-  app.deploy();
+  await app.deploy();
   app.sh('python manage.py makemigrations --check && python manage.py migrate blog 0002');
   app.sql(`select rowbell.clear_events(current_database()); insert into posts (title, team_id) values ('Back', 'back')`);
   assert.equal(app.sql('select scope from rowbell.recorded_events()'), 'back');
   app.finish();
 });
 
-test('Rails: schema.rb and structure.sql keep capture', options, t => {
+test('Rails: schema.rb and structure.sql keep capture', options, async t => {
   const app = recipe(t, 'Rails', rails);
   const passed = /^1 runs, 1 assertions, 0 failures, 0 errors/m;
   const expectWorking = () => {
@@ -67,7 +66,7 @@ test('Rails: schema.rb and structure.sql keep capture', options, t => {
   app.database('rails_production');
   app.env.RAILS_ENV = 'production';
   app.sh('bin/rails db:migrate VERSION=20260102000000');
-  app.deploy();
+  await app.deploy();
   delete app.env.RAILS_ENV;
 
   const structure = () => app.read('db/structure.sql').replace(/^\\(un)?restrict .*/gm, '');
@@ -85,7 +84,7 @@ test('Rails: schema.rb and structure.sql keep capture', options, t => {
   app.finish();
 });
 
-test('Alembic: autogenerate with include_schemas leaves Rowbell alone', options, t => {
+test('Alembic: autogenerate with include_schemas leaves Rowbell alone', options, async t => {
   const app = recipe(t, 'SQLAlchemy with Alembic', alembic);
   const proposal = () => {
     app.sh('alembic revision --autogenerate --rev-id next -m x');
@@ -105,13 +104,13 @@ test('Alembic: autogenerate with include_schemas leaves Rowbell alone', options,
   assert.ok(proposal().includes(`op.drop_table('events', schema='rowbell')`));
   undo();
 
-  app.edit('models.py', 'team_id', 'org_id');
+  app.edit('models.py', /team_id(.*\n).*draft.*\n/, 'org_id$1');
   app.follow('migrations/versions/0003_rename_team.py');
   app.database('alembic_test');
   assert.match(app.follow('test_posts.py', 'sh'), / 1 passed/);
 
   Object.assign(app.env, production);
-  app.deploy();
+  await app.deploy();
   assert.deepEqual(proposal(), []);
   app.finish();
 });
@@ -134,7 +133,7 @@ sys.stdout.buffer.write(seen)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
 `;
 
-test('Drizzle: drizzle-kit leaves Rowbell alone', options, t => {
+test('Drizzle: drizzle-kit leaves Rowbell alone', options, async t => {
   const app = recipe(t, 'Drizzle', drizzle);
   symlinkSync(new URL('node_modules', import.meta.url), `${app.directory}/node_modules`);
   app.write('answering.py', answering);
@@ -153,14 +152,14 @@ test('Drizzle: drizzle-kit leaves Rowbell alone', options, t => {
   assert.match(answer('No, abort', '\r', 'npx drizzle-kit push --strict --verbose'), /DROP TABLE "rowbell"\."events"/);
   undo();
 
-  app.edit('schema.ts', `teamId: text('team_id')`, `orgId: text('org_id')`);
+  app.edit('schema.ts', `teamId: text('team_id'), draft: text()`, `orgId: text('org_id')`);
   answer('rename column', '\x1b[B\r', app.take('sh'));
   assert.match(app.read('drizzle/0003_rename_team.sql'), /RENAME COLUMN/);
   app.database('drizzle_test');
   assert.match(app.follow('posts.test.ts', 'sh'), /^. pass 1$/m);
 
   Object.assign(app.env, production);
-  app.deploy();
+  await app.deploy();
   assert.match(app.sh('npx drizzle-kit push'), /No changes detected/);
   app.finish();
 });

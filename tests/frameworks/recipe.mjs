@@ -1,11 +1,12 @@
 // Follows a recipe of docs/frameworks.md in a small application. A block whose first line is a comment with a path is written to that
 // file, and a shell block is run. Neither is changed.
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { bin, psql, root, server } from '../docs/world.mjs';
+import { bin, psql, root, server, until } from '../docs/world.mjs';
 
 const [opening, ...sections] = readFileSync(`${root}docs/frameworks.md`, 'utf8').split(/^## /m);
 const blocksOf = text => [...text.matchAll(/^```(\w+)\n(.*?)^```/gms)].map(([, language, code]) =>
@@ -52,11 +53,6 @@ export function recipe(t, title, files) {
       assert.equal(status, 0, `${script}\n${output.slice(0, 3000)}\n${output.slice(3000).slice(-3000)}`);
       return output;
     },
-    fails(script) {
-      const { status, output } = app.attempt(script);
-      assert.ok(status > 0, `${script} fails:\n${output.slice(-3000)}`);
-      return output;
-    },
     // The next block of the page, which must be this file or 'sh'.
     take(name) {
       const block = blocks.shift();
@@ -72,16 +68,35 @@ export function recipe(t, title, files) {
       Object.assign(env, { PGDATABASE: name, DATABASE_URL: `${server.replace('postgres:', 'postgresql:')}/${name}` });
     },
     sql: statement => psql(env.DATABASE_URL, statement),
-    // Deploys twice to the current database. Then a change of the table must reach the subscription of rowbell.yaml.
-    deploy() {
-      const script = app.take('sh');
+    // Runs a script while two sessions write. No write may fail, and each must have its event, with the value of team_id.
+    async besideWriters(script) {
+      app.sql(`insert into posts (title, team_id) values ('0', 'one'), ('0', 'two')`);
+      const writers = app.sql('select id from posts').split('\n').map(id => {
+        const writer = spawn('psql', ['-Xq', '-v', 'ON_ERROR_STOP=1', env.DATABASE_URL], { stdio: ['pipe', 'ignore', 'inherit'] });
+        t.after(() => writer.kill());
+        writer.stdin.end(`update posts set title = title::int + 1 where id = ${id} \\watch 0.05\n`);
+        return writer;
+      });
+      const bothWrite = (since = app.sql('select pg_current_xact_id()')) =>
+        until('both write', () => app.sql(`select count(distinct scope) from rowbell.events where xact > '${since}' and key <> ''`) === '2');
+      await bothWrite();
       app.sh(script);
+      await bothWrite();
+      await Promise.all(writers.map(writer => writer.kill() && once(writer, 'exit')));
+      assert.equal(app.sql(`select count(*) - (select sum(title::int) from posts)
+        from rowbell.events e join rowbell.event_values v on v.event_seq = e.seq
+       where e.op = 'update' and v.new[array_position(v.columns, 'team_id')] = to_jsonb(e.scope)`), '0');
+    },
+    // Deploys twice to the current database. Then a change of the table must reach the subscription of rowbell.yaml.
+    async deploy() {
+      const script = app.take('sh');
+      await app.besideWriters(script);
       app.sh(script);
       app.sql(`insert into posts (title, org_id) values ('Live', 'live')`);
       app.sh('rowbell-relay --once');
       assert.equal(app.sql(`select string_agg(t.type || ' ' || e.scope, ', ') from rowbell.jobs j
         join rowbell.subscriptions s on s.id = j.subscription_id and s.name = 'mailer'
-        join rowbell.events e on e.seq = j.event_seq join rowbell.event_types t on t.id = e.type_id`), 'posts.create live');
+        join rowbell.events e on e.seq = j.event_seq join rowbell.event_types t on t.id = e.type_id where e.scope = 'live'`), 'posts.create live');
       assert.equal(app.sql(`select string_agg(problem, ', ') from rowbell.doctor() where subject like '%posts%'`), '');
     },
   };

@@ -70,7 +70,7 @@ START_TEST(a_dispatcher_follows_a_restore) {
     ck_assert_int_eq(daemon_wait_exit(dispatcher, 30000), 0);
     // Columns are followed by their new numbers.
     sql_run(conn, "alter table app.posts rename tenant to org; alter table app.posts rename body to text");
-    ck_assert_str_eq(remedies(conn, "column is gone"),
+    ck_assert_str_eq(remedies(conn, "column was renamed"),
                      "select rowbell.publish('app.posts', scope => 'org', soft_delete => 'gone', watch => '{text}', "
                      "key => '{id}', name => 'posts')");
     unlink(dump);

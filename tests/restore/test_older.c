@@ -116,7 +116,7 @@ START_TEST(an_older_version_migrated_in_place) {
     ck_assert_str_eq(sql_text(conn, "select scope || ' ' || subject from rowbell.events where op is not null"),
                      "acme posts/1");
     sql_run(conn, "alter table app.posts rename tenant to org");
-    ck_assert_str_eq(remedies(conn, "column is gone"),
+    ck_assert_str_eq(remedies(conn, "column was renamed"),
                      "select rowbell.publish('app.posts', scope => 'org', key => '{id}', name => 'posts')");
 }
 END_TEST

@@ -132,23 +132,6 @@ START_TEST(a_value_that_jsonb_cannot_hold_fails_no_write) {
               "{op: create, key: 3, new: {}, omitted: [note]}\n{op: create, key: 4, new: {note: [1]}}");
 }
 
-START_TEST(a_renamed_or_dropped_column_is_handled_as_a_watched_one) {
-    orders(STATUS_TOTAL);
-    worker("w", "a", STATUS_TOTAL);
-    sql_run(admin, "insert into orders values (1, 'a', 'new', 1); alter table orders rename status to state");
-    EXPECT_ERROR(admin, "42703", "insert into orders values (2, 'a', 'new', 2)");
-    sql_run(admin, sql_text(fixture_admin(), "select remedy from rowbell.doctor() where problem = 'column is gone'"));
-    EXPECT(admin, "{state,total}", "select include from rowbell.published");
-    EXPECT(admin, "none of its tables includes status",
-           "select detail from rowbell.doctor() where problem = 'column is not included'");
-    sql_run(admin, "insert into orders values (2, 'a', 'new', 2); alter table orders drop total;"
-                   "select rowbell.set_published('orders', '{}')");
-    EXPECT(admin, "{state}", "select include from rowbell.published");
-    JOBS(
-        "w",
-        "{op: create, key: 1, new: {total: 1, status: new}}\n{op: create, key: 2, new: {total: 2}, omitted: [status]}");
-}
-
 START_TEST(a_table_without_values_runs_none_of_their_code) {
     static const char *const code =
         "select md5(string_agg(concat(prosrc, proconfig), '' order by proname)) || (select md5(string_agg("
@@ -254,7 +237,6 @@ void value_capture_tests(Suite *suite) {
     tcase_add_test(capture, no_setting_of_the_writer_changes_a_value);
     tcase_add_test(capture, a_large_value_is_left_out_and_named);
     tcase_add_test(capture, a_value_that_jsonb_cannot_hold_fails_no_write);
-    add_long_test(capture, a_renamed_or_dropped_column_is_handled_as_a_watched_one);
     tcase_add_test(capture, a_table_without_values_runs_none_of_their_code);
     tcase_add_test(capture, include_names_existing_columns);
     tcase_add_test(capture, values_keep_lastval_and_work_in_partitions);

@@ -5,7 +5,7 @@
 // story.quiet   must cause no event and no finding of doctor
 // story.change  may need a collection event or a remedy
 // story.state   lasts until the end of the step:
-//   stale   captured columns have other names, so writes may fail
+//   keyless the key or the soft-delete column is lost, so events name no row
 //   blind   writes may be missed
 //   moved   Rowbell may not know the table's present name or columns
 //   broken  only writes can follow
@@ -18,8 +18,8 @@ const present = (model, names) => names.filter(name => model.columns[name]);
 const target = (model, dice) => (model.parts.length > 0 && dice.chance(0.4) ? `public.part${dice.pick(model.parts)}` : table(model));
 const ownColumns = model => present(model, ['k1', 'k2']);
 
-function alterColumns(story, sql) {
-  if (!story.model.follow) Object.assign(story.state, { stale: true, moved: true });
+function alterColumns(story, sql, losesAddress = false) {
+  if (!story.model.follow) Object.assign(story.state, { keyless: story.state.keyless || losesAddress, moved: true });
   return story.change(`alter table ${table(story.model)} ${sql}`);
 }
 
@@ -89,13 +89,13 @@ export const CHANGES = {
     const names = dice.chance(0.7) ? changeOption(model, dice) : [];
     const keepsScope = !names.includes('scope') && !story.state.moved && dice.chance(0.5);
     await story[names.includes('name') ? 'change' : 'quiet'](publish(model, keepsScope));
-    Object.assign(story.state, { stale: false, blind: false });
+    Object.assign(story.state, { keyless: false, blind: false });
   },
   async 'change an option'(story, dice, model) {
     if (story.state.restored && story.state.moved) return;
     const changes = Object.fromEntries(changeOption(model, dice).map(name => [name, optionsJson(model)[name]]));
     await story['name' in changes ? 'change' : 'quiet'](`select rowbell.set_published(${literal(table(model))}, ${literal(JSON.stringify(changes))})`);
-    Object.assign(story.state, { stale: false, blind: false });
+    Object.assign(story.state, { keyless: false, blind: false });
   },
   async 'unpublish for a time'(story, dice, model) {
     if (story.state.moved) return;
@@ -143,11 +143,11 @@ export const CHANGES = {
   async 'drop a column'(story, dice, model) {
     const name = dice.pick(present(model, ['gone', 'title'])), { options } = model;
     if (!name) return;
-    const sql = `drop ${column(model, name)}`;
+    const sql = `drop ${column(model, name)}`, losesMark = options.softDelete && name === 'gone';
     delete model.columns[name];
     options.softDelete &&= name !== 'gone';
     options.watch &&= present(model, options.watch);
-    await alterColumns(story, sql);
+    await alterColumns(story, sql, losesMark);
   },
   async 'drop the key'(story, dice, model) {
     if (model.form.tree || !model.columns.k1) return;
@@ -156,7 +156,7 @@ export const CHANGES = {
     const none = [];
     if (model.options.key === model.ownKey) model.options.key = none;
     Object.assign(model, { ownKey: none, hasPrimaryKey: false });
-    await alterColumns(story, sql);
+    await alterColumns(story, sql, model.options.key === none);
   },
   async 'drop the scope'(story, dice, model) {
     if (!model.options.scope || story.state.moved) return;

@@ -2,33 +2,12 @@
 // remedies make them so. A warning excuses nothing. The story takes the place of relay and dispatcher, so that a seed always plays the same
 // way: it reads the outbox, and calls the functions that a dispatcher calls.
 import assert from 'node:assert/strict';
+import { Dice } from '../../support/dice.mjs';
 import { CHANGES, WRITES, restore } from './actions.mjs';
 import { column, createTable, included, insert, literal, newModel, publish, table } from './application.mjs';
 import { documentText, eventText, expectedDocuments, expectedEvents, expectedValues, staleColumns, valuesText, wholeTable } from './oracle.mjs';
 
 const STEPS = 3;
-
-// mulberry32
-class Dice {
-  constructor(seed) {
-    this.state = seed;
-  }
-
-  number() {
-    this.state = (this.state + 0x6d2b79f5) | 0;
-    let t = Math.imul(this.state ^ (this.state >>> 15), 1 | this.state);
-    t = (t + Math.imul(t ^ (t >>> 7), 61 | t)) ^ t;
-    return (t ^ (t >>> 14)) >>> 0;
-  }
-
-  chance(probability) {
-    return this.number() < probability * 2 ** 32;
-  }
-
-  pick(choices) {
-    return choices[this.number() % choices.length];
-  }
-}
 
 // The actions of a seed: { step, name, seed }. Each has its own seed, so it stays the same when others are left out.
 export function plot(seed) {
@@ -119,16 +98,17 @@ export class Story {
     } catch (error) {
       this.log(`  -- refused: ${error.message}`);
       await this.world.write('rollback');
-      const isOurs = /rowbell\.publish must be called again/.test(error.message);
       // A constraint of the application, or a range that a temporal key cannot have.
-      assert.ok(isOurs ? this.state.stale : error.code.startsWith('23'), `a write failed: ${error.message}`);
-      this.state.refused ||= isOurs;
+      assert.ok(error.code.startsWith('23'), `a write failed: ${error.message}`);
       ops = [];
     }
     const { before, events, rowEvents } = await this.#observe();
     const expected = expectedEvents(this.model, ops, before, this.rows);
     if (this.state.blind && events.length === 0 && expected.length > 0) {
       for (const name of staleColumns(before, this.rows)) this.#owed.set(name, sql);
+    } else if (this.state.keyless) {
+      const scopeOf = text => JSON.parse(text)[1];
+      assert.ok(rowEvents.length === 0 && expected.every(text => events.map(scopeOf).includes(scopeOf(text))), 'a collection event is missing');
     } else {
       // Without the trigger of the root, each partition reports a TRUNCATE.
       assert.deepEqual(this.state.blind ? [...new Set(events)] : events, expected, 'the events of a write are wrong');
@@ -195,7 +175,7 @@ export class Story {
     const { model, state } = this;
     let findings = await this.#doctor();
     assert.ok(findings.length === 0 || state.changed, `a false alarm: ${JSON.stringify(findings)}`);
-    assert.ok(findings.some(({ severity }) => severity === 'critical') || !(state.refused && state.stale || state.decision),
+    assert.ok(findings.some(({ severity }) => severity === 'critical') || !state.decision,
       'doctor does not say that capture needs a person');
     if (state.decision) {
       await this.change(state.decision());

@@ -80,7 +80,7 @@ export class World {
         for name in select oid::regprocedure from pg_proc where proname ~ '^capture_[0-9]' loop execute 'drop function ' || name; end loop;
       end $$;
       drop type if exists public.mood;
-      delete from rowbell.jobs; delete from rowbell.events; delete from rowbell.event_values;
+      delete from rowbell.jobs; delete from rowbell.events; delete from rowbell.event_values; delete from rowbell.rewrites;
       delete from rowbell.search; delete from rowbell.index_walks;
       delete from rowbell.subscriptions where kind = 'index'; delete from rowbell.event_types where published_id is not null;
       delete from rowbell.published; select rowbell.follow_ddl(${follow})`);

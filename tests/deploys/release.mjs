@@ -1,0 +1,79 @@
+// A release of the application: its columns, its rowbell.yaml, and the migrations that lead to the next release.
+// Receivers know each column by its first name, and `columns` gives its present one.
+
+export const TABLES = `create table customers (id int primary key, name text);
+  create table orders (id int primary key, tenant text, customer int references customers, status text, total int, note text,
+                       card text default 'masked', secret text default 'secret');
+  create index on orders (customer);
+  insert into customers values (1, 'one'), (2, 'two');
+  insert into orders select i, (array['a', 'b'])[1 + i / 2 % 2], 1 + i % 2, (array['open', 'paid', 'paid'])[1 + i % 3], i
+    from generate_series(1, 6) i;
+  grant all on orders, customers to team;
+  grant select on orders, customers to you;
+  grant select (card) on orders to partner`;
+
+export const FIRST = {
+  columns: Object.fromEntries(['id', 'tenant', 'customer', 'status', 'total', 'note', 'name'].map(name => [name, name])),
+  hook: 'copy',
+  keepsNames: true, // whether the file's include gives the columns their first names
+};
+
+export function fileOf({ columns, hook, formerHook, keepsNames }, site) {
+  const values = ['status', 'total', 'note'].filter(name => columns[name]);
+  const entry = name => (keepsNames && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
+  const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
+    types: ['orders.*'], include: ['status', 'total'] });
+  return {
+    tables: { orders: { scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
+    types: { due: { description: 'A reminder', webhook: true } },
+    subscriptions: {
+      [hook]: { ...webhook('/copy'), types: ['orders.*', 'due'], renamed_from: formerHook },
+      paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
+      bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types: ['orders.*'], include: values, backfill: true },
+      search: { kind: 'index', target: 'postgres', types: ['orders.*'], columns: ['status', 'total'], join: ['customers.name'] },
+    },
+  };
+}
+
+const SWAP = ['alter table orders rename card to other', 'alter table orders rename secret to card', 'alter table orders rename other to secret'];
+
+function rename({ columns }, dice, fresh) {
+  const first = dice.pick(Object.keys(columns)), old = columns[first], table = first === 'name' ? 'customers' : 'orders';
+  columns[first] = fresh;
+  return { up: [`alter table ${table} rename ${old} to ${fresh}`], down: [`alter table ${table} rename ${fresh} to ${old}`] };
+}
+
+// Each changes the release that it is given. It returns the statements that lead there and back, and whether the condition of `paid` may
+// be left without a result.
+export const MIGRATIONS = [
+  rename,
+  rename,
+  rename,
+  function dropNote({ columns }) {
+    const { note } = columns;
+    delete columns.note;
+    return note ? { up: [`alter table orders drop ${note}`], down: [`alter table orders add ${note} text`] } : {};
+  },
+  function rewrite({ columns: { id, total, status } }, dice) {
+    const change = dice.pick([`${id} type bigint`, `${total} type int using ${total} + 100`, `${status} type text using ${status} || ''`]);
+    return { up: [`alter table orders alter ${change}`], poisons: change.startsWith(`${status} `) };
+  },
+  function replaceTotal({ columns: { total } }, dice, fresh) {
+    return { up: [`alter table orders add ${fresh} int default 7`, `alter table orders rename ${total} to old_${fresh}`,
+      `alter table orders rename ${fresh} to ${total}`, `alter table orders drop old_${fresh}`] };
+  },
+  function loseScope({ columns: { tenant } }, dice) {
+    return { up: [`alter table orders drop ${tenant}`, `alter table orders add ${tenant} text default '${dice.pick(['a', 'b'])}'`], poisons: true };
+  },
+  function swapCard() {
+    return { up: SWAP, down: SWAP };
+  },
+  function renameHook(release, dice, fresh) {
+    Object.assign(release, { formerHook: release.hook, hook: fresh });
+    return {};
+  },
+  function changeStyle(release) {
+    release.keepsNames = !release.keepsNames;
+    return {};
+  },
+];

@@ -1,0 +1,67 @@
+// Where the stories play: a database with two relays and two dispatchers, a webhook receiver and Redis. Its logins are no superusers:
+//   deploy   owns the tables, migrates them, and applies rowbell.yaml
+//   app      writes rows and sets timers. It shares the group `team` with deploy
+//   partner  is a stranger, who may read one column
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { json } from 'node:stream/consumers';
+import { promisify } from 'node:util';
+import pg from 'pg';
+import { server, world } from '../docs/world.mjs';
+
+const run = promisify(execFile);
+const login = `login password '${new URL(server).password}'`;
+const ROLES = `create role team;
+  create role deploy ${login} in role team, rowbell_app, rowbell_publish, rowbell_index, rowbell_trusted, rowbell_operator;
+  create role app ${login} in role team, rowbell_app;
+  create role partner ${login} in role rowbell_subscribe;
+  grant create on schema public to deploy`;
+const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-egress', '127.0.0.1'];
+
+export async function openSite(t) {
+  const clients = [], requests = [], folder = mkdtempSync(`${tmpdir()}/rowbell-deploys-`);
+  const receiver = createServer((request, response) => json(request).then(body => {
+    requests.push({ path: request.url, body });
+    response.end();
+  }, () => response.destroy())).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(async () => {
+    await Promise.all(clients.map(client => client.end()));
+    receiver.close().closeAllConnections();
+    rmSync(folder, { recursive: true });
+  });
+  const database = await world(t, ROLES, [RELAY, RELAY, DISPATCHER, DISPATCHER]);
+  const urlOf = role => database.url.replace('//you:', `//${role}:`);
+  const env = { ...database.env, DATABASE_URL: urlOf('deploy'), ROWBELL_ALLOW_EGRESS: '127.0.0.1', SECRET: `whsec_${'a'.repeat(42)}A=` };
+
+  // A function that runs statements, and returns the rows of the last.
+  async function session(url) {
+    const client = new pg.Client(url);
+    clients.push(client);
+    await client.connect();
+    return async sql => [await client.query(sql)].flat().at(-1).rows;
+  }
+  const [admin, deploy, partner, ...writers] =
+    await Promise.all([database.superuserUrl, ...['deploy', 'partner', 'app', 'app'].map(urlOf)].map(session));
+  await writers[1]("set default_transaction_isolation = 'repeatable read'");
+  const redisUrl = process.env.ROWBELL_TEST_REDIS, stream = `deploys.${process.pid}`;
+  const redis = async (...words) => (await run('redis-cli', ['--no-auth-warning', '-u', redisUrl, ...words], { maxBuffer: 1 << 26 })).stdout;
+
+  return {
+    admin, deploy, partner, writers, requests, redisUrl, stream,
+    hooks: `http://127.0.0.1:${receiver.address().port}`,
+    writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),
+    shell: command => run('sh', ['-ec', command], { cwd: folder, env }),
+    messages: async () => (await redis('xrange', stream, '-', '+')).split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line)),
+    // Leaves nothing that the next story could notice.
+    async clear() {
+      await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
+      await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers');
+      await redis('del', stream);
+      requests.length = 0;
+    },
+  };
+}

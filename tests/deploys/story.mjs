@@ -1,0 +1,174 @@
+// Plays some deploys and rollbacks while two writers run. A deploy migrates first, and then applies the file. After each:
+//   - no statement of the application has failed because of Rowbell;
+//   - each receiver's copy equals the table, or doctor names it and its remedy makes it so;
+//   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read.
+// A seed fixes the deploys. The timing of writers and processes differs from run to run.
+import assert from 'node:assert/strict';
+import { isDeepStrictEqual } from 'node:util';
+import { until } from '../docs/world.mjs';
+import { Dice } from '../support/dice.mjs';
+import { copyOf, valuesOf } from './copies.mjs';
+import { fileOf, FIRST, MIGRATIONS, TABLES } from './release.mjs';
+
+const DEPLOYS = 3;
+const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
+    and not exists (select from rowbell.timers) and not exists (select from rowbell.backfills)
+    and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
+                     where s.kind <> 'worker' and j.state not in ('poisoned', 'cancelled')) as idle`;
+
+export class Story {
+  trace = [];
+  #release = structuredClone(FIRST);
+  #timers = []; // the subjects of those that were committed
+  #counter = 0;
+
+  constructor(site, seed) {
+    this.site = site;
+    this.dice = new Dice(seed);
+    this.writerDice = [new Dice(~seed), new Dice(seed + 0x10000)];
+  }
+
+  async play() {
+    const { site, dice } = this;
+    await site.deploy(TABLES);
+    await this.#apply();
+    await site.partner(`select rowbell.add_worker('partner', '{orders.*}', 'b', '{"include": ["card"]}')`);
+    for (let step = 0, undo; step < DEPLOYS; step++) {
+      if (undo && dice.chance(0.4)) {
+        await this.#deploy(undo);
+        undo = null;
+        continue;
+      }
+      const release = { ...structuredClone(this.#release), formerHook: undefined };
+      const migrations = ['x', 'y'].map(letter => dice.pick(MIGRATIONS)(release, dice, letter + step));
+      if (release.formerHook) release.formerHook = this.#release.hook;
+      undo = { release: this.#release, statements: migrations.map(({ down = [] }) => down).reverse().flat() };
+      await this.#deploy({ release, statements: migrations.flatMap(({ up = [] }) => up), poisons: migrations.some(({ poisons }) => poisons) });
+    }
+  }
+
+  async #deploy({ release, statements, poisons }) {
+    const { site, dice } = this, gainsNote = release.columns.note && !this.#release.columns.note;
+    if (dice.chance(0.3)) statements.push("select rowbell.set_published('orders', '{}')");
+    const ownWrite = `update orders set ${release.columns.total} = -1 where ${release.columns.id} = 1`;
+    for (const sql of dice.chance(0.5) ? statements : [['lock orders, customers', ...statements, ownWrite].join('; ')]) {
+      this.trace.push(sql);
+      await this.#besideWriters(site.deploy(sql));
+      if (dice.chance(0.2)) await this.#look();
+    }
+    this.#release = release;
+    await this.#besideWriters(this.#apply());
+    await this.#besideWriters();
+    if (gainsNote) await this.#backfill('bus');
+    await this.#check(poisons);
+  }
+
+  #apply() {
+    const file = fileOf(this.#release, this.site);
+    this.trace.push(`-- apply: ${JSON.stringify(file.tables.orders)}, webhook ${this.#release.hook}`);
+    this.site.writeFile(file);
+    return this.site.shell('rowbell apply');
+  }
+
+  // What a dispatcher does every few seconds. The lock waits for one that is doing it.
+  async #look() {
+    this.trace.push('-- a look');
+    await this.site.admin("select rowbell.lock_gently('{}', 'share'); select from rowbell.published for update; select rowbell.published_follow()");
+  }
+
+  #backfill(name) {
+    this.trace.push(`-- backfill ${name}`);
+    return this.site.deploy(`select rowbell.backfill('${name}')`);
+  }
+
+  async #besideWriters(work) {
+    const results = await Promise.allSettled([work, this.#write(0), this.#write(1)]);
+    for (const { reason } of results) assert.ifError(reason);
+  }
+
+  // Each writer has its own rows. It may run the code of the previous release, whose statements name former columns.
+  async #write(number) {
+    const dice = this.writerDice[number];
+    for (let i = 0; i < 2; i++) {
+      const { id, tenant, customer, status, total, note, name } = this.#release.columns;
+      const row = 2 * dice.pick([1, 2, 3, 4]) + number, value = ++this.#counter;
+      const set = change => `update orders set ${change} where ${id} = ${row}`;
+      const sql = dice.pick([
+        `insert into orders (${id}, ${tenant}, ${status}) values (${row}, '${dice.pick(['a', 'b'])}', 'paid') on conflict do nothing`,
+        `update orders set ${total} = ${value} where ${id} % 2 = ${number} and ${id} > 1`,
+        set(`${status} = '${dice.pick(['open', 'paid'])}'`),
+        set(`${tenant} = '${dice.pick(['a', 'b'])}'`),
+        set(`${note ?? total} = ${value}, ${customer} = ${1 + number}`),
+        `delete from orders where ${id} = ${row}`,
+        `update customers set ${name} = 'name ${value}' where id = ${1 + number}`,
+      ]);
+      const hasTimer = dice.chance(0.1);
+      try {
+        await this.site.writers[number](`${sql}; ${hasTimer ? `select rowbell.record_at(now(), 'due', '${value}', scope => 'a')` : ''}`);
+        if (hasTimer) this.#timers.push(String(value));
+      } catch (error) {
+        assert.ok(error.code === '42703' && !error.where, `a write failed: ${sql}: ${error.message}\n${error.where}`);
+      }
+    }
+  }
+
+  async #settle() {
+    await until('all is delivered', async () =>
+      (await this.site.admin(`select rowbell.requeue_jobs(states => '{waiting}'); ${IDLE}`))[0].idle);
+  }
+
+  #got(path) {
+    return this.site.requests.filter(request => request.path === path).map(({ body }) => body);
+  }
+
+  async #check(poisons) {
+    const { site } = this, { columns, hook } = this.#release;
+    await this.#look();
+    await this.#settle();
+    const rows = await site.admin(`select ${Object.entries(columns).map(([first, now]) => `${first === 'name' ? 'c' : 'o'}.${now} as ${first}`)}
+      from orders o left join customers c on c.id = o.${columns.customer}`);
+    const ofTenant = rows.filter(row => row.tenant === 'a');
+    if (copyOf(this.#got('/copy')).isStale) await this.#backfill(hook);
+    if (copyOf(await site.messages()).isStale) await this.#backfill('bus');
+    await this.#checkPaid(ofTenant.filter(row => row.status === 'paid'), poisons);
+
+    assert.deepEqual({ webhook: copyOf(this.#got('/copy')).rows }, { webhook: valuesOf(ofTenant, ['status', 'total']) });
+    const names = ['status', 'total', 'note'].filter(name => columns[name]);
+    const streamed = Object.entries(copyOf(await site.messages()).rows).map(([id, values]) => ({ id, ...values }));
+    assert.deepEqual({ stream: valuesOf(streamed, names) }, { stream: valuesOf(rows, names) });
+    const documents = await site.admin(`select key as id, document -> 'status' as status, document -> 'total' as total,
+        document -> 'customers' -> 'name' as name
+      from rowbell.search where subscription_id = (select id from rowbell.subscriptions where name = 'search')`);
+    assert.deepEqual({ index: valuesOf(documents, ['status', 'total', 'name']) }, { index: valuesOf(rows, ['status', 'total', 'name']) });
+    assert.deepEqual(new Set(this.#got('/copy').filter(({ type }) => type === 'due').map(({ subject }) => subject)), new Set(this.#timers));
+    assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
+      [hook, 'paid'].sort());
+
+    assert.deepEqual(await site.admin(`select e.subject, e.scope from unnest('{${site.requests.map(({ body }) => body.id)}}'::uuid[]) as id
+      join rowbell.events e on e.seq = rowbell.event_seq(id) where e.scope is distinct from 'a' and (e.scope = '*' and e.key is null) is not true`), []);
+    for (const { data, scope } of await site.partner(`select data, scope, rowbell.worker_complete(array[token]) from rowbell.worker_fetch('partner', 1000)`)) {
+      assert.ok(!JSON.stringify(data).includes('secret') && (!data.key || scope === 'b'), `the partner got ${JSON.stringify(data)}`);
+    }
+  }
+
+  // The receiver of paid orders is not told of those that stop being paid, so its copy may have more rows.
+  async #checkPaid(rows, poisons) {
+    const { site } = this, expected = valuesOf(rows, ['status', 'total']);
+    const copy = () => Object.fromEntries(rows.map(({ id }) => [id, copyOf(this.#got('/paid')).rows[id]]));
+    const poisoned = () => site.admin(`select s.name, j.last_class, rowbell.condition_lacks(s.id, j.event_seq)
+      from rowbell.jobs_waiting j join rowbell.subscriptions s on s.id = j.subscription_id where j.state = 'poisoned' and s.name <> 'partner'`);
+    if (!poisons) assert.deepEqual(await poisoned(), []);
+    if (poisons || !isDeepStrictEqual(copy(), expected)) {
+      for (const { problem, remedy } of await site.deploy("select * from rowbell.doctor() where subject ~ ' paid$'")) {
+        this.trace.push(`-- doctor: ${problem}: ${remedy}`);
+        await (remedy.startsWith('rowbell') ? site.shell(remedy) : site.deploy(remedy));
+      }
+      await site.admin("select rowbell.cancel_jobs('paid', array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))");
+    }
+    await this.#settle();
+    assert.deepEqual({ paid: copy() }, { paid: expected });
+    for (const { type, data } of this.#got('/paid')) {
+      assert.ok(type === 'rowbell.backfill.done' || data.new.status === 'paid', `not paid: ${JSON.stringify(data)}`);
+    }
+  }
+}
