@@ -27,6 +27,7 @@ packages_for() {
     node) printf '%s\n' nodejs npm ;;
     frameworks) printf '%s\n' python3-django python3-psycopg2 alembic python3-pytest ruby-railties ruby-activerecord ruby-pg ;;
     kafka) printf '%s\n' default-jdk-headless maven openssl ;;
+    bench_instructions) printf '%s\n' valgrind ;;
     bench_webhook) printf '%s\n' nginx-light openssl ;;
     bench_sse) printf '%s\n' nodejs npm nginx-light libnginx-mod-nchan pushpin zurl pkg-config ;;
     compose) printf '%s\n' docker.io docker-compose debootstrap ;;

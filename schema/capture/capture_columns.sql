@@ -53,7 +53,8 @@ begin
   -- A lost column that is not known to be dropped may be any of the others.
   if exists (select from unnest(rowbell.published_uses(given)) c
               cross join rowbell.column_trail(given, columns, c) as trail
-              where trail[1] is null and (given.attnums ? trail[2] or given.renamed -> trail[2] = 'null') is not true) then
+              where trail[1] is null
+                and (given.attnums ? trail[2] or given.renamed -> trail[2] = 'null') is not true) then
     present.watch := null;
   end if;
   return present;

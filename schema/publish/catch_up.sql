@@ -46,7 +46,8 @@ begin
   elsif restored then
     -- A restore makes the triggers after the columns. Only the grants on columns come later.
     replaced := array(
-      select a.attname from pg_attribute a join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
+      select a.attname from pg_attribute a
+        join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
        where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin));
   elsif publication.shape -> 'relation' <> shape -> 'relation' then
     return null;

@@ -49,7 +49,8 @@ begin
   perform rowbell.publish_check_columns(wanted);
   perform rowbell.publish_check_key(wanted);
   if warns and not rowbell.is_following()
-     and rowbell.published_include(wanted, as_given => true) <> rowbell.published_include(wanted, as_given => false) then
+     and rowbell.published_include(wanted, as_given => true)
+         <> rowbell.published_include(wanted, as_given => false) then
     raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know',
       wanted.relation using hint = format('Subscribers keep their names if you include %s.',
                                           array_to_string(rowbell.published_include(wanted, as_given => false), ','));

@@ -277,8 +277,11 @@ begin
       data := null;
       return;
     end if;
-    stored := share.stored;
-    readable := stored.columns;
+    stored.columns := share.columns;
+    stored.old := share.old;
+    stored.new := share.new;
+    stored.unchanged := share.unchanged;
+    readable := share.columns;
   end if;
 
   added := rowbell.values_members(stored, rowbell.event_op(event),

@@ -73,36 +73,39 @@ end $$;
 -- columns on which a missing right is a fault, and is NULL if the event has no wanted value. A value is only left out
 -- if its column is gone, or if its name means another column now.
 create or replace function rowbell.values_share(
-  reader name, relation oid, wanted text[], inout stored rowbell.event_values, out needed text[])
+  reader name, relation oid, wanted text[], stored rowbell.event_values,
+  out columns text[], out old jsonb[], out new jsonb[], out unchanged text[], out needed text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   role      constant oid := to_regrole(quote_ident(reader));
   reads_all constant boolean := has_table_privilege(role, relation, 'select');
-  share     rowbell.event_values := stored;
   value     record;
 begin
   if reads_all and wanted <@ rowbell.values_names(stored) then
+    columns := stored.columns;
+    old := stored.old;
+    new := stored.new;
+    unchanged := stored.unchanged;
     needed := '{}';
     return;
   end if;
-  share.columns := '{}';
-  share.unchanged := '{}';
-  share.old := stored.old[:0];   -- a side that is missing stays NULL
-  share.new := stored.new[:0];
+  columns := '{}';
+  unchanged := '{}';
+  old := stored.old[:0];   -- a side that is missing stays NULL
+  new := stored.new[:0];
   for value in select * from rowbell.values_find(stored, wanted) loop
     needed := coalesce(needed, '{}') || case when value.source = value.meant then array[value.source::text] end;
     continue when reads_all is not true and not exists (
       select from pg_attribute a
        where a.attrelid = relation and a.attname = value.source
          and has_column_privilege(role, relation, a.attnum, 'select'));
-    share.columns := share.columns || value.name;
-    share.old := share.old || stored.old[value.place:value.place];
-    share.new := share.new || stored.new[value.place:value.place];
+    columns := columns || value.name;
+    old := old || stored.old[value.place:value.place];
+    new := new || stored.new[value.place:value.place];
     if stored.columns[value.place] = any (stored.unchanged) then
-      share.unchanged := share.unchanged || value.name;
+      unchanged := unchanged || value.name;
     end if;
   end loop;
-  stored := share;
 end $$;
 
 -- Returns why an event has no value for a name.

@@ -168,8 +168,9 @@ START_TEST(a_renamed_column_never_shortens_a_key) {
         "  rowbell.add_index('i', '{pair.*}', null, '{\"target\": \"postgres\"}', true);"
         "alter table pair rename b to c; alter table pair rename to renamed");
     look(conn); // writes the capture functions again
-    const char *walk = "select min(r.key) from rowbell.subscriptions s, rowbell.index_walk_rows(s.id, 'pair', null, 9) r "
-                       "where s.name = 'i'";
+    const char *walk =
+        "select min(r.key) from rowbell.subscriptions s, rowbell.index_walk_rows(s.id, 'pair', null, 9) r "
+        "where s.name = 'i'";
     ck_assert_str_eq(sql_text(conn, walk), "1/2");
     sql_run(conn, "insert into renamed values (1, 3); alter table renamed drop c; insert into renamed values (2)");
     ck_assert_str_eq(

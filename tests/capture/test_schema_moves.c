@@ -84,13 +84,20 @@ static const struct {
     const char *change, *write, *events;
     const char *remedy, *followed;
 } moves[] = {
-    {"alter table t rename tenant to org", "update t set org = 'b', v = 1", "delete acme 1, create b 1", COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t rename id to number", "update t set number = 2", "delete acme 1, create acme 2", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "number"), NULL},
-    {"alter table t rename gone to removed", "update t set removed = now()", "delete acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v,w"), "id"), NULL},
-    {"alter table t rename v to u", "update t set u = 5", "update acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u,w"), "id"), NULL},
-    {"alter table t drop v", "update t set w = 5", "update acme 1", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
-    {"alter table t drop v, drop w", "update t set other = 5", "", COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), NULL},
-    {"alter table t drop gone", "update t set v = 5", "update acme -", COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), "update acme 1"},
+    {"alter table t rename tenant to org", "update t set org = 'b', v = 1", "delete acme 1, create b 1",
+     COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t rename id to number", "update t set number = 2", "delete acme 1, create acme 2",
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "number"), NULL},
+    {"alter table t rename gone to removed", "update t set removed = now()", "delete acme 1",
+     COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v,w"), "id"), NULL},
+    {"alter table t rename v to u", "update t set u = 5", "update acme 1",
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u,w"), "id"), NULL},
+    {"alter table t drop v", "update t set w = 5", "update acme 1",
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
+    {"alter table t drop v, drop w", "update t set other = 5", "",
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), NULL},
+    {"alter table t drop gone", "update t set v = 5", "update acme -",
+     COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), "update acme 1"},
     // Another column of the same name is what the application means by it.
     {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, ""},
     {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
@@ -99,10 +106,12 @@ static const struct {
     {"alter table t add org text; update t set org = 'b'; alter table t drop tenant; alter table t rename org to "
      "tenant",
      "update t set v = 5", "update b 1", AS_BEFORE, NULL},
-    {"alter table t alter gone type date using gone::date", "update t set gone = '2026-12-01'", "delete acme 1", AS_BEFORE, NULL},
+    {"alter table t alter gone type date using gone::date", "update t set gone = '2026-12-01'", "delete acme 1",
+     AS_BEFORE, NULL},
     {"alter table t alter gone type boolean using null", "update t set gone = false, v = 5; update t set gone = true",
      "update acme 1, delete acme 1", AS_BEFORE, NULL},
-    {"alter table t alter tenant type varchar(20)", "update t set tenant = '*', v = 5", "delete acme 1, create - 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type varchar(20)", "update t set tenant = '*', v = 5", "delete acme 1, create - 1",
+     AS_BEFORE, NULL},
     {"alter table t alter tenant type char(6)", "update t set v = 5; update t set tenant = '*'",
      "update acme 1, delete acme 1, create - 1", AS_BEFORE, NULL},
     {"alter table t alter tenant type int using 4", "update t set v = 5", "update 4 1", AS_BEFORE, NULL},
@@ -115,8 +124,10 @@ static const struct {
      "update t set v = 5", "update - 1", AS_BEFORE, NULL},
     {"create type pair as (a text, b int); alter table t alter tenant type pair using row(tenant, null)::pair",
      "update t set v = 5", "update (acme,) 1", AS_BEFORE, NULL},
-    {"alter table t alter tenant type text[] using array[tenant]", "update t set v = 5", "update {acme} 1", AS_BEFORE, NULL},
-    {"alter table t alter tenant type json using to_json(tenant)", "update t set v = 5", "update \"acme\" 1", AS_BEFORE, NULL},
+    {"alter table t alter tenant type text[] using array[tenant]", "update t set v = 5", "update {acme} 1", AS_BEFORE,
+     NULL},
+    {"alter table t alter tenant type json using to_json(tenant)", "update t set v = 5", "update \"acme\" 1", AS_BEFORE,
+     NULL},
     {"alter table t alter id type date using '2026-12-01'", "set datestyle = 'German'; update t set v = 5",
      "update acme 2026-12-01", AS_BEFORE, NULL},
     {"create collation ci (provider = icu, locale = 'und-u-ks-level2', deterministic = false); alter table t alter "
@@ -124,9 +135,12 @@ static const struct {
      "update t set tenant = 'ACME'", "delete acme 1, create ACME 1", "none", NULL},
     {"alter table t drop tenant, add tenant text generated always as ('s' || v) stored", "update t set v = 5",
      "delete s0 1, create s5 1", AS_BEFORE, NULL},
-    {"alter table t rename to things", "update things set v = 5", "update acme 1", COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t set schema app", "update app.t set v = 5", "update acme 1", COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
-    {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1", "create unique index concurrently on public.t (id)", NULL},
+    {"alter table t rename to things", "update things set v = 5", "update acme 1",
+     COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t set schema app", "update app.t set v = 5", "update acme 1",
+     COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+    {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1",
+     "create unique index concurrently on public.t (id)", NULL},
     {"alter table t drop constraint t_pkey; alter table t add unique (id), alter id drop not null",
      "update t set v = 5", "update acme 1", "alter table public.t alter id set not null", NULL},
     {"alter table t add x int, alter v set default 3, alter w set statistics 5; create index on t (v)",
@@ -210,10 +224,9 @@ START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
     sql_run(conn, "create table t (id int primary key, tenant text, org text); select rowbell.publish('t', scope => "
                   "'tenant'); alter table t drop tenant");
     sql_run(conn, "insert into t values (7)");
-    ck_assert_str_eq(
-        sql_text(conn, "select detail from rowbell.doctor() where problem = 'column is gone'"),
-        "tenant: no tenant gets its changes. Bring it back, or choose another scope; "
-"without one, its addresses go to all subscribers of unscoped events");
+    ck_assert_str_eq(sql_text(conn, "select detail from rowbell.doctor() where problem = 'column is gone'"),
+                     "tenant: no tenant gets its changes. Bring it back, or choose another scope; "
+                     "without one, its addresses go to all subscribers of unscoped events");
     ck_assert_str_eq(remedies(conn),
                      "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
     ck_assert_str_eq(sql_error(conn, remedies(conn)), "42703");

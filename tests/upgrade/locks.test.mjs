@@ -111,6 +111,14 @@ test('an upgrade with follow_ddl warns of nothing', async t => {
   assert.deepEqual({ status, errors }, { status: 0, errors: '' });
 });
 
+test('an upgrade follows the columns that were renamed before it, and after it', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.sql('app', 'alter table posts rename tenant to org');
+  await shop.rowbell('admin', migrateLine(shop));
+  await shop.sql('app', `alter table posts rename id to slug; insert into posts values ('moved', 'acme')`);
+  assert.deepEqual(await shop.values('postgres', `select scope from rowbell.events where key = 'moved'`), ['acme']);
+});
+
 test('old capture functions work until their table has its turn, and the next migrate continues', async t => {
   for (const release of RELEASES.slice(1)) {
     await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {

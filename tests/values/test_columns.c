@@ -135,7 +135,8 @@ START_TEST(a_lost_address_makes_collection_events_or_reaches_no_tenant) {
 
     sql_run(admin, "alter table orders drop id, add id text"); // so each key is NULL
     look();
-    sql_run(admin, "insert into orders (id, tenant) values (null, 'c'), ('..', 'd'); delete from orders where id is null");
+    sql_run(admin,
+            "insert into orders (id, tenant) values (null, 'c'), ('..', 'd'); delete from orders where id is null");
     EXPECT(admin, "create c, create d, delete b, delete c, update *",
            "select string_agg(op || ' ' || scope, ', ' order by op, scope) from rowbell.events where key is null");
 }
