@@ -26,10 +26,10 @@ export const freePort = () => new Promise(resolve => {
   probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(port)));
 });
 
-export async function until(what, condition) {
-  const end = Date.now() + 60_000;
+export async function until(what, condition, minutes = 1) {
+  const end = Date.now() + minutes * 60_000;
   while (!(await condition())) {
-    assert.ok(Date.now() < end, `not within a minute: ${what}`);
+    assert.ok(Date.now() < end, `not within ${minutes} min: ${what}`);
     await new Promise(resolve => setTimeout(resolve, 50));
   }
 }

@@ -83,13 +83,26 @@ test('relays: a sweep finds timers among many that vacuum cannot remove', { ...H
   await app(`select rowbell.record_at(now(), 'due', 'first')`);
   const copies = (/** @type {string} */ ages) => `insert into rowbell.timers (planned_at, due_at, owner, type, subject, data)
     select at, at, owner, type, 'old', data from rowbell.timers, generate_series(${ages}) age, date_trunc('second', now() - age * interval '1 s') at`;
+  // Only the steps of a sweep have an upper bound. An ordinary round must not do their work.
+  await admin(`create table swept (fired int);
+    alter function rowbell.timers_step rename to real_step;
+    create function rowbell.timers_step(lowest bigint, highest bigint, resume bigint, most int)
+    returns table (fired int, failed int, error text, resume_at bigint, first_second bigint, seek_ms float8, entries bigint)
+    language sql security definer as $$
+      with step as (select * from rowbell.real_step(lowest, highest, resume, most)),
+           noted as (insert into public.swept select fired from step where highest < 1e11 and fired > 0)
+      table step $$;
+    alter table swept owner to rowbell_owner;
+    alter function rowbell.timers_step owner to rowbell_owner`);
   await dump('begin isolation level repeatable read; select');
   await slow(`begin; ${copies('100, 120000, 2000')}`);
   await admin(`${copies('1, 120000')}; delete from rowbell.timers where subject = 'old'`);
   await start();
   await until('the first timer', async () => (await subjects()).length === 1);
   await slow('commit');
-  await until('the old timers', async () => (await subjects()).length === 61);
+  // If the first sweep began before the commit, the next may come a minute after its end.
+  await until('the old timers', async () => (await subjects()).length === 61, 5);
+  assert.equal(await admin.one('select sum(fired)::int from swept'), 60);
 });
 
 test('relays: one that does not poll wakes for a timer that it knows, and --once fires what is due', HANG, async t => {
