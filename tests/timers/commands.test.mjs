@@ -104,3 +104,19 @@ test('a dump keeps timers and schedules, and uninstall names them', { ...HANG, .
   assert.equal(copy.sql('select subject from rowbell.recorded_events()'), 'once');
   assert.match((await p.exits(0, 'migrate', '--uninstall', '--yes')).out, /all timers and schedules/);
 });
+
+test('uninstall names the functions that call Rowbell', { ...HANG, ...LONG }, async t => {
+  const p = await shop(t);
+  p.sql(`create function remind() returns trigger language plpgsql as $$ begin perform rowbell.record_at(now(), 'due', 's'); end $$;
+    create procedure quoted() language sql as $$ select "rowbell" . RECEIPT() $$;
+    create function reads() returns bigint language sql as $$ select count(*) from rowbell.events $$;
+    create function by_path() returns text language sql set search_path = rowbell as $$ select receipt() $$;
+    create function bare() returns void language plpgsql as $$ begin perform receipt(); end $$;
+    create function innocent() returns void language plpgsql as $$ begin set rowbell.context = '{}'; perform my_rowbell.record(); end $$`);
+  const listed = async (/** @type {string} */ flag) =>
+    [...(await p.exits(0, 'migrate', '--uninstall', flag)).out.matchAll(/^may break +function (.*)/gm)].map(match => match[1].trim());
+  const callers = ['by_path', 'quoted', 'reads', 'remind'].map(name => `public.${name}()`);
+  assert.deepEqual(await listed('--dry-run'), callers);
+  await p.admin(`alter role shop in database ${await p.admin.one('select current_database()')} set search_path = public, rowbell`);
+  assert.deepEqual(await listed('--yes'), ['public.bare()', ...callers]);
+});
