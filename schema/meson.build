@@ -14,6 +14,7 @@ function_files = files(
 
   'access/caller.sql',
   'access/owners.sql',
+  'access/teams.sql',
   'access/unowned.sql',
 
   'options/kinds.sql',
@@ -86,6 +87,7 @@ function_files = files(
   'workers/worker_next.sql',
 
   'timers/cron.sql',
+  'timers/team_keys.sql',
   'timers/timers.sql',
   'timers/schedules.sql',
   'timers/fire.sql',

@@ -16,8 +16,33 @@ begin
                                  from unnest(array[stem, plainto_tsquery('simple', last)]) as q where numnode(q) > 0), '')::tsquery;
 end $$;
 
+-- Warns if a search leaves out an index of the caller's team that could have documents of this scope, or if it has no
+-- index at all. A stranger's index changes nothing in the answer.
+create or replace function rowbell.search_warn(called text, caller name, scope text, has_index boolean) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  missed record;
+begin
+  -- The team is only computed if another role has an index.
+  with left_out as materialized (
+    select s.name, s.owner from rowbell.subscriptions s
+     where s.kind = 'index' and s.settings ->> 'target' = 'postgres'
+       and (s.scope = rowbell.scope_of(search_warn.scope)) is not false
+       and not pg_has_role(caller, to_regrole(quote_ident(s.owner))::oid, 'member'))
+  select i.name, i.owner into missed from left_out i
+   where i.owner = any ((select rowbell.team_of(caller))::name[]) order by i.name limit 1;
+  if found then
+    raise warning 'rowbell.%: index % is not searched: it belongs to %, and % is not a member of that role',
+      called, missed.name, quote_ident(missed.owner), quote_ident(caller)
+      using hint = 'To share an index, let a group of both logins own it: see docs/roles.md, "Teams".';
+  elsif not has_index then
+    raise warning 'rowbell.%: role % has no index to search', called, quote_ident(caller)
+      using hint = 'One of its roles must own an index of a published table, with the target postgres.';
+  end if;
+end $$;
+
 -- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
--- Indexes of other owners are left out without a word.
+-- Indexes of strangers are left out without a word.
 create or replace function rowbell.search_for(called text, caller name, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
@@ -58,6 +83,7 @@ begin
   elsif denied is not null then   -- a pattern such as * also matches a stranger's table, which must not stop the search
     raise warning 'rowbell.%: %', called, denied;
   end if;
+  perform rowbell.search_warn(called, caller, scope, ids is not null);
   return query
   with readable as materialized (
     select i.id, i.name, (select rowbell.index_language(s.settings) from rowbell.subscriptions s where s.id = i.id) as language

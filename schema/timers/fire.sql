@@ -202,5 +202,7 @@ begin atomic
            || (select t.error from rowbell.timers t where t.error is not null order by t.planned_at limit 1),
          'rowbell timer list --failing',
          'Fix the cause, or cancel them. They are tried again within an hour: see docs/timers.md.'
-    from backlog b where b.failing > 0;
+    from backlog b where b.failing > 0
+  union all
+  select * from rowbell.doctor_team_keys();
 end;

@@ -47,7 +47,7 @@ end $$;
 -- PUBLIC
 -- Records an event at each time of a cron expression (docs/timers.md), and returns the next three times. It replaces
 -- the owner's schedule of this name and scope. If cron and zone stay the same, so does its next run, even one that is
--- overdue.
+-- overdue. It warns if another role of the owner's team has this name too.
 -- data: a JSON object; each run adds planned_at. subject: the default is the name.
 -- catch_up: how many of the latest missed runs fire after an outage, 1 to 100.
 -- owner: one of the caller's roles; the default is the caller. It needs the right to call rowbell.record.
@@ -92,6 +92,7 @@ begin
     raise exception 'rowbell.add_schedule: role % has % schedules, which is the limit', quote_ident(wanted.owner), most
       using errcode = 'configuration_limit_exceeded', hint = 'The limit is rowbell.installation.most_per_owner.';
   end if;
+  perform rowbell.timer_warn_doubled('rowbell.add_schedule', wanted.owner, wanted.key, wanted.scope);
   return rowbell.cron_search(wanted.cron, wanted.zone, clock_timestamp(), 1, 3);
 end $$;
 

@@ -51,6 +51,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket);
   timer  uuid;
+  stored text;
 begin
   perform rowbell.timer_check_time('rowbell.record_at', at),
           rowbell.timer_check('rowbell.record_at', caller, type, subject, data);
@@ -71,36 +72,51 @@ begin
           type = excluded.type, subject = excluded.subject, data = excluded.data, context = excluded.context,
           traceparent = excluded.traceparent, error = null
       where t.cron is null
-    returning t.id into timer;
+    returning t.id, t.scope into timer, stored;
   if timer is null then
     raise exception 'rowbell.record_at: % is the name of a schedule', quote_literal(key)
       using errcode = 'duplicate_object', hint = 'Choose another key.';
+  elsif key is not null then
+    perform rowbell.timer_warn_doubled('rowbell.record_at', caller, key, stored);
   end if;
   return timer;
 end $$;
 
 -- Returns the id of the timer that a caller names, or NULL. An id can name any timer that the caller may manage. A key
--- names only one of the caller's own timers.
+-- names only one of the caller's own timers. It warns if the caller thereby misses a timer of its team.
 create or replace function rowbell.timer_named(called text, caller name, id uuid, key text, scope text) returns uuid
 language plpgsql stable as $$
 #variable_conflict use_variable
 declare
   stored constant text := rowbell.scope_named(scope);
+  holder name;
+  named  uuid;
+  shared boolean;
 begin
   if num_nonnulls(id, key) <> 1 then
     raise exception '%: give an id or a key', called using errcode = 'invalid_parameter_value';
   elsif id is not null then
-    return (select t.id from rowbell.timers t
-             where t.id = id and (stored is null or t.scope = stored) and rowbell.may_manage(caller, t.owner));
+    select t.owner into holder from rowbell.timers t where t.id = id and (stored is null or t.scope = stored);
+    if not found then
+      return null;
+    elsif rowbell.may_manage(caller, holder) then
+      return id;
+    elsif holder = any (rowbell.team_of(caller)) then
+      perform rowbell.timer_warn(called, format('the timer %s belongs to role %I, and will fire', id, holder));
+    end if;
+    return null;
   end if;
-  -- `|| ''` keeps the planner from choosing an index by the owner instead of the key (docs/decisions/0006).
-  return (select t.id from rowbell.timers t
-           where t.key = key and coalesce(t.scope, '') = coalesce(stored, '') and t.owner || '' = caller);
+  select (array_agg(t.id) filter (where t.owner = caller))[1], bool_or(t.owner <> caller) into named, shared
+    from rowbell.timers t where t.key = key and coalesce(t.scope, '') = coalesce(stored, '');
+  if shared then
+    perform rowbell.timer_warn(called, rowbell.timer_team_warning(caller, key, stored));
+  end if;
+  return named;
 end $$;
 
 -- PUBLIC
 -- Cancels a timer, or removes a schedule. Returns true if the call came in time: once it commits, the timer does not
--- fire. Returns false if the timer has fired, or does not exist.
+-- fire. Returns false if the timer has fired, or does not exist. It warns if it misses one of the caller's team.
 -- id: a timer of one of the caller's roles; operators may name any. With `scope`, only if it has that scope.
 -- key: the caller's own timer with this key and `scope`, or its schedule of this name.
 create or replace function rowbell.cancel_timer(

@@ -1,6 +1,6 @@
 # The keys are explained in tests/meson.build.
 
 test_scripts += {'timers-e2e': {
-  'sources': files('commands.test.mjs', 'cron.test.mjs', 'relays.test.mjs', 'rules.test.mjs'),
+  'sources': files('commands.test.mjs', 'cron.test.mjs', 'relays.test.mjs', 'rules.test.mjs', 'teams.test.mjs'),
   'needs': ['npm'],
 }}
