@@ -27,6 +27,7 @@ begin
            capture_text_sql, capture_truncate_sql, capture_type_id, capture_unfit_sql,
            capture_updated_rows_sql, capture_value_pairing_sql, capture_value_rows_sql,
            capture_value_updated_rows_sql, capture_values_declare_sql, capture_values_sql, condition_input,
+           condition_remedy, doctor_jobs,
            documents_denied, event_op, format_body, format_problem, index_alive_sql, index_base_type,
            index_bytes_sql, index_change_denied, index_change_rebuilds, index_code, index_column_sql,
            index_denied, index_documents_sql, index_drop_tables, index_element_type, index_fault_of_system,
