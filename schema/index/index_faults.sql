@@ -24,8 +24,8 @@ begin atomic
      (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)
         from rowbell.join_nodes(settings) m
        cross join unnest(case j.node when m.id then m.theirs when m.parent then m.ours end) as c
-       where (j.source).watch is not null
-         and (c = any ((j.source).watch || (j.source).key || (j.source).scope)) is not true
+       where (j.source).watch is not null and (j.source).capture = 'rows'
+         and (c = any ((j.source).watch || (j.source).key || (j.source).scope || (j.source).subscope)) is not true
        limit 1),
      (select format('the field %1$s is also a column of table %2$s: name the join, as in other=%1$s',
                     m.field, (j.source).name)
@@ -44,7 +44,7 @@ return coalesce(
     where not exists (select from pg_attribute a
                        where a.attrelid = (publication).relation and a.attname = c and a.attnum > 0)
     limit 1),
-  rowbell.table_computes((publication).relation),
+  rowbell.table_computes(publication, rowbell.index_columns(settings)) || ': name the other columns',
   (select format('%s does not allow the index name %L: change the option index, or publish the table with another name',
                  settings ->> 'target', name)
      from replace(coalesce(settings ->> 'index', '{table}'), '{table}', (publication).name) as name

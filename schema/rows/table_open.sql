@@ -25,14 +25,18 @@ begin
   return publication;
 end $$;
 
--- Returns why reading a table would run the expression of a column, or NULL if it would not.
-create or replace function rowbell.table_computes(relation oid) returns text
+-- Returns why reading these columns (NULL: all) and a row's address would run the expression of a column, or NULL if it
+-- would not.
+create or replace function rowbell.table_computes(publication rowbell.published, columns text[]) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('column %I of table %s is computed when it is read, so the rows are not read',
                         a.attname, a.attrelid::regclass)
-            from rowbell.table_tree(relation) as t
-            join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's') limit 1);
+            from rowbell.table_tree(publication.relation) as t
+            join pg_attribute a on a.attrelid = t and a.attnum > 0 and a.attgenerated not in ('', 's')
+           where columns is null or a.attname = any (columns)
+              or a.attname = any (publication.key || publication.scope || publication.soft_delete)
+           limit 1);
 end $$;
 
 -- Locks a published table, and returns its name for a FROM clause. LOCK takes a name, so the table is checked again
@@ -89,7 +93,7 @@ begin
     (select format('%s is not a table, so its rows are not read', c.oid::regclass)
        from rowbell.table_tree(publication.relation) as t join pg_class c on c.oid = t
       where c.relkind not in ('r', 'p') limit 1),
-    rowbell.table_computes(publication.relation),
+    rowbell.table_computes(publication, columns),
     (select format('the owner of %s is not trusted: grant rowbell_trusted to %I, '
                    'if its code may run with the rights of a dispatcher', r.what, r.owner)
        from rowbell.table_risks(publication.relation) as r where not r.accepted limit 1));

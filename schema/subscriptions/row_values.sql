@@ -74,7 +74,8 @@ declare
 begin
   return (select d.problem
             from (select p.id, array(select unnest(p.include::text[]) intersect select unnest(columns)) as columns
-                    from rowbell.values_tables(target) p where p.include::text[] && columns) t
+                    from rowbell.values_tables(target) p where p.include::text[] && columns
+                     and (target.scope is null or p.scope is not null or p.tenant is not null)) t
            cross join rowbell.values_relation(t.id) as r (relation)
            cross join rowbell.columns_denied(target.owner, r.relation, t.columns) as d (problem)
            where r.relation is not null and d.problem is not null limit 1);
