@@ -40,7 +40,7 @@ const struct runnable runnables[] = {
     {"job retry", "", CONSOLE_OPERATE, 0},
     {"job cancel", "", CONSOLE_OPERATE, 0},
     {"requeue events", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
-    {"requeue jobs", JOB_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
+    {"requeue jobs", JOB_FILTERS " matching all dry-run", CONSOLE_OPERATE, 0},
     {"replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
     {"subscription pause", "", CONSOLE_OPERATE, 0},
     {"subscription resume", "rate=", CONSOLE_OPERATE, 0},

@@ -97,6 +97,9 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
     values[FILTER_STEP_ROWS] = values[FILTER_SEARCH] ? "4000" : "20000"; // a search reads the data of each event
 
     const char *subscription = defaults->subscription ? defaults->subscription : value_of(cli, "subscription");
+    if (defaults->listed) {
+        subscription = defaults->listed;
+    }
     const char *since = option_value(cli, "since"), *events = NULL;
     if (!since && !option_given(cli, "id") && !option_given(cli, "until")) {
         since = defaults->since;
@@ -105,7 +108,7 @@ bool filter_init(struct filter *filter, struct cli *cli, const struct filter_def
            read_choices(cli, "state", &filter->states, &values[FILTER_STATES], ret_error) &&
            read_choices(cli, "class", &filter->classes, &values[FILTER_CLASSES], ret_error) &&
            parameter_events(cli, defaults->events, &filter->events, &events, ret_error) &&
-           cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+           (cli->conn || cli_connect(cli, CONNECT_FOR_WORK, ret_error)) &&
            parameter_time_text(cli, "since", since, &filter->since, ret_error) &&
            parameter_time(cli, "until", &filter->until, ret_error) &&
            resolve(filter, cli, subscription, events, ret_error);

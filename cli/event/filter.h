@@ -31,6 +31,7 @@ struct filter_defaults {
     const char *subscription, *events; // positional arguments; events are comma-separated
     const char *states;                // an array literal, used without --state
     const char *since;                 // an age, used without --since, --until and --id
+    const char *listed;                // one of the subscriptions that --subscription lists, used instead of the list
 };
 
 struct filter {
@@ -44,7 +45,7 @@ struct filter {
 bool filter_given(const struct cli *cli);
 // True if the argument (may be NULL) names one event, and there is no filter and no --dry-run.
 bool filter_is_single(const struct cli *cli, const char *events);
-// Checks the flags (ERROR_USAGE), connects, and looks up names. Call filter_close even after a failure.
+// Checks the flags (ERROR_USAGE), connects if need be, and looks up names. Call filter_close even after a failure.
 bool filter_init(struct filter *filter, struct cli *cli, const struct filter_defaults *defaults,
                  struct error *ret_error);
 void filter_close(struct filter *filter);

@@ -49,7 +49,8 @@ static bool change_jobs(struct cli *cli, const struct db_statement *step, const 
 }
 
 bool run_requeue_jobs(struct cli *cli, struct error *ret_error) {
-    return change_jobs(cli, &sql_requeue_jobs, "{poisoned}", "requeued", ret_error);
+    const struct db_statement *step = option_given(cli, "matching") ? &sql_requeue_matching : &sql_requeue_jobs;
+    return change_jobs(cli, step, "{poisoned}", "requeued", ret_error);
 }
 
 static void print_job(const struct cli *cli, const char *key, const char *value, const char *text) {

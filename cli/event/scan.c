@@ -151,31 +151,50 @@ bool scan_report(const struct cli *cli, const struct scan *scan, int64_t count, 
     return ok;
 }
 
-bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_error) {
-    if (!scan->defaults.events && !filter_given(cli) && !option_given(cli, "all")) {
-        return error_set(ret_error, ERROR_USAGE, "select the %s with --id, %s--since, another filter, or --all",
-                         scan->noun, option_find(cli, "subscription") ? "--subscription, " : "");
-    }
+struct change {
+    struct cli *cli;
+    const struct scan *scan;
+    int64_t count;
+    struct error *error;
+};
+
+// Changes the selected rows of one subscription that --subscription lists, or all of them if `listed` is NULL.
+static bool change_rows_of(void *arg, const char *listed) {
+    struct change *change = arg;
+    struct cli *cli = change->cli;
+    const struct scan *scan = change->scan;
+    struct filter_defaults defaults = scan->defaults;
+    defaults.listed = listed;
     struct filter filter;
     struct buffer cursor = {0};
-    int64_t count = 0;
-    bool ok = filter_init(&filter, cli, &scan->defaults, ret_error);
+    bool ok = filter_init(&filter, cli, &defaults, change->error);
     const char *search_rows = filter.values[FILTER_STEP_ROWS], *change_rows = DB_INT(CHANGE_ROWS);
     for (bool more = ok; more; more = cursor.length > 0) {
         PGresult *result = NULL;
         uint64_t began_ms = clock_ms();
-        ok = step(cli, scan, &filter, CHANGE_ROWS, &cursor, &result, ret_error);
+        ok = step(cli, scan, &filter, CHANGE_ROWS, &cursor, &result, change->error);
         int64_t changed = ok ? db_int64(result, 0, 0) : 0;
-        count += changed;
+        change->count += changed;
         // While every row matches, a step need not look further than it can change.
         filter.values[FILTER_STEP_ROWS] = changed == CHANGE_ROWS ? change_rows : search_rows;
         PQclear(result);
-        progress_show("%lld %s", (long long)count, scan->noun);
+        progress_show("%lld %s", (long long)change->count, scan->noun);
         if (cursor.length > 0 && !option_given(cli, "dry-run")) {
             poll(NULL, 0, (int)(clock_ms() - began_ms)); // leaves time for other subscriptions' deliveries
         }
     }
     buffer_free(&cursor);
     filter_close(&filter);
-    return scan_report(cli, scan, count, ok, ret_error);
+    return ok;
+}
+
+bool scan_change(struct cli *cli, const struct scan *scan, struct error *ret_error) {
+    if (!scan->defaults.events && !filter_given(cli) && !option_given(cli, "all")) {
+        return error_set(ret_error, ERROR_USAGE, "select the %s with --id, %s--since, another filter, or --all",
+                         scan->noun, option_find(cli, "subscription") ? "--subscription, " : "");
+    }
+    struct change change = {.cli = cli, .scan = scan, .error = ret_error};
+    const char *list = option_find(cli, "subscription") ? option_value(cli, "subscription") : NULL;
+    bool ok = list ? option_each_part(list, ',', change_rows_of, &change) : change_rows_of(&change, NULL);
+    return scan_report(cli, scan, change.count, ok, ret_error);
 }

@@ -116,8 +116,8 @@ static const struct command_option remove_options[] = {
         FLAG("subject", "SUBJECT", "only this subject: posts/42, or a prefix such as 'posts/4*'"),                     \
         FLAG("scope", "SCOPE", "only events of this scope"),                                                           \
         FLAG("search", "TEXT", "only if the subject, data, error or response contains this text, in any case")
-#define DELIVERY_OPTIONS(what)                                                                                         \
-    FILTER_OPTIONS(what), FLAG("subscription", "NAME", "only this subscription"),                                      \
+#define DELIVERY_OPTIONS(what, subscriptions)                                                                          \
+    FILTER_OPTIONS(what), FLAG("subscription", "NAME", "only " subscriptions),                                         \
         FLAG("class", "CLASS,...", "only these results", attempt_class_names),                                         \
         FLAG("code", "CODE", "only this error code, as in attempt errors: http_401, certificate_expired")
 #define PAGE_OPTIONS                                                                                                   \
@@ -151,7 +151,7 @@ static const struct command_option poisoned_events_options[] = {
 };
 
 static const struct command_option job_list_options[] = {
-    DELIVERY_OPTIONS("jobs of events"),
+    DELIVERY_OPTIONS("jobs of events", "this subscription"),
     FLAG("state", "STATE,...", "only these states", job_state_names),
     PAGE_OPTIONS,
     {0},
@@ -162,7 +162,7 @@ static const struct command_option job_count_options[] = {
     {0},
 };
 static const struct command_option job_retry_options[] = {
-    DELIVERY_OPTIONS("jobs of events"),
+    DELIVERY_OPTIONS("jobs of events", "this subscription, or several with commas"),
     FLAG("state", "STATE,...", "these states instead of waiting and poisoned", JOB_WAITING_STATE_NAMES),
     CHANGE_OPTIONS,
     {0},
@@ -170,27 +170,28 @@ static const struct command_option job_retry_options[] = {
 
 static const char *const cancellable_states[] = {"ready", "waiting", "held", "poisoned", NULL};
 static const struct command_option job_cancel_options[] = {
-    DELIVERY_OPTIONS("jobs of events"),
+    DELIVERY_OPTIONS("jobs of events", "this subscription, or several with commas"),
     FLAG("state", "STATE,...", "only these states", cancellable_states),
     CHANGE_OPTIONS,
     {0},
 };
 
 static const struct command_option requeue_jobs_options[] = {
-    DELIVERY_OPTIONS("jobs of events"),
+    DELIVERY_OPTIONS("jobs of events", "this subscription, or several with commas"),
     FLAG("state", "STATE,...", "these states instead of poisoned", JOB_WAITING_STATE_NAMES),
+    FLAG("matching", NULL, "do not send a job whose condition still has no result"),
     CHANGE_OPTIONS,
     {0},
 };
 
 static const struct command_option attempt_list_options[] = {
-    DELIVERY_OPTIONS("attempts"),
+    DELIVERY_OPTIONS("attempts", "this subscription"),
     PAGE_OPTIONS,
     {0},
 };
 
 static const struct command_option attempt_errors_options[] = {
-    DELIVERY_OPTIONS("attempts"),
+    DELIVERY_OPTIONS("attempts", "this subscription"),
     FLAG("limit", "N", "maximum number of groups (50)"),
     {0},
 };

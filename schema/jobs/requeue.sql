@@ -51,9 +51,10 @@ begin
 end $$;
 
 -- Does the work of rowbell.requeue_jobs. It walks the waiting jobs in key order.
+-- matching: a job that its condition has stopped stays as it is while the condition has no result.
 create or replace function rowbell.requeue_jobs_as(
   subscription text, ids bigint[], since timestamptz, until timestamptz, dry_run boolean, states text[], most int,
-  ticket text default rowbell.caller_ticket())
+  matching boolean default false, ticket text default rowbell.caller_ticket())
 returns bigint
 language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off set jit = off as $$
@@ -88,7 +89,7 @@ begin
                        order by w.subscription_id, w.event_seq limit step);
       end if;
       exit when seqs = '{}';
-      requeued := requeued + rowbell.requeue_seqs(target, seqs, since, until, dry_run is true, states, most - requeued);
+      requeued := requeued + rowbell.requeue_seqs(target, seqs, since, until, dry_run is true, states, most - requeued, matching is true);
       after_seq := seqs[cardinality(seqs)];
       exit walk when requeued >= most;
       exit when ids is not null;
@@ -100,9 +101,25 @@ begin
   return requeued;
 end $$;
 
+-- Returns whether a subscription's condition wants an event now, or NULL if it has no result.
+create or replace function rowbell.condition_wants(target rowbell.subscriptions, event_seq bigint) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  verdict jsonb;
+begin
+  if target.condition is null then
+    return true;
+  end if;
+  select case when rowbell.condition_may_read_values(target.condition) then rowbell.condition_on_values(target.id, e.seq)
+              else rowbell.condition_alone(rowbell.condition_data(e), target.condition) end
+    into verdict from rowbell.events e where e.seq = event_seq and not target.condition_aside;
+  return case when verdict in ('true', 'false', 'null') then verdict = 'true' end;
+end $$;
+
 -- Requeues those of one subscription's jobs with these seqs that the arguments of requeue_jobs select. Returns their number.
 create or replace function rowbell.requeue_seqs(
-  target rowbell.subscriptions, seqs bigint[], since timestamptz, until timestamptz, dry_run boolean, states text[], most bigint)
+  target rowbell.subscriptions, seqs bigint[], since timestamptz, until timestamptz, dry_run boolean, states text[], most bigint,
+  matching boolean)
 returns bigint
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -120,16 +137,15 @@ begin
                         when 'held' then target.state = 'active' and not w.blocked
                         when 'poisoned' then not (target.condition_aside and w.last_class is not distinct from 'condition')
                         else true end
+       and case when matching and w.last_class = 'condition' then rowbell.condition_wants(target, s.seq) is not null else true end
        and ((since, until) is null
             or (select e.occurred_at >= coalesce(since, '-infinity') and e.occurred_at < coalesce(until, 'infinity')
                   from rowbell.events e where e.seq = s.seq limit 1))
      order by s.seq limit most),
   chosen as materialized (
     select w.ctid as at,
-           case when w.state = 'poisoned' and w.last_class = 'condition' and target.condition is not null
-                then (select case when rowbell.condition_may_read_values(target.condition) then rowbell.condition_on_values(target.id, e.seq)
-                                  else rowbell.condition_alone(rowbell.condition_data(e), target.condition) end in ('false', 'null')
-                        from rowbell.events e where e.seq = w.event_seq limit 1) end is true as unwanted
+           case when (w.state = 'poisoned' or matching) and w.last_class = 'condition'
+                then rowbell.condition_wants(target, w.event_seq) end is false as unwanted
       from rowbell.jobs_waiting w
      where not dry_run and w.ctid = any (array(select s.at from selected s)) for update of w skip locked),
   ended as (

@@ -141,6 +141,7 @@ create view cases (statement, work, reads, arguments) as values
   ('cli/sql/job_list.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_jobs.sql', 1, 1000, step(6, 'poisoned', 'array[6, unit(2)]', true)),
+  ('cli/sql/requeue_matching.sql', 20, 1000, step(6, 'poisoned', 'array[6, unit(2)]', false)),
   ('cli/sql/requeue_events.sql', 40, 1000, step(null, 'poisoned', 'array[unit(8)]', false)),
   ('cli/sql/requeue_events.sql', 1, 1000, step(null, 'poisoned', 'array[unit(8)]', true)),
   ('cli/sql/index_verify_keys.sql', 20, 300, $$'search', 'posts', null, 'rows', unit(2), null, 20$$),
