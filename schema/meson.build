@@ -44,6 +44,8 @@ function_files = files(
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',
   'subscriptions/row_values.sql',
+  'subscriptions/condition_types.sql',
+  'subscriptions/flaws.sql',
   'subscriptions/formats.sql',
   'subscriptions/seal.sql',
   'subscriptions/secrets.sql',
@@ -124,6 +126,7 @@ function_files = files(
   'status/doctor_delivery.sql',
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
+  'status/doctor_merged.sql',
   'status/doctor.sql',
 
   'apply/declared.sql',

@@ -89,6 +89,7 @@ begin
 
   -- Rebuild the indexes, and record an event for each change that no trigger has reported.
   perform rowbell.publish_walk(was, wanted);
+  perform rowbell.watch_warn(caller, was, wanted);
   if earlier.id is not null then
     perform rowbell.publish_tell_losses(caller, earlier, wanted, options, subscribers);
   end if;

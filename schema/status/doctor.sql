@@ -7,6 +7,7 @@
 --             notice: everything is delivered
 --   remedy    a complete command: for a shell if it starts with `rowbell` or `sudo`, otherwise SQL. Where only a person can decide, it
 --             shows what the decision needs.
+--             Neither it nor the advice sends an event that a condition might exclude.
 --   advice    what to know or do before running the remedy, or NULL
 -- JIT is off because compiling the checks takes longer than running them.
 create or replace function rowbell.doctor()
@@ -15,10 +16,7 @@ language sql stable security definer set search_path = pg_catalog, pg_temp set j
 begin atomic
   with findings as (
     select * from rowbell.doctor_events()
-    union all select * from rowbell.doctor_jobs()
     union all select * from rowbell.doctor_timers()
-    union all select *, null from rowbell.doctor_subscriptions()
-    union all select *, null from rowbell.doctor_owners()
     union all select *, null from rowbell.doctor_publications()
     union all select *, null from rowbell.doctor_writes()
     union all select *, null from rowbell.doctor_processes()
@@ -26,7 +24,7 @@ begin atomic
     union all select *, null from rowbell.doctor_replication()
     union all select *, null from rowbell.doctor_growth()
   ),
-  -- A problem that is not listed is a warning.
+  -- A problem that is not listed is a warning. In an advice, {names} stands for the finding's subscriptions, and {name} for the first.
   kinds (problem, severity, advice) as (values
     ('no process', 'critical', 'Nothing is lost; the work waits. In containers, start its service or Deployment instead.'),
     ('sequence is behind', 'critical', null),
@@ -44,9 +42,12 @@ begin atomic
     ('lock in other hands', 'critical', 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
     ('notification queue fills up', 'critical', 'Find and end the session that listens and stays in a transaction.'),
     ('failing', 'warning', 'Rowbell keeps retrying. When the receiver is back, this sends the waiting jobs at once.'),
-    ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then requeue its jobs: see docs/conditions.md.'),
-    ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then requeue them: see docs/row-values.md.'),
+    ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then run `rowbell requeue jobs --matching --subscription {names}`: see docs/conditions.md.'),
+    ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then run `rowbell requeue jobs --matching --subscription {names}`: see docs/row-values.md.'),
     ('column is not included', 'warning', 'Include it with `rowbell published set`, or change the subscription. The column may have been renamed.'),
+    ('condition cannot match', 'warning', 'Set another condition: see docs/conditions.md. `rowbell replay` then sends the skipped events that match.'),
+    ('column is not watched', 'warning', 'Add it to the table''s option watch, which rebuilds its indexes. Alternatively, change the subscription.'),
+    ('table has no scope', 'warning', 'Publish the table with a scope, or change the subscription''s types.'),
     ('backfill is stuck', 'warning', 'It continues when the cause is fixed: see docs/backfill.md.'),
     ('index is not read', 'warning', 'See docs/indexing.md, "The right to read".'),
     ('index cannot work', 'warning', 'Change the table, or remove the index and add it again.'),
@@ -76,7 +77,9 @@ begin atomic
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)
   )
-  select f.problem, f.subject, f.detail, f.remedy, coalesce(k.severity, 'warning'), coalesce(f.advice, k.advice)
-    from findings f left join kinds k on k.problem = f.problem
+  select f.problem, f.subject, f.detail, f.remedy, coalesce(k.severity, 'warning'),
+         replace(replace(coalesce(f.advice, k.advice), '{names}', array_to_string(f.names, ',')), '{name}', coalesce(f.names[1], ''))
+    from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
+    left join kinds k on k.problem = f.problem
    order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
 end;

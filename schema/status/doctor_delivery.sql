@@ -8,29 +8,39 @@ language sql stable set search_path = pg_catalog, pg_temp
 return concat_ws(' ', case when kind in ('webhook', 'broker') then 'rowbell subscription test ' || name || ' &&' end,
                  'rowbell requeue jobs --subscription', name, flags);
 
--- What to do about jobs that their condition poisoned. Requeueing alone would send them although they may not match.
+-- What to do about jobs that their condition poisoned. Without --matching, a requeue would send them although they may not match.
 -- The usual mistake is `$.vip` for `$.vip == true`. It is corrected only if the member has been a boolean, as an earlier delivery shows,
 -- and only if the path has no character that is special inside a shell's single quotes.
-create or replace function rowbell.condition_remedy(subscription int) returns table (remedy text, advice text)
+create or replace function rowbell.condition_remedy(subscription int) returns table (remedy text, advice text, shared_remedy text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select case when c.bare_member then format('rowbell subscription set %s --condition ''%s == true'' && %s', s.name, s.condition, c.requeue)
               else format('rowbell job list --subscription %s --state poisoned --class condition', s.name) end,
-         format('The condition %s had no result for these events. ', left(s.condition::text, 200))
-         || case when c.bare_member then 'This command skips every event in which that member is not true.'
-                 when rowbell.values_columns(s) <> '{}' and exists (select from rowbell.values_tables(s) p where p.include is not null) then
-                   format('`rowbell job show` says if a row value was missing. If it still is, `%s` sends the job.', c.requeue)
-                 else format('Correct it with `rowbell subscription set`, and only then run `%s`.', c.requeue) end
+         case when c.bare_member then c.no_result || 'This command skips every event in which that member is not true.'
+              when rowbell.values_columns(s) <> '{}' and exists (select from rowbell.values_tables(s) p where p.include is not null) then
+                format('The condition had no result for these events; `rowbell job show` says if a row value was missing, and why. '
+                       'Once that or the condition is mended, `%s` sends those that match. If the values are lost, '
+                       '`rowbell job cancel` gives the jobs up, and `rowbell backfill` sends the rows that match now.', c.matching)
+              else c.no_result || format('Correct it with `rowbell subscription set`, and then run `%s`.', c.matching) end,
+         case when not c.bare_member then c.matching end
     from rowbell.subscriptions s
     left join rowbell.subscription_state h on h.subscription_id = s.id
    cross join lateral (
      select s.kind = 'webhook' and h.last_success_at is not null and s.condition::text ~ '^[$]([.]"[A-Za-z0-9_]+")+$' as bare_member,
-            rowbell.requeue_command(s.name, null, '--class condition') as requeue) c
+            format('The condition %s had no result for these events. ', left(s.condition::text, 200)) as no_result,
+            'rowbell requeue jobs --matching --subscription {names} --class condition' as matching,
+            -- A comparison always has a result, unless it lacks a row value.
+            format('rowbell requeue jobs %s--subscription %s --class condition',
+                   case when rowbell.condition_may_read_values(s.condition) then '--matching ' end, s.name) as requeue) c
    where s.id = subscription;
 end;
 
--- Subscriptions whose jobs are not being delivered.
-create or replace function rowbell.doctor_jobs() returns table (problem text, subject text, detail text, remedy text, advice text)
+-- Subscriptions whose jobs are not being delivered. The last three columns are for rowbell.doctor_merged:
+--   jobs, shared_detail  the detail of equal findings is the sum of the first, followed by the second
+--   shared_remedy        their remedy, with {names} for their subscriptions. It tests no receiver, since one that is down would stop
+--                        the others. NULL: their remedies are joined
+create or replace function rowbell.doctor_jobs()
+returns table (problem text, subject text, detail text, remedy text, advice text, jobs bigint, shared_detail text, shared_remedy text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   with backlog as materialized (
@@ -39,25 +49,28 @@ begin atomic
   )
   select 'failing', 'subscription ' || b.name,
          format('%s; %s undelivered, next try at %s', b.outage, b.ready + b.waiting, date_trunc('second', b.next_try_at)),
-         rowbell.requeue_command(b.name, b.kind, '--state waiting'), null
+         rowbell.requeue_command(b.name, b.kind, '--state waiting'), null,
+         b.ready + b.waiting, concat(' undelivered', ', last error: ' || b.last_error), rowbell.requeue_command('{names}', null, '--state waiting')
     from backlog b where b.next_try_at is not null
   union all
   select 'backlog', 'jobs of ' || b.name, format('%s s old, %s ready', b.oldest_due_seconds, b.ready), 'rowbell subscription show ' || b.name,
          case when b.kind = 'worker' then 'Start its workers, or more of them.'
               when b.kind = 'broker' then 'If the dispatchers have --lanes, it must include broker. One subject gets one message at a time.'
-              else 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.' end
+              else 'Check its rate and max_in_flight, and the speed of its receiver. If many subscriptions are late, start more dispatchers.' end,
+         b.ready, ' ready, late by over a minute', null
     from backlog b where b.health = 'ok' and b.oldest_due_seconds > 60
   union all
   select 'disabled', 'subscription ' || b.name, coalesce(b.last_error, ''),
          case when b.kind = 'webhook' then format('rowbell subscription test %s && ', b.name) else '' end || 'rowbell subscription resume ' || b.name,
-         null
+         null, null, coalesce(b.last_error, ''), null
     from backlog b where b.health = 'disabled' and not (select s.condition_aside from rowbell.subscriptions s where s.id = b.id)
   union all
-  select 'poisoned', 'jobs of ' || b.name, (b.poisoned_by_class ->> 'condition') || ': condition', r.remedy, r.advice
+  select 'poisoned', 'jobs of ' || b.name, (b.poisoned_by_class ->> 'condition') || ': condition', r.remedy, r.advice,
+         (b.poisoned_by_class ->> 'condition')::bigint, ': condition', r.shared_remedy
     from backlog b cross join rowbell.condition_remedy(b.id) r where b.poisoned_by_class ? 'condition'
   union all
   select 'poisoned', 'jobs of ' || b.name, c.jobs || ': ' || c.class || coalesce('; failing ' || b.outage, ''),
-         rowbell.requeue_command(b.name, b.kind, '--class ' || substring(nullif(c.class, 'unknown'), '^[a-z0-9_]+$')),
+         rowbell.requeue_command(b.name, b.kind, flags),
          case when c.class = 'egress_denied' then
                 'The address is private or reserved. First correct the URL, or add the address to ROWBELL_ALLOW_EGRESS of the dispatchers '
                 'and of this shell.'
@@ -65,9 +78,12 @@ begin atomic
                 'The receiver refuses the signature or the credentials. First give it the right secret; '
                 '`rowbell subscription rotate-secret` makes a new one or takes the receiver''s.'
               when c.class in ('http_4xx', 'rejected') then
-                format('These jobs were rejected. First fix the cause that `rowbell attempt list --subscription %s` shows.', b.name)
-              else 'These jobs have used up their attempts.' end
-    from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs);
+                'These jobs were rejected. First fix the cause that `rowbell attempt list --subscription {name}` shows.'
+              else 'These jobs have used up their attempts.' end,
+         c.jobs::bigint, ': ' || c.class, rowbell.requeue_command('{names}', null, flags)
+    from backlog b cross join jsonb_each_text(b.poisoned_by_class - 'condition') c(class, jobs)
+   -- Without a class, the command also selects the jobs that their condition poisoned.
+   cross join coalesce('--class ' || substring(nullif(c.class, 'unknown'), '^[a-z0-9_]+$'), '--matching') as flags;
 end;
 
 -- Events that are not being fanned out.

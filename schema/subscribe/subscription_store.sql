@@ -47,6 +47,7 @@ begin
     perform rowbell.values_check(caller, was, wanted.id);
     perform rowbell.worker_slots_add(wanted) where wanted.kind = 'worker';
   end if;
+  perform rowbell.flaws_warn(caller, was, wanted);
   return wanted.id;
 end $$;
 

@@ -99,7 +99,9 @@ START_TEST(a_right_that_is_lost_later_stops_values_and_conditions) {
     ck_assert_int_eq(receiver_count(receiver), 0);
     EXPECT(admin, "rejected rejected condition condition", POISONED);
     EXPECT(admin, "2", "select count(*) from rowbell.attempts where error ~ 'who owns the subscription'");
-    EXPECT(admin, "4", "select count(*) from rowbell.doctor() where problem = 'values are not read'");
+    EXPECT(
+        admin, "4",
+        "select count(*) from rowbell.doctor(), string_to_table(subject, ',') where problem = 'values are not read'");
     EXPECT_ERROR(one, "42501", "select rowbell.add_worker('new', '{orders.*}', 'a', %s)", json(NOTE));
     assert_no_role_sees_it();
 

@@ -71,6 +71,22 @@ START_TEST(a_remedy_changes_only_a_harmless_condition) {
 }
 END_TEST
 
+START_TEST(equal_findings_are_one_with_one_remedy) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "select rowbell.add_webhook(n, 'https://w.example/', '{a.b}') from unnest('{x,y}'::text[]) n;"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) values "
+                  "(2, 1, 'poisoned', 'tls'), (3, 1, 'poisoned', 'tls'), (3, 2, 'poisoned', 'tls'),"
+                  "(4, 1, 'poisoned', null); update rowbell.subscriptions set state = 'disabled' where id > 2");
+    ck_assert_str_eq(finding(conn, "poisoned", "subject || ' ' || detail"), "jobs of w, x 3: tls|jobs of y 1: unknown");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
+                     "rowbell requeue jobs --subscription w,x --class tls|"
+                     "rowbell subscription test y && rowbell requeue jobs --subscription y --matching");
+    ck_assert_str_eq(finding(conn, "disabled", "remedy"),
+                     "rowbell subscription test x && rowbell subscription resume x && "
+                     "rowbell subscription test y && rowbell subscription resume y");
+}
+END_TEST
+
 START_TEST(a_gateway_cannot_pose_as_a_relay_or_fill_the_table) {
     PGconn *conn = with_webhook();
     PGconn *gateway = PQconnectdb(fixture_login("rowbell_gateway"));
@@ -175,6 +191,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_remedy_changes_only_a_harmless_condition);
     tcase_add_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     tcase_add_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
+    add_long_test(tcase, equal_findings_are_one_with_one_remedy);
     add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
     add_long_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
 }

@@ -2,6 +2,7 @@
 
 static void add_tests(Suite *suite) {
     value_capture_tests(suite);
+    value_flaw_tests(suite);
     value_version_tests(suite);
     value_subscription_tests(suite);
 }

@@ -5,6 +5,7 @@ test_programs += {'values-e2e': {
     'main.c',
     'world.c',
     'test_capture.c',
+    'test_flaws.c',
     'test_subscriptions.c',
     'test_versions.c',
     '../worker/world.c',

@@ -18,5 +18,6 @@ const char *body_at(struct receiver *receiver, int index, const char *path);
 #define JOBS(name, expected) ck_assert_str_eq(jobs(name), expected)
 
 void value_capture_tests(Suite *suite);
+void value_flaw_tests(Suite *suite);
 void value_subscription_tests(Suite *suite);
 void value_version_tests(Suite *suite);

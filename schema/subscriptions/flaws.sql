@@ -1,0 +1,236 @@
+-- Finds the flaws of a subscription: what it asks for, and its tables can never give. A flaw is warned of and not
+-- refused, because a table can still change. rowbell.subscription_flaws is the entry. It changes nothing, and neither
+-- the subscription nor its tables need be stored.
+--
+-- A `detail` does not name the subscription, so that doctor can merge equal ones. Nor does it name a column's type or
+-- labels, because operators see it.
+
+-- Returns the operations of a table that a subscription asks for and may get, whatever its scope.
+create or replace function rowbell.subscribed_ops(target rowbell.subscriptions, publication rowbell.published)
+returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return array(
+    select op from unnest('{create,update,delete}'::text[]) as op
+     where exists (select from unnest(target.types) as p where rowbell.type_matches(p, publication.name || '.' || op))
+       and case when target.kind = 'index' then publication.tenant is null and publication.key <> '{}'
+                when publication.webhook then true
+                else target.kind = 'worker' and not exists (
+                  select from rowbell.event_types t
+                   where t.type = publication.name || '.' || op and not rowbell.route_allowed(target, t)) end);
+end $$;
+
+-- True if a subscription also gets domain events of the application, whose scope and data can be anything.
+create or replace function rowbell.gets_domain_events(target rowbell.subscriptions) returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return exists (select from rowbell.event_types t
+                  where case when t.published_id is null and not t.type ^@ 'rowbell.'
+                             then rowbell.route_wanted(target, t) end);
+end $$;
+
+-- Finds the tables without a scope among those of a subscription that has one. A wide pattern such as * means the
+-- tables that the tenant can get, so it is a flaw only if there are none.
+create or replace function rowbell.scope_flaws(target rowbell.subscriptions, tables rowbell.published[])
+returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select format('it has a scope, so it gets no change of a table without one: %s',
+                left(string_agg(p.name, ', ' order by p.name), 300))
+    from unnest(tables) p
+   where target.scope is not null and (p.scope, p.tenant) is null
+     and (target.types && array[p.name || '.*', p.name || '.create', p.name || '.update', p.name || '.delete']
+          or (select not exists (select from unnest(tables) o where o.scope is not null or o.tenant is not null)
+                 and not exists (select from rowbell.published o where o.tenant is not null)
+                 and not rowbell.gets_domain_events(target)))
+  having count(*) > 0;
+end $$;
+
+-- Finds the comparisons that suit none of a subscription's tables. One table with another JSON type is enough, unless
+-- the condition may treat that table apart.
+create or replace function rowbell.comparison_flaws(
+  target rowbell.subscriptions, tables rowbell.published[], reader name)
+returns table (detail text, hint text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select format('its condition has %s, but table %s never has such a value there',
+                c.written, min(p.name) filter (where c.fault is not null)),
+         (array_agg(c.hint order by p.name) filter (where c.fault is not null))[1]
+    from unnest(tables) p cross join rowbell.comparison_faults(target, p, reader) c
+   where c.of_column or not (select rowbell.gets_domain_events(target))
+   group by c.written
+  having bool_and(c.fault is not null) or bool_or(c.fault = 'kind') and target.condition::text !~ '[|][|]|[.]"table"';
+end $$;
+
+-- Finds the comparisons that need an event which the subscription's types leave out, such as $.old of a create. Under
+-- a negation or beside an alternative, these do no harm.
+create or replace function rowbell.operation_flaws(target rowbell.subscriptions, tables rowbell.published[])
+returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  ops constant text[] := array(select distinct unnest(rowbell.subscribed_ops(target, p)) from unnest(tables) p);
+begin
+  return query
+  select distinct format('its condition has %s, which is true for no event of its types', c.written)
+    from rowbell.condition_comparisons(target.condition) c
+   where ops <> '{}' and target.condition::text !~ '[|][|]|![(]| is unknown' and not rowbell.gets_domain_events(target)
+     and case when c.path ^@ '$."old"' then ops = '{create}'
+              when c.path ^@ '$."new"' then ops = '{delete}'
+              when c.path ^@ '$."changed"' then 'update' <> all (ops)
+              when c.sign <> '==' or not c.other ^@ '"' then false
+              when c.path = '$."op"' then
+                c.other in ('"create"', '"update"', '"delete"') and btrim(c.other, '"') <> all (ops)
+              when c.path = '$."table"' then c.other::jsonb #>> '{}' not in (select p.name from unnest(tables) p) end;
+end $$;
+
+-- Returns the columns of a table whose every change a subscription needs: those that an index holds, and those whose
+-- change a condition looks for.
+create or replace function rowbell.columns_followed(target rowbell.subscriptions, publication rowbell.published)
+returns setof text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query select unnest(n.columns) from rowbell.join_nodes(target.settings) n where n.name = publication.name;
+  if 'update' <> all (rowbell.subscribed_ops(target, publication)) then
+    return;
+  elsif target.kind <> 'index' then
+    return query select r.name from rowbell.condition_reads(target.condition) r where r.name = any (publication.include)
+                  group by r.name having bool_or(r.side = 'changed') or count(distinct r.side) > 1;
+  elsif target.settings ? 'columns' then
+    return query select jsonb_array_elements_text(target.settings -> 'columns');
+  else
+    return query select a.attname::text from pg_attribute a
+                  where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped;
+  end if;
+end $$;
+
+-- Returns the numbers of the columns that a generated column is made of, or NULL for another column. PostgreSQL 14
+-- notes them for the column, and later versions for its expression.
+create or replace function rowbell.column_inputs(attribute pg_attribute) returns int[]
+language sql stable
+return case when (attribute).attgenerated <> '' then array(
+  select d.refobjsubid from pg_attrdef e
+    join pg_depend d on (d.classid, d.objid, d.objsubid) in (('pg_attrdef'::regclass::oid, e.oid, 0),
+                                                            ('pg_class'::regclass::oid, e.adrelid, e.adnum::int))
+   where e.adrelid = (attribute).attrelid and e.adnum = (attribute).attnum
+     and d.refclassid = 'pg_class'::regclass and d.refobjid = e.adrelid and d.refobjsubid not in (0, e.adnum)) end;
+
+-- Returns the flaw if a column that a subscription follows can change without an event, or else NULL.
+create or replace function rowbell.watch_flaw(target rowbell.subscriptions, publication rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  watched int[];
+begin
+  if publication.watch is null or publication.capture <> 'rows' then
+    return null;
+  end if;
+  watched := array(select (rowbell.column_meant(publication, c)).attnum
+                     from unnest(publication.watch || publication.key || publication.scope || publication.subscope
+                                 || publication.soft_delete) as c);
+  return (select format('table %s does not watch %s, so %s misses an update of only that', publication.name,
+                        string_agg(distinct a.attname, ', ' order by a.attname),
+                        case target.kind when 'index' then 'the index' else 'the condition' end)
+            from rowbell.columns_followed(target, publication) as c cross join rowbell.column_meant(publication, c) a
+           where a.attnum is not null and (a.attnum = any (watched) or rowbell.column_inputs(a) <@ watched) is not true
+          having count(*) > 0);
+end $$;
+
+-- Finds what an index accepts and then fails on: a table without a key under a wide pattern, a joined virtual column.
+create or replace function rowbell.index_flaws(target rowbell.subscriptions, tables rowbell.published[])
+returns table (detail text, hint text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+  select format('table %s has no key, so the jobs of its changes fail', p.name), 'Give it one, or name other types.'
+    from unnest(tables) p
+   where p.key = '{}' and p.tenant is null and (target.scope is null or p.scope is not null)
+     and rowbell.index_covers(target.types, p.name)
+  union
+  select fault, 'Make it STORED, or join other columns.'
+    from rowbell.join_nodes(target.settings) n join unnest(tables) p on p.name = n.name
+   cross join rowbell.table_computes(p, n.columns) as fault where fault is not null;
+end $$;
+
+-- Returns the flaws of a subscription. `tables` has the publications that it gets or joins, with their `relation`, and
+-- may have others. `problem` is doctor's name for the flaw. `hint` is meant for the role `reader`.
+create or replace function rowbell.subscription_flaws(
+  target rowbell.subscriptions, tables rowbell.published[], reader name default null)
+returns table (problem text, detail text, hint text)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  visible    constant rowbell.published[] := array(
+    select p from unnest(tables) p where (rowbell.scope_of(p.tenant::text) <> target.scope) is not true);
+  subscribed constant rowbell.published[] := array(
+    select p from unnest(visible) p where rowbell.subscribed_ops(target, p) <> '{}');
+begin
+  return query select 'table has no scope', f, 'Publish the table with a scope, or subscribe to all scopes.'
+                 from rowbell.scope_flaws(target, subscribed) as f;
+  return query select distinct 'column is not watched', f, 'Add it to the table''s option watch.'
+                 from unnest(visible) p cross join rowbell.watch_flaw(target, p) as f where f is not null;
+  return query select 'index cannot work', f.* from rowbell.index_flaws(target, visible) f where target.kind = 'index';
+  if target.condition is not null and target.condition_aside is not true then
+    return query select 'condition cannot match', f.* from rowbell.comparison_flaws(target, subscribed, reader) f;
+    return query select 'condition cannot match', f, null from rowbell.operation_flaws(target, subscribed) as f;
+  end if;
+end $$;
+
+-- Returns what the flaws of a subscription depend on, besides its tables and the name of its scope. NULL if it can
+-- have none.
+create or replace function rowbell.flaws_basis(target rowbell.subscriptions) returns text
+language sql stable
+return case when (target).kind = 'index' or (target).scope is not null or (target).condition is not null then
+  row((target).kind, (target).owner, (target).chosen_by, (target).types, (target).scope is null, (target).condition,
+      (target).condition_aside, (target).settings -> 'columns', (target).settings -> 'joined')::text end;
+
+-- Returns the tables of a stored subscription, for subscription_flaws. Finding a relation is the slow part, so it is
+-- done only where columns can matter.
+create or replace function rowbell.flaws_tables(target rowbell.subscriptions) returns rowbell.published[]
+language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
+begin
+  if target.kind <> 'index' and target.condition is null then
+    return array(select p from rowbell.values_tables(target) p);
+  end if;
+  return array(select case when (p.include, p.watch) is null and not target.settings ? 'joined' then p
+                           else (select t from rowbell.published_tables() t where t.id = p.id) end
+                 from rowbell.values_tables(target) p);
+end $$;
+
+-- Warns the caller of the flaws of a stored subscription, unless the change from `was` has no bearing on them.
+create or replace function rowbell.flaws_warn(caller name, was rowbell.subscriptions, wanted rowbell.subscriptions)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  flaw record;
+begin
+  if rowbell.flaws_basis(wanted) is null or rowbell.flaws_basis(wanted) = rowbell.flaws_basis(was) then
+    return;
+  end if;
+  wanted.condition_aside := wanted.condition_aside and wanted.condition::text = was.condition::text;
+  for flaw in select * from rowbell.subscription_flaws(wanted, rowbell.flaws_tables(wanted), caller)
+               order by problem, detail loop
+    raise warning 'rowbell: subscription %: %', wanted.name, concat_ws('. ', flaw.detail, flaw.hint);
+  end loop;
+end $$;
+
+-- Warns the caller of the subscriptions that a table's new option watch leaves short. Those of other owners are only
+-- counted.
+create or replace function rowbell.watch_warn(caller name, was rowbell.published, wanted rowbell.published) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  flaw record;
+begin
+  if wanted.watch is null or wanted.watch = was.watch then
+    return;
+  end if;
+  for flaw in
+      select detail, concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where own),
+                               nullif(count(*) filter (where not own), 0) || ' of other owners') as names
+        from rowbell.subscriptions s
+       cross join rowbell.watch_flaw(s, wanted) as detail cross join rowbell.may_manage(caller, s.owner) as own
+       where (s.kind = 'index' or s.condition is not null) and detail is not null
+         and (rowbell.scope_of(wanted.tenant::text) <> s.scope) is not true
+       group by detail order by detail loop
+    raise warning 'rowbell.publish: %: %', flaw.detail, flaw.names;
+  end loop;
+end $$;
