@@ -188,7 +188,9 @@ export class Story {
   // The whole of doctor is slow, so its checks of tables are asked first. No process runs, and so nothing claims the jobs.
   async #doctor() {
     if ((await this.world.read('select from rowbell.doctor_publications() union all select from rowbell.doctor_writes()')).length === 0) return [];
-    return this.world.read("select * from rowbell.doctor() where problem not in ('no process', 'backlog')");
+    // The index covers unwatched columns and tables without a key on purpose.
+    return this.world.read(`select * from rowbell.doctor() where problem not in ('no process', 'backlog')
+      and (problem, subject) not in (select problem, subject from rowbell.doctor_flaws())`);
   }
 
   async #mend() {
