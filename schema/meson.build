@@ -48,6 +48,8 @@ function_files = files(
   'subscriptions/conditions.sql',
   'subscriptions/value_sources.sql',
   'subscriptions/row_values.sql',
+  'subscriptions/condition_types.sql',
+  'subscriptions/flaws.sql',
   'subscriptions/formats.sql',
   'subscriptions/seal.sql',
   'subscriptions/secrets.sql',
@@ -130,6 +132,7 @@ function_files = files(
   'status/doctor_delivery.sql',
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
+  'status/doctor_merged.sql',
   'status/doctor.sql',
 
   'apply/declared.sql',

@@ -49,7 +49,7 @@ create table rowbell.published (
   scope           name,                                 -- The column with the tenant; NULL if there is none.
   soft_delete     name,                                 -- The column that is neither NULL nor false in a deleted row.
   watch           name[],                               -- An update is captured only if it changes one of these columns. NULL: any column.
-  attnums         jsonb not null,                       -- The numbers of all these columns, to follow renames.
+  attnums         jsonb not null,                       -- The number of each column of the table at the last look, to follow renames.
   webhook         boolean not null,                     -- Whether its events may be sent to webhooks.
   id              int generated always as identity primary key,
                                                         -- The number in the names of its capture functions.
@@ -71,8 +71,13 @@ create table rowbell.published (
                                                         -- tenant.
   tenant          name,                                 -- With schema_scope, the scope: the schema in which it was published. Such tables
                                                         -- can share a name.
-  include         name[],                               -- The columns whose old and new values are captured; NULL for none.
-  context         boolean not null default false        -- Whether the writer's context is captured.
+  include         name[],                               -- The names under which old and new values are captured; NULL for none.
+  context         boolean not null default false,       -- Whether the writer's context is captured.
+  sources         name[],                               -- The column for each name of include; NULL if each has its own name.
+  renamed         jsonb not null default '{}',          -- For each name that no column has any more: its next name, or null if it was
+                                                        -- dropped.
+  reused_seq      bigint,                               -- Up to this event, the name of a value may have meant another column than now.
+  cluster         bigint                                -- The cluster in which the stored numbers are valid; NULL if it is not known.
 );
 create unique index published_name on rowbell.published (name, coalesce(tenant, ''));
 create index published_parted on rowbell.published (id) where parts <> '{}';
@@ -451,7 +456,8 @@ create table rowbell.event_values (
                                                         -- rows.
   turn            bigint not null default 0,            -- The third part: the order of changes within the statement.
   place           int,                                  -- The second part: the order of statements with the same mark.
-  columns         text[],                               -- The columns that the table included; NULL if the event has no values.
+  columns         text[],                               -- The names of the values, and then their origin (values_label); NULL without
+                                                        -- values.
   old             jsonb[],                              -- Their values before the change, unless the row is new. A NULL element was left
                                                         -- out.
   new             jsonb[],                              -- Their values after the change, unless the row is gone.
@@ -508,6 +514,15 @@ create index timers_failing on rowbell.timers (planned_at) where error is not nu
 create unique index timers_key on rowbell.timers (key, coalesce(scope, ''), owner) where key is not null;
 create index timers_schedules on rowbell.timers (owner) where cron is not null;
 create index timers_turn on rowbell.timers (turn, owner, due_at);
+
+-- The collection events that tell of rows that changed without a write.
+create table rowbell.rewrites (
+  event_seq    bigint primary key,                      -- See events.
+  published_id int not null,                            -- The table.
+  columns      text[],                                  -- All names of the columns that have other values; NULL if anything may have
+                                                        -- changed.
+  cause        text not null                            -- What happened, for a person.
+);
 
 -- What the joins of an index remember about a job. No role is granted access, because links are row values.
 create table rowbell.join_steps (

@@ -80,6 +80,7 @@ begin
                     where c = any (rowbell.included_names(p)))) as d (problem)
            where p.id = any (array(select t.id from rowbell.values_tables(target) t
                                     where rowbell.included_names(t) && columns))
+             and (target.scope is null or p.scope is not null or p.tenant is not null)
              and p.relation is not null and d.problem is not null limit 1);
 end $$;
 

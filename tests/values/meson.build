@@ -6,6 +6,7 @@ test_programs += {'values-e2e': {
     'world.c',
     'test_capture.c',
     'test_columns.c',
+    'test_flaws.c',
     'test_subscriptions.c',
     'test_versions.c',
     '../worker/world.c',

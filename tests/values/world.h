@@ -19,5 +19,6 @@ const char *body_at(struct receiver *receiver, int index, const char *path);
 
 void value_capture_tests(Suite *suite);
 void value_column_tests(Suite *suite);
+void value_flaw_tests(Suite *suite);
 void value_subscription_tests(Suite *suite);
 void value_version_tests(Suite *suite);
