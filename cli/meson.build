@@ -2,6 +2,7 @@ cli_sql = custom_target('cli-sql',
   input: files(
     'sql/apply.sql',
     'sql/apply_lock.sql',
+    'sql/apply_options.sql',
     'sql/attempt_errors.sql',
     'sql/attempt_list.sql',
     'sql/backfill.sql',

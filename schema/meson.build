@@ -13,6 +13,7 @@ function_files = files(
   'base/processes.sql',
 
   'access/caller.sql',
+  'access/rehearsal.sql',
   'access/owners.sql',
   'access/unowned.sql',
 
@@ -41,6 +42,7 @@ function_files = files(
   'rows/walks.sql',
 
   'subscriptions/routes.sql',
+  'subscriptions/retired_routes.sql',
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',
   'subscriptions/row_values.sql',
@@ -124,6 +126,7 @@ function_files = files(
   'status/doctor_delivery.sql',
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
+  'status/file_remedies.sql',
   'status/doctor.sql',
 
   'apply/declared.sql',
@@ -132,8 +135,13 @@ function_files = files(
   'apply/plan_effects.sql',
   'apply/plan_subscription.sql',
   'apply/plan_schedule.sql',
+  'apply/dropped_tables.sql',
+  'apply/former_names.sql',
+  'apply/plan_neighbours.sql',
+  'apply/plan_order.sql',
   'apply/plan.sql',
   'apply/apply.sql',
+  'apply/plan_rehearsal.sql',
 
   'compatibility/calls.sql',
   'compatibility/processes_35.sql',

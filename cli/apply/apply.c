@@ -1,5 +1,5 @@
 // plan and apply. The database makes the plan (schema/apply/). Each of its steps is applied as a document of its own,
-// in a transaction of its own, so that a table is locked only for a moment.
+// in a transaction of its own, so that a table is locked only for a moment. Steps that are marked `together` share one.
 #include "cli/apply/file.h"
 #include "cli/apply/sealing.h"
 #include "cli/line/arguments.h"
@@ -24,6 +24,7 @@ struct applying {
     struct sealing sealing;
     json_object *shown; // owned; the steps so far, for --json
     int changes;        // among them
+    bool holds_table;   // the open transaction has changed a table: others wait for it, so it must not wait long
 };
 
 static const char *text_at(json_object *object, const char *key) {
@@ -35,13 +36,17 @@ static bool is_action(json_object *step, const char *action) {
     return strcmp(text_at(step, "action"), action) == 0;
 }
 
-// Runs a statement that takes a document. *ret_steps is owned.
+static bool is_marked(json_object *step, const char *key) {
+    return json_object_get_boolean(json_object_object_get(step, key));
+}
+
+// Runs a statement that takes a document, and a setting as its last parameter. *ret_steps is owned.
 static bool ask(struct cli *cli, const struct db_statement *statement, json_object *document, bool prune,
-                json_object **ret_steps, struct error *ret_error) {
+                const char *setting, json_object **ret_steps, struct error *ret_error) {
     PGresult *result;
     if (!cli_query(cli, statement,
                    DB_VALUES(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PLAIN), prune ? "true" : "false",
-                             option_given(cli, "adopt") ? "true" : "false", cli->search_path),
+                             option_given(cli, "adopt") ? "true" : "false", cli->search_path, setting),
                    &result, ret_error)) {
         return false;
     }
@@ -98,13 +103,15 @@ static bool check_steps(const struct applying *applying, json_object *steps, str
     bool ok = true;
     for (size_t i = 0; i < json_object_array_length(steps); i++) {
         json_object *step = json_object_array_get_idx(steps, i);
-        if (*text_at(step, "problem") == '\0') {
+        bool is_denied = applying->applies && *text_at(step, "problem") == '\0';
+        const char *problem = text_at(step, is_denied ? "denied" : "problem");
+        if (*problem == '\0') {
             continue;
         }
         if (!ok) {
             fprintf(stderr, "rowbell: %s\n", ret_error->text);
         }
-        error_set(ret_error, ERROR_USAGE, "%s", text_at(step, "problem"));
+        error_set(ret_error, ERROR_USAGE, "%s", problem);
         ok = locate(applying, step, ret_error);
     }
     return ok;
@@ -121,6 +128,10 @@ static json_object *part_make(const struct applying *applying, json_object *step
             json_object_object_add(options, key, json_object_get(value));
         }
         json_object_object_del(options, "exclude");
+        if (strcmp(text_at(step, "object"), "subscription") == 0) { // only the whole file tells what is a rename
+            const char *stored_name = text_at(step, *text_at(step, "stored_name") ? "stored_name" : "name");
+            json_object_object_add(options, "renamed_from", json_object_new_string(stored_name));
+        }
     }
     char section[32];
     snprintf(section, sizeof section, "%ss", text_at(step, "object"));
@@ -131,7 +142,8 @@ static json_object *part_make(const struct applying *applying, json_object *step
     return options;
 }
 
-// The database plans the part again, so what another deploy has done meanwhile is not done twice.
+// The database plans the part again, so what another deploy has done meanwhile is not done twice. Marks the
+// step as `done` if it has changed something.
 static bool apply_step(struct applying *applying, json_object *step, struct error *ret_error) {
     struct cli *cli = applying->cli;
     struct sealing *sealing = &applying->sealing;
@@ -142,26 +154,72 @@ static bool apply_step(struct applying *applying, json_object *step, struct erro
     if (is_action(step, "replace")) {
         json_object_object_add(options, "replace", json_object_new_boolean(true));
     }
-    bool ok = !seals || cli_script(cli, "begin", ret_error);
-    if (ok && seals && !is_new) {
+    const char *lock_timeout = applying->holds_table ? "800ms" : "10s";
+    bool ok = true;
+    if (seals && !is_new) {
         ok = sealing_fill(sealing, cli, name, text_at(step, "stored_name"), options, ret_error);
     }
-    ok = ok && ask(cli, &sql_apply, part, prune, &done, ret_error);
+    ok = ok && ask(cli, &sql_apply, part, prune, lock_timeout, &done, ret_error);
     if (ok && seals && is_new && json_object_array_length(done) > 0) {
         bool generates = kind_find(text_at(step, "kind"))->secret == KIND_SECRET_SIGNING &&
                          !json_object_object_get(options, "secret");
         ok = (!generates || sealing_generate(sealing, cli, name, ret_error)) &&
              sealing_fill(sealing, cli, name, name, options, ret_error) &&
-             ask(cli, &sql_apply, part, prune, &again, ret_error);
+             ask(cli, &sql_apply, part, prune, lock_timeout, &again, ret_error);
     }
-    ok = ok && (!seals || cli_script(cli, "commit", ret_error));
-    if (ok && json_object_array_length(done) > 0) {
-        show(applying, step);
-    }
+    json_object_object_add(step, "done", json_object_new_boolean(ok && json_object_array_length(done) > 0));
     json_object_put(again);
     json_object_put(done);
     json_object_put(part);
     return ok || locate(applying, step, ret_error);
+}
+
+// Such a table gets its options before the subscriptions, and its triggers after them: its writers wait only for those.
+static bool locks_last(json_object *step) {
+    return is_marked(step, "together") && is_marked(step, "leaves");
+}
+
+static bool apply_options(struct applying *applying, json_object *step, struct error *ret_error) {
+    applying->holds_table = true;
+    return cli_query(applying->cli, &sql_apply_options,
+                     DB_VALUES(text_at(step, "relation"), text_at(step, "options"), text_at(step, "followers")), NULL,
+                     ret_error) ||
+           locate(applying, step, ret_error);
+}
+
+// Applies the steps from `first` to before `end` in one transaction, and then shows them.
+static bool apply_steps(struct applying *applying, json_object *steps, size_t first, size_t end,
+                        struct error *ret_error) {
+    // A single statement commits without a further round trip, for which writers would wait.
+    bool begins = end > first + 1 || is_marked(json_object_array_get_idx(steps, first), "seals");
+    bool ok = !begins || cli_script(applying->cli, "begin", ret_error);
+    applying->holds_table = false;
+    for (size_t i = first; ok && i < end; i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        progress_show("step %zu of %zu", i + 1, json_object_array_length(steps));
+        ok = locks_last(step) ? apply_options(applying, step, ret_error) : apply_step(applying, step, ret_error);
+    }
+    for (size_t i = first; ok && i < end; i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        ok = !locks_last(step) || apply_step(applying, step, ret_error);
+    }
+    ok = ok && (!begins || cli_script(applying->cli, "commit", ret_error));
+    for (size_t i = first; ok && i < end; i++) {
+        json_object *step = json_object_array_get_idx(steps, i);
+        if (is_marked(step, "done") || locks_last(step)) {
+            show(applying, step);
+        }
+    }
+    return ok;
+}
+
+// The index after the last step that shares the transaction of step `first`.
+static size_t transaction_end(json_object *steps, size_t first) {
+    size_t end = first;
+    while (end < json_object_array_length(steps) && is_marked(json_object_array_get_idx(steps, end), "together")) {
+        end++;
+    }
+    return end > first ? end : first + 1;
 }
 
 static bool take_turn(struct cli *cli, struct error *ret_error) {
@@ -207,16 +265,17 @@ static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
     struct applying *applying = arg;
     bool applies = applying->applies;
     json_object *steps = NULL;
+    const char *messages = applies ? "error" : "warning"; // the steps would repeat the warnings of their rehearsal
     bool ok = cli_read_urls(cli, ret_error) && (!applies || !option_given(cli, "migrate") || migrate(cli, ret_error)) &&
               cli_connect(cli, CONNECT_FOR_APPLY, ret_error) && (!applies || take_turn(cli, ret_error)) &&
-              ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), &steps, ret_error) &&
+              ask(cli, &sql_plan, applying->file.document, option_given(cli, "prune"), messages, &steps, ret_error) &&
               check_steps(applying, steps, ret_error);
     bool planned = ok;
-    for (size_t i = 0; ok && i < json_object_array_length(steps); i++) {
+    for (size_t i = 0, end; ok && i < json_object_array_length(steps); i = end) {
         json_object *step = json_object_array_get_idx(steps, i);
+        end = applies ? transaction_end(steps, i) : i + 1;
         if (applies && !is_action(step, "keep")) {
-            progress_show("step %zu of %zu", i + 1, json_object_array_length(steps));
-            ok = apply_step(applying, step, ret_error);
+            ok = apply_steps(applying, steps, i, end, ret_error);
         } else {
             show(applying, step);
         }

@@ -1,9 +1,11 @@
--- Compares a document with the database.
+-- Compares a document with the database, and rehearses the changes.
 -- Parameters:
 --   @document
 --   @prune
 --   @adopt
 --   @search_path  for the document's tables
--- One row: a JSON array of steps. Locks: none.
-with path as materialized (select set_config('search_path', @search_path, true))
-select rowbell.plan_steps(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean) from path;
+--   @messages     warning, or error for no warnings
+-- One row: a JSON array of steps. Locks: if there are changes, advisory lock LOCK_APPLY and the rows that would change.
+with path as materialized (
+  select set_config('search_path', @search_path, true), set_config('client_min_messages', @messages, true))
+select rowbell.plan_as(@document::pg_catalog.jsonb, @prune::boolean, @adopt::boolean) from path;

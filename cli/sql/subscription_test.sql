@@ -18,6 +18,7 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        coalesce((select regexp_replace(t.type, '[.][^.]*$', '')
                    from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
                   where r.subscription_id = s.id
+                    and exists (select from unnest(s.types) p where rowbell.type_matches(p, t.type))
                   order by starts_with(t.type, 'rowbell.'), t.id limit 1),
                 'rowbell') || '/rowbell-test' as subject
   from rowbell.subscriptions s where s.name = @name;

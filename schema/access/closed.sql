@@ -51,6 +51,8 @@ grant execute on function rowbell.index_covers, rowbell.type_matches, rowbell.in
   rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.published_named, rowbell.join_sources, rowbell.join_follow to public;
 grant execute on function rowbell.table_lock, rowbell.table_open, rowbell.walk_open, rowbell.walk_save, rowbell.index_batch_tables,
   rowbell.join_links_sql, rowbell.join_parents_sql to public;
+-- One passes a step on with the caller's rights, and the other reads the catalog.
+grant execute on function rowbell.apply_step, rowbell.publish_warn_foreign to public;
 -- These run with the caller's rights, so they work only for those who may publish.
 grant execute on function rowbell.set_published, rowbell.publish_table, rowbell.publish_or_set to public;
 grant execute on procedure rowbell.publish_tables to public;

@@ -56,7 +56,7 @@ begin
           fingerprints = rowbell.apply_fingerprints(m.fingerprints, options);
 end $$;
 
--- Renames one of the caller's subscriptions.
+-- Renames one of the caller's subscriptions, and notes its former name.
 create or replace function rowbell.apply_rename_as(
   old_name text, new_name text, ticket text default rowbell.caller_ticket())
 returns void
@@ -66,6 +66,10 @@ declare
 begin
   perform rowbell.refuse('rowbell.apply', rowbell.subscription_name_problem(new_name));
   update rowbell.subscriptions s set name = new_name where s.id = stored.id;
+  update rowbell.managed m
+     set fingerprints = coalesce(m.fingerprints, '{}')
+                        || rowbell.former_name_fingerprint(old_name, rowbell.subscription_declared(stored))
+   where m.subscription_id = stored.id;
 end $$;
 
 -- Returns how long the old secret of a subscription still signs after a rotation. A subscription that this transaction
@@ -100,21 +104,52 @@ declare
   stored_name constant text := coalesce(step ->> 'stored_name', name);
   action      constant text := step ->> 'action';
   options     constant jsonb := step -> 'options';
+  ticket      constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
 begin
+  if step -> 'seals' = 'false' and 'sealed:' in (options ->> 'secret', options ->> 'client_key', step ->> 'rotation')
+  then
+    raise warning 'rowbell.apply: sealed: alone is no credential, and is not stored for %. '
+                  'Give the secret itself, or one that is sealed for the subscription (rowbell.seal_place)', name;
+  end if;
   if action in ('remove', 'replace') then
-    perform rowbell.remove_subscription(stored_name);
+    perform rowbell.apply_successor_as(stored_name, ticket) where action = 'remove';
+    perform rowbell.remove_subscription_as(stored_name, ticket);
   end if;
   if action in ('add', 'replace') then
-    perform rowbell.subscription_add_as(step ->> 'kind', name, options);
+    perform rowbell.subscription_add_as(step ->> 'kind', name, options, ticket);
   elsif action = 'change' then
-    perform rowbell.apply_rename_as(stored_name, name) where stored_name <> name;
-    perform rowbell.subscription_set_as(step ->> 'kind', name, options) where options <> '{}';
+    perform rowbell.apply_rename_as(stored_name, name, ticket) where stored_name <> name;
+    perform rowbell.subscription_set_as(step ->> 'kind', name, options, ticket) where options <> '{}';
   end if;
   if step ->> 'rotation' <> 'sealed:' then
-    perform rowbell.rotate_secret(name, rowbell.apply_grace_as(name), step ->> 'rotation');
+    perform rowbell.rotate_secret_as(name, rowbell.apply_grace_as(name, ticket), step ->> 'rotation', ticket);
   end if;
   if step ->> 'owner' is not null then
-    perform rowbell.set_subscription_owner(name, step ->> 'owner');
+    perform rowbell.set_subscription_owner_as(name, step ->> 'owner', ticket);
+  end if;
+end $$;
+
+-- Carries out a step.
+create or replace function rowbell.apply_step(step jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ticket constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
+begin
+  if step ->> 'object' = 'type' then
+    perform rowbell.declare_type_as(step ->> 'name', step #>> '{options,description}',
+                                    step #> '{options,webhook}' = 'true', ticket);
+  elsif step ->> 'object' = 'subscription' then
+    perform rowbell.apply_subscription(step);
+  elsif step ->> 'object' = 'schedule' then
+    perform rowbell.apply_schedule(step);
+  elsif step ? 'published' then
+    perform rowbell.apply_forget_as((step ->> 'published')::int, ticket);
+  elsif step ->> 'action' = 'remove' then
+    perform rowbell.unpublish((step ->> 'relation')::oid);
+  elsif step ->> 'action' <> 'none' then
+    perform set_config('rowbell.followers', step ->> 'followers', true);
+    perform rowbell.publish_table((step ->> 'relation')::oid, step -> 'options');
+    perform set_config('rowbell.followers', '', true);
   end if;
 end $$;
 
@@ -138,17 +173,7 @@ begin
     name := step ->> 'name';
     changes := rowbell.call_texts(step, 'changes');
     effects := rowbell.call_texts(step, 'effects');
-    if object = 'type' then
-      perform rowbell.declare_type(name, step -> 'options' ->> 'description', step -> 'options' -> 'webhook' = 'true');
-    elsif object = 'subscription' then
-      perform rowbell.apply_subscription(step);
-    elsif object = 'schedule' then
-      perform rowbell.apply_schedule(step);
-    elsif action = 'remove' then
-      perform rowbell.unpublish((step ->> 'relation')::oid);
-    elsif action <> 'none' then
-      perform rowbell.publish_table((step ->> 'relation')::oid, step -> 'options');
-    end if;
+    perform rowbell.apply_step(step);
     if object <> 'type' and action <> 'remove' then
       perform rowbell.apply_note(coalesce(document ->> 'name', 'default'), step, document -> 'subscriptions' -> name);
     end if;

@@ -1,5 +1,5 @@
--- rowbell.plan: compares a document with the database and its catalog. It writes nothing, and locks no table of the
--- application.
+-- Compares a document with the database and its catalog. It writes nothing, and locks no table of the application.
+-- plan_rehearsal.sql then tries the steps out.
 
 -- Returns the step for one object, or NULL if there is nothing to do. If a check raises an error, the message becomes
 -- the step's problem.
@@ -21,12 +21,10 @@ begin
 exception when data_exception or syntax_error_or_access_rule_violation or program_limit_exceeded
                or feature_not_supported or integrity_constraint_violation then
   get stacked diagnostics hint = pg_exception_hint;
-  return about || jsonb_build_object(
-    'problem', concat_ws(': ', regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', ''), nullif(hint, '')));
+  return about || jsonb_build_object('problem', rowbell.plan_problem(sqlerrm, hint));
 end $$;
 
--- Returns the steps of a plan, in the order in which they are applied. A table is removed first, to free its name. A
--- subscription is pruned last, so that its successor misses nothing.
+-- Returns the steps of a plan, in the order in which they are applied.
 -- prune: with NULL, the function does not even look for what the document has dropped.
 create or replace function rowbell.plan_steps(
   document jsonb, prune boolean, adopt boolean, schemas name[] default current_schemas(false),
@@ -49,6 +47,9 @@ begin
   adopt := coalesce(adopt, false);
   perform rowbell.plan_refuse('the name of a file has 1 to 100 characters') where length(manager) not between 1 and 100;
 
+  document := document || jsonb_build_object(
+    'subscriptions', rowbell.plan_renames_undone(caller, manager, coalesce(document -> 'subscriptions', '{}')));
+
   steps := array(select rowbell.plan_one(caller, manager, 'type', t.key, null, t.value, prune, adopt)
                    from jsonb_each(document -> 'types') t order by t.key);
   for item in
@@ -69,6 +70,7 @@ begin
       else rowbell.plan_one(caller, manager, 'table', item.entry, item.relation,
                             document -> 'tables' -> item.entry, prune, adopt) end;
   end loop;
+  steps := steps || rowbell.plan_dropped_tables(caller, manager, document -> 'tables', steps, prune, schemas);
   steps := steps || array(select rowbell.plan_one(caller, manager, 'subscription', s.key, null, s.value, prune, adopt)
                             from jsonb_each(document -> 'subscriptions') s order by s.key);
   steps := steps || array(
@@ -79,10 +81,12 @@ begin
      order by s.key);
 
   for item in
-      select 'table' as object, null as name, p.relation::oid as relation from rowbell.published_tables() p
-       where prune is not null and p.relation is not null and (p.relation::oid = any (chosen)) is not true
-         and p.id in (select m.published_id from rowbell.managed m where m.file = manager)
-         and (rowbell.is_operator(caller) or rowbell.owns(caller, p.relation))
+      -- A table that was made again has no triggers, so it is only a candidate.
+      select 'table' as object, null as name, c.relation
+        from rowbell.published p cross join rowbell.published_candidates(p) c
+       where prune is not null and p.id in (select m.published_id from rowbell.managed m where m.file = manager)
+         and case when c.relation = any (chosen) then false else (rowbell.published_of(c.relation)).id = p.id end
+         and (rowbell.is_operator(caller) or rowbell.owns(caller, c.relation))
       union all
       select 'subscription', s.name, null from rowbell.subscriptions s
        where prune is not null and s.id in (select m.subscription_id from rowbell.managed m where m.file = manager)
@@ -96,14 +100,14 @@ begin
        where prune is not null and t.cron is not null and t.file = manager and rowbell.may_manage(caller, t.owner)
          and (document -> 'schedules' ? t.key) is not true
        order by 1, 2, 3 loop
-    steps := steps || (
-      rowbell.plan_one(caller, manager, item.object, item.name, item.relation, '{"remove": true}', prune, adopt)
-      || case when prune then '{}'
-              else '{"action": "keep", "effects": ["the file no longer has it: prune removes it"]}' end::jsonb);
+    steps := steps || rowbell.plan_pruned(
+      rowbell.plan_one(caller, manager, item.object, item.name, item.relation, '{"remove": true}', prune, adopt),
+      prune);
   end loop;
 
-  return (select coalesce(jsonb_agg(s.step || jsonb_strip_nulls(jsonb_build_object('problem', s.clash))
-                                    order by s.step @> '{"action": "remove", "object": "table"}' desc, s.place), '[]')
+  return (select rowbell.plan_ordered(
+                   jsonb_agg(rowbell.plan_with_neighbours(caller, s.step, document -> 'subscriptions')
+                             || jsonb_strip_nulls(jsonb_build_object('problem', s.clash)) order by s.place))
             from (select u.step, u.place, case
                            when count(u.step ->> 'unique_name') over (partition by u.step ->> 'unique_name') > 1
                            then format('another table would also have the name %L: '
@@ -125,21 +129,4 @@ begin
     raise exception 'rowbell: %', problems using errcode = 'invalid_parameter_value';
   end if;
   return steps;
-end $$;
-
--- PUBLIC
--- Returns what rowbell.apply would change, with its side effects, or raises the error that it would raise
--- (docs/apply.md).
--- schemas: where tables without a schema are looked for; the default is the search_path.
-create or replace function rowbell.plan(document jsonb, prune boolean default false, adopt boolean default false,
-                                        schemas name[] default current_schemas(false))
-returns table (action text, object text, name text, changes text[], effects text[])
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return query
-    select *
-      from jsonb_to_recordset(
-             rowbell.plan_checked(rowbell.plan_steps(document, coalesce(prune, false), adopt, schemas)))
-           as s (action text, object text, name text, changes text[], effects text[])
-     where s.action <> 'none';
 end $$;

@@ -95,13 +95,15 @@ create or replace function rowbell.apply_schedule(step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   options constant jsonb := step -> 'options';
+  ticket  constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
 begin
   if step ->> 'timer' is not null then
-    perform rowbell.cancel_timer((step ->> 'timer')::uuid);
+    perform rowbell.cancel_timer((step ->> 'timer')::uuid, ticket => ticket);
   end if;
   if step ->> 'action' in ('add', 'change') then
     perform rowbell.add_schedule(
       step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
-      options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name);
+      options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name,
+      ticket => ticket);
   end if;
 end $$;

@@ -6,6 +6,23 @@
 --   problem  why it cannot be applied
 --   options  what rowbell.apply passes on. It has only what the caller gave: nothing that is stored
 --   stored_name, rotation, owner  a subscription's present name, the secret to rotate to, and its new owner
+--   seals    the caller will pass sealed secrets in place of the stand-ins
+--   denied   why the caller, who may plan it, cannot apply it
+--   locks    a table needs new triggers; published: the id of a dropped table's publication
+--   leaves   a table's present name, if its events change so that subscriptions must follow; together: plan_order.sql
+--   ticket   the caller's, in a rehearsal
+
+-- Returns an error as the problem of a step.
+create or replace function rowbell.plan_problem(message text, hint text) returns text
+language sql stable
+return concat_ws(': ', regexp_replace(message, '^rowbell[a-z_.]*: ', ''), nullif(hint, ''));
+
+-- Returns the step that removes what a file no longer has, or without `prune` the one that keeps it.
+create or replace function rowbell.plan_pruned(step jsonb, prune boolean) returns jsonb
+language sql immutable
+return case when prune then step
+            else step - 'denied'
+                 || '{"action": "keep", "effects": ["the file no longer has it: prune removes it"]}' end;
 
 -- Returns one line for each option that differs. The values of the options in `hidden` are not shown.
 create or replace function rowbell.plan_changes(before jsonb, after jsonb, hidden text[] default '{}') returns text[]

@@ -243,7 +243,8 @@ begin
   perform rowbell.plan_check_manager(managed.file, file, adopt);
   if given = '{"remove": true}' then
     return case when managed.file is not null
-                then jsonb_build_object('action', 'remove', 'effects', rowbell.plan_dropped_jobs(stored)) end;
+                then jsonb_build_object('action', 'remove', 'kind', stored.kind,
+                                        'effects', rowbell.plan_dropped_jobs(stored)) end;
   elsif not adopt and rowbell.subscription_is_customers(caller, stored) then
     perform rowbell.plan_refuse(format('role %I added it for the scope %L: choose another name, or apply with adopt',
                                        stored.owner, stored.scope));
@@ -260,5 +261,5 @@ begin
                       (file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options)) then
     return jsonb_build_object('action', 'none', 'stored_name', name);
   end if;
-  return step;
+  return step || jsonb_build_object('seals', given ? 'fingerprints');
 end $$;

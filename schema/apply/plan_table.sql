@@ -62,13 +62,18 @@ begin
   end loop;
 end $$;
 
+-- Returns the effect for a number of subscriptions that lose a table's events, or NULL for none.
+create or replace function rowbell.plan_loss(subscriptions bigint) returns text
+language sql stable
+return case when subscriptions = 1 then '1 subscription gets no more of its events'
+            when subscriptions > 1 then format('%s subscriptions get no more of its events', subscriptions) end;
+
 -- Returns an effect that says how many subscriptions lose a table's events when its publication changes from `was` to
 -- `publication`, or an empty array if none does. `publication` is NULL if the table is unpublished.
 create or replace function rowbell.plan_lost_subscribers(was rowbell.published, publication rowbell.published)
 returns text[]
 language sql stable
-return array(select format('%s subscription%s no more of its events',
-                           count(*), case count(*) when 1 then ' gets' else 's get' end)
+return array(select rowbell.plan_loss(count(*))
                from rowbell.subscriptions s
               where s.id = any (rowbell.published_subscribers(was)) and s.kind <> 'sse'
                 and s.id not in (select j.id from rowbell.join_indexes((publication).name) j)
@@ -95,6 +100,22 @@ begin
          then 'wider access: its events may be sent to webhooks' end], null);
 end $$;
 
+-- Returns the member `leaves` of a step if a table that is being captured gets another name or scope, or loses values.
+-- `renames` has its new name, if nothing else keeps its events from a subscriber.
+create or replace function rowbell.plan_table_leaves(was rowbell.published, publication rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when was.id is not null and rowbell.values_relation(was.id) is not null
+               and ((was.name, was.scope, was.tenant, was.webhook)
+                    is distinct from (publication.name, publication.scope, publication.tenant, publication.webhook)
+                    or not was.include <@ coalesce(publication.include, '{}'))
+              then jsonb_strip_nulls(jsonb_build_object('leaves', was.name, 'renames', case
+                     when was.name <> publication.name and publication.webhook >= was.webhook
+                      and (coalesce(was.scope, was.tenant) is null
+                           or coalesce(publication.scope, publication.tenant) is not null) then publication.name end))
+              else '{}' end;
+end $$;
+
 -- Returns the step for a table, or NULL if there is nothing to do. `given` has the table's options from the document.
 create or replace function rowbell.plan_table(
   caller name, file text, relation oid, given jsonb, prune boolean, adopt boolean)
@@ -105,6 +126,7 @@ declare
   is_owner constant boolean := rowbell.owns(caller, relation);
   rights   constant text[] := array(select format('role %I does not own it, and cannot apply this', caller)
                                      where not is_owner);
+  denied   constant jsonb := jsonb_strip_nulls(jsonb_build_object('denied', rights[1]));
   manager  constant text := (select m.file from rowbell.managed m where m.published_id = was.id);
   noted    constant text[] := '{function_oid,shape,former_names}'::text[];
   class    pg_class;
@@ -119,7 +141,7 @@ begin
   end if;
   perform rowbell.plan_check_manager(manager, file, adopt);
   if given = '{"remove": true}' then
-    return case when manager is not null then jsonb_build_object('action', 'remove', 'effects',
+    return case when manager is not null then denied || jsonb_build_object('action', 'remove', 'effects',
       '{reads and writes wait while its triggers are dropped}'
       || rowbell.plan_lost_subscribers(was, null) || rights) end;
   end if;
@@ -163,9 +185,9 @@ begin
       'it is published with %s, and the file gives %s. Declare these options, or apply with adopt',
       rowbell.published_options(was), wider[1]));
   end if;
-  return jsonb_build_object(
+  return denied || rowbell.plan_table_leaves(was, wanted) || jsonb_build_object(
     'action', case when was.id is null then 'add' else 'change' end, 'options', options, 'changes', changes,
-    'unique_name', case when wanted.tenant is null then wanted.name end,
+    'unique_name', case when wanted.tenant is null then wanted.name end, 'locks', locks,
     'effects', array(select 'writes wait while its triggers are created' where locks) || wider
                || array(select format('rebuilds the index %s', s.name)
                           from (select * from rowbell.published_indexes(was)

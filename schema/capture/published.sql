@@ -24,6 +24,7 @@ begin atomic
          exists (select from pg_trigger g join pg_proc f on f.oid = g.tgfoid
                   where g.tgrelid = v.oid and g.tgname = '~rowbell_truncate' and f.pronamespace = 'rowbell'::regnamespace
                     and f.proname = 'capture_' || (p).id || '_truncate')
+           or (p).function_oid is not distinct from 0   -- only in a plan's rehearsal, which makes no triggers
     from found v join pg_class c on c.oid = v.oid
    where c.relkind in ('r', 'p') and c.relpersistence <> 't'
    order by v.oid, v.known desc;

@@ -46,6 +46,21 @@ begin
   return p.id;
 end $$;
 
+-- Warns if a table has foreign partitions or children.
+create or replace function rowbell.publish_warn_foreign(relation regclass) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  names text;
+begin
+  select string_agg(t.name, ', ') into names from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name)
+   where (select c.relkind = 'f' from pg_class c where c.oid = t.oid::oid);
+  if names is not null then
+    raise warning 'rowbell.publish: below % are foreign tables (%): '
+                  'a statement on it is reported as a change of the whole collection', relation, names
+      using hint = 'Detach them, or publish the tables that hold rows here, to get an event for each row.';
+  end if;
+end $$;
+
 -- PUBLIC
 -- publish, with the options as one JSON object (common/rules/publish_options.def). Returns false if nothing had to change.
 -- A session that publishes many tables makes its plans while Rowbell's tables are small, so they must use indexes at any size.
@@ -84,12 +99,7 @@ begin
       execute ddl;
     end loop;
     perform rowbell.publish_lend_as(published.id, false);
-    select string_agg(t.name, ', ') into ddl from jsonb_each_text(rowbell.published_parts(relation)) as t(oid, name)
-     where (select c.relkind = 'f' from pg_class c where c.oid = t.oid::oid);
-    if ddl is not null then
-      raise warning 'rowbell.publish: below % are foreign tables (%): a statement on it is reported as a change of the whole collection', relation, ddl
-        using hint = 'Detach them, or publish the tables that hold rows here, to get an event for each row.';
-    end if;
+    perform rowbell.publish_warn_foreign(relation);
   end if;
   perform set_config('lock_timeout', lock_timeout, true);   -- the setting would outlive the function
   return true;

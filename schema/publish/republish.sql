@@ -91,7 +91,9 @@ begin
   select concat_ws(', ', string_agg(s.name, ', ' order by s.name) filter (where rowbell.may_manage(caller, s.owner)),
                    nullif(count(*) filter (where not rowbell.may_manage(caller, s.owner)), 0) || ' of other owners')
     into silenced from rowbell.subscriptions s
-   where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(publication)));
+   where s.id in (select unnest(subscribers) except select unnest(rowbell.published_subscribers(publication)))
+     -- apply names those whose types it changes next.
+     and s.name <> all (string_to_array(coalesce(current_setting('rowbell.followers', true), ''), ','));
   if silenced <> '' then
     raise warning 'rowbell.publish: these subscriptions get no more events of table %: %',
       publication.relation, silenced;

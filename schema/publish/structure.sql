@@ -55,7 +55,7 @@ declare
   note  text;
   added text;
 begin
-  if not exists (select from changed) then
+  if not exists (select from changed) or rowbell.is_rehearsal() then
     return null;
   end if;
   if tg_op = 'INSERT' and not exists (select from changed t where t.published_id is null or t.published_id = -1)

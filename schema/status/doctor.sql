@@ -76,7 +76,8 @@ begin atomic
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)
   )
-  select f.problem, f.subject, f.detail, f.remedy, coalesce(k.severity, 'warning'), coalesce(f.advice, k.advice)
+  select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'), m.advice
     from findings f left join kinds k on k.problem = f.problem
+   cross join rowbell.doctor_in_file(f.problem, f.subject, f.detail, f.remedy, coalesce(f.advice, k.advice)) m
    order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
 end;

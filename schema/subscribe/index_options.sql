@@ -120,8 +120,10 @@ declare
   slow_key record;
 begin
   -- The walks go first, because a walk locks its row before its documents.
-  delete from rowbell.index_walks w where w.subscription_id = stored.id and w.name = any (lost);
-  delete from rowbell.search d where d.subscription_id = stored.id and d.name = any (lost);
+  if not rowbell.is_rehearsal() then
+    delete from rowbell.index_walks w where w.subscription_id = stored.id and w.name = any (lost);
+    delete from rowbell.search d where d.subscription_id = stored.id and d.name = any (lost);
+  end if;
   if stored.settings ->> 'target' <> 'postgres' and lost <> '{}' then
     raise warning 'rowbell.set_index: the engine keeps the documents of %, which are no longer updated: '
                   'delete their index there', array_to_string(lost, ', ');

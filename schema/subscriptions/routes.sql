@@ -64,12 +64,16 @@ return rowbell.route_allowed(s, t) and exists (select from unnest(s.types) as pa
 -- creating a subscription takes it shared. Subscriptions never wait for each other.
 create or replace function rowbell.routes_of_subscription() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  retired int[];
 begin
   perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);
+  retired := rowbell.routes_retired(new);
   delete from rowbell.routes r where r.subscription_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
-    select distinct t.id, new.id, new.scope from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
-     where rowbell.route_allowed(new, t);
+    select t.id, new.id, new.scope from unnest(new.types) p join rowbell.event_types t on rowbell.type_matches(p, t.type)
+     where rowbell.route_allowed(new, t)
+    union select unnest(retired), new.id, new.scope;
   if new.settings ? 'joined' then
     perform rowbell.join_routes(new);
   end if;
@@ -79,7 +83,7 @@ end $$;
 create or replace function rowbell.routes_of_type() returns trigger
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 begin
-  perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0);
+  perform pg_advisory_xact_lock(:LOCK_PUBLICATION, 0) where not rowbell.is_rehearsal();
   delete from rowbell.routes r where r.type_id = new.id;
   insert into rowbell.routes (type_id, subscription_id, scope)
     select new.id, s.id, s.scope from rowbell.subscriptions s

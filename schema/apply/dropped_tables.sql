@@ -1,0 +1,62 @@
+-- The publications of a file whose tables have been dropped. No table names them, so they have steps of their own.
+
+-- Returns those that the caller may remove. `name` is the table's last one, and is marked if another table has it now.
+create or replace function rowbell.dropped_tables(caller name)
+returns table (id int, file text, name text, published_name text, relation_schema name, relation_name name)
+language sql stable
+begin atomic
+  select p.id, m.file,
+         format('%s%I.%I', (select 'dropped ' from rowbell.published_candidates(p) limit 1),
+                p.relation_schema, p.relation_name),
+         p.name, p.relation_schema, p.relation_name
+    from rowbell.managed m join rowbell.published_tables() p on p.id = m.published_id
+   where p.relation is null and p.relation_name is not null
+     and not exists (select from rowbell.published_candidates(p) c where (rowbell.published_of(c.relation)).id = p.id)
+     and rowbell.may_manage(caller, (select t.owner from rowbell.event_types t where t.type = p.name || '.update'));
+end;
+
+-- Returns their steps. `section` has the document's tables, and `steps` their steps: a table that takes over the
+-- published name replaces the publication by itself. `prune` is as in rowbell.plan_steps.
+create or replace function rowbell.plan_dropped_tables(
+  caller name, file text, section jsonb, steps jsonb[], prune boolean, schemas name[])
+returns jsonb[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  removed constant text[] := array(
+    select e.key from jsonb_each(section) e
+     where e.value = '{"remove": true}' and rowbell.plan_table_named(e.key, schemas) is null);
+begin
+  if prune is null and removed = '{}' then
+    return '{}'::jsonb[];
+  end if;
+  return array(
+    select rowbell.plan_pruned('{"action": "remove", "object": "table", "effects": []}' || jsonb_build_object(
+             'name', d.name, 'published', d.id, 'changes', array['the table has been dropped']), prune or n.is_named)
+      from rowbell.dropped_tables(caller) d
+     cross join lateral (
+       select removed && array[d.name, d.relation_schema || '.' || d.relation_name]
+              or d.relation_schema = any (schemas)
+                 and removed && array[d.relation_name::text, quote_ident(d.relation_name)]) as n (is_named)
+     where d.file = file and (prune is not null or n.is_named)
+       and not exists (select from unnest(steps) s where s ->> 'unique_name' = d.published_name)
+     order by d.name);
+end $$;
+
+-- Deletes the publication of one of the caller's dropped tables, with its functions.
+create or replace function rowbell.apply_forget_as(published_id int, ticket text default rowbell.caller_ticket())
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.unpublish');
+begin
+  delete from rowbell.published p
+   where p.id = published_id and exists (select from rowbell.dropped_tables(caller) d where d.id = published_id);
+  if found and not rowbell.is_rehearsal() then
+    begin
+      execute format('drop function if exists %s', rowbell.capture_functions(published_id));
+    exception when dependent_objects_still_exist then
+      null;   -- a detached partition still has the triggers, and doctor names it
+    end;
+  end if;
+end $$;
