@@ -13,6 +13,7 @@ function_files = files(
   'base/processes.sql',
 
   'access/caller.sql',
+  'access/rehearsal.sql',
   'access/owners.sql',
   'access/teams.sql',
   'access/unowned.sql',
@@ -44,6 +45,7 @@ function_files = files(
   'rows/walks.sql',
 
   'subscriptions/routes.sql',
+  'subscriptions/retired_routes.sql',
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',
   'subscriptions/value_sources.sql',
@@ -133,6 +135,7 @@ function_files = files(
   'status/doctor_replication.sql',
   'status/doctor_system.sql',
   'status/doctor_merged.sql',
+  'status/file_remedies.sql',
   'status/doctor.sql',
 
   'apply/declared.sql',
@@ -141,8 +144,13 @@ function_files = files(
   'apply/plan_effects.sql',
   'apply/plan_subscription.sql',
   'apply/plan_schedule.sql',
+  'apply/dropped_tables.sql',
+  'apply/former_names.sql',
+  'apply/plan_neighbours.sql',
+  'apply/plan_order.sql',
   'apply/plan.sql',
   'apply/apply.sql',
+  'apply/plan_rehearsal.sql',
 
   'compatibility/calls.sql',
   'compatibility/processes_35.sql',

@@ -80,9 +80,11 @@ begin atomic
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)
   )
-  select f.problem, f.subject, f.detail, f.remedy, coalesce(k.severity, 'warning'),
-         replace(replace(coalesce(f.advice, k.advice), '{names}', array_to_string(f.names, ',')), '{name}', coalesce(f.names[1], ''))
+  select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'), m.advice
     from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
     left join kinds k on k.problem = f.problem
+   cross join rowbell.doctor_in_file(
+     f.problem, f.subject, f.detail, f.remedy,
+     replace(replace(coalesce(f.advice, k.advice), '{names}', array_to_string(f.names, ',')), '{name}', coalesce(f.names[1], ''))) m
    order by array_position('{critical,warning,notice}'::text[], coalesce(k.severity, 'warning')), f.problem, f.subject, f.detail;
 end;
