@@ -13,6 +13,7 @@ create table rowbell.rewrites (
   event_seq    bigint primary key,
   published_id int not null,
   columns      text[],
+  suspects     text[],
   cause        text not null
 );
 

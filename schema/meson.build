@@ -98,6 +98,7 @@ function_files = files(
 
   'publish/seed.sql',
   'publish/publish_options.sql',
+  'publish/shapes.sql',
   'publish/catch_up.sql',
   'publish/republish.sql',
   'publish/publish_steps.sql',

@@ -48,7 +48,7 @@ grant execute on function rowbell.capture_gone_sql, rowbell.columns_denied, rowb
   rowbell.row_scope_sql, rowbell.column_json_sql, rowbell.column_bytes_sql, rowbell.table_page_sql, rowbell.writers_ended to public;
 grant execute on function rowbell.cluster_id, rowbell.table_columns, rowbell.column_trail, rowbell.column_noted, rowbell.published_sources,
   rowbell.published_uses, rowbell.included_column, rowbell.included_names, rowbell.column_to_read, rowbell.columns_to_read,
-  rowbell.published_to_read, rowbell.published_include, rowbell.backfill_sources to public;
+  rowbell.published_to_read, rowbell.published_include, rowbell.backfill_sources, rowbell.column_was_dropped to public;
 -- The same holds for these. They compute, or read with the caller's rights.
 grant execute on function rowbell.index_covers, rowbell.type_matches, rowbell.index_documents_sql, rowbell.index_fields,
   rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.published_named, rowbell.join_sources, rowbell.join_follow to public;

@@ -75,7 +75,7 @@ begin
       ('published', 'former_names',
        'The names that the table has had since its owner last published it, to notice a swap.'),
       ('published', 'scope_lost',
-       'Whether follow_ddl captures the table without its dropped scope column, for no tenant.'),
+       'Whether the scope column is lost. rowbell.published_to_capture() decides; the stored value is not used.'),
       ('published', 'tenant',
        'With schema_scope, the scope: the schema in which it was published. Such tables can share a name.'),
       ('published', 'subscope', 'The columns of the scope after the first. A NULL element is a dropped column.'),
@@ -271,6 +271,7 @@ begin
       ('rewrites', 'event_seq', 'See events.'),
       ('rewrites', 'published_id', 'The table.'),
       ('rewrites', 'columns', 'All names of the columns that have other values; NULL if anything may have changed.'),
+      ('rewrites', 'suspects', 'The same for all columns that may have other values.'),
       ('rewrites', 'cause', 'What happened, for a person.'),
 
       ('join_steps', null,

@@ -2,12 +2,15 @@
 -- first calls capture_check. If that fails, capture_adapt writes queries for the columns as they are, and the function
 -- runs those. That is slow, so a dispatcher soon writes the functions again (publish/catch_up.sql).
 --
--- A REPEATABLE READ writer can have a snapshot from before an ALTER TABLE. So writers never select from pg_attribute.
+-- A REPEATABLE READ writer can have a snapshot from before an ALTER TABLE. So writers cannot trust pg_attribute.
 
 -- Returns what rowbell.table_columns would return under a new snapshot. Both built-in functions read the catalog cache.
+-- None tells whether a column is virtual, so the snapshot must.
 create or replace function rowbell.table_columns_now(relation oid) returns name[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
+  virtual     constant int[] := array(select a.attnum from pg_attribute a
+                                       where a.attrelid = relation and a.attgenerated not in ('', 's'));
   columns     name[] := '{}'::name[];
   column_name name;
 begin
@@ -15,7 +18,7 @@ begin
     column_name := (pg_identify_object_as_address('pg_class'::regclass, relation, number)).object_names[3];
     exit when column_name is null;
     columns[number] := case when has_column_privilege(relation, number::int2, 'select') is not null   -- not dropped
-                            then column_name end;
+                             and number <> all (virtual) then column_name end;
   end loop;
   return columns;
 end $$;
@@ -52,9 +55,8 @@ begin
   end if;
   -- A lost column that is not known to be dropped may be any of the others.
   if exists (select from unnest(rowbell.published_uses(given)) c
-              cross join rowbell.column_trail(given, columns, c) as trail
-              where trail[1] is null
-                and (given.attnums ? trail[2] or given.renamed -> trail[2] = 'null') is not true) then
+              where (rowbell.column_trail(given, columns, c))[1] is null
+                and not rowbell.column_was_dropped(given, c)) then
     present.watch := null;
   end if;
   return present;

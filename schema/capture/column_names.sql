@@ -19,10 +19,12 @@ begin
 end $$;
 
 -- Returns the names of a table's columns. A name's place is the column's number, and a dropped column is NULL.
+-- So is a virtual one, whose value no trigger can read.
 create or replace function rowbell.table_columns(relation oid) returns name[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return array(select case when not a.attisdropped then a.attname end from pg_attribute a
+  return array(select case when not a.attisdropped and a.attgenerated in ('', 's') then a.attname end
+                 from pg_attribute a
                 where a.attrelid = relation and a.attnum > 0 order by a.attnum);
 end $$;
 
@@ -66,6 +68,12 @@ language sql immutable
 return case when (publication).renamed ? given then (rowbell.column_trail(publication, '{}', given))[2]::text
             else given end;
 
+-- True if a lost column is known to be dropped. Otherwise it may have been renamed around a restore.
+create or replace function rowbell.column_was_dropped(publication rowbell.published, lost text) returns boolean
+language sql immutable
+return ((publication).attnums ? rowbell.column_noted(publication, lost)
+        or (publication).renamed -> rowbell.column_noted(publication, lost) = 'null') is true;
+
 -- Returns the columns whose values a table captures, in the order of `include`, by the names that they were given.
 create or replace function rowbell.published_sources(publication rowbell.published) returns name[]
 language sql immutable
@@ -106,8 +114,13 @@ end $$;
 create or replace function rowbell.column_to_read(publication rowbell.published, given text) returns name
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 begin
-  perform from pg_attribute a where a.attrelid = publication.relation and a.attname = given::name;
-  return case when found then given::name else coalesce(rowbell.included_column(publication, given), given::name) end;
+  perform from pg_attribute a
+    where a.attrelid = publication.relation and a.attname = given::name and a.attgenerated in ('', 's');
+  if found then
+    return given::name;
+  end if;
+  return coalesce((rowbell.column_trail(publication, rowbell.table_columns(publication.relation), given))[1],
+                  rowbell.included_column(publication, given), given::name);
 end $$;
 
 -- Returns rowbell.column_to_read of each name, in their order.
@@ -123,12 +136,15 @@ end $$;
 -- Returns a publication for a reader of its rows: the columns of a row's address have their present names.
 create or replace function rowbell.published_to_read(publication rowbell.published) returns rowbell.published
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  plain rowbell.published := publication;
 begin
-  publication.key := rowbell.columns_to_read(publication, publication.key::text[]);
-  publication.scope := rowbell.column_to_read(publication, publication.scope);
+  plain.sources := null;   -- a name that include gives must not stand in for a lost column of the address
+  publication.key := rowbell.columns_to_read(plain, publication.key::text[]);
+  publication.scope := rowbell.column_to_read(plain, publication.scope);
   publication.scope_lost := false;
-  publication.subscope := rowbell.columns_to_read(publication, publication.subscope::text[]);
-  publication.soft_delete := rowbell.column_to_read(publication, publication.soft_delete);
+  publication.subscope := rowbell.columns_to_read(plain, publication.subscope::text[]);
+  publication.soft_delete := rowbell.column_to_read(plain, publication.soft_delete);
   return publication;
 end $$;
 

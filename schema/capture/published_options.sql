@@ -24,7 +24,8 @@ begin
 end $$;
 
 -- Returns all options of a publication, with the current names of its columns. `lost` lists dropped columns; in
--- subscope, a dropped column is null. The primary key stands in for a lost key.
+-- subscope, a dropped column is null. The primary key stands in for a lost key. If a lost column may only have
+-- been renamed, watch is left out, and soft_delete keeps its name, so that a person must decide.
 create or replace function rowbell.published_settings(publication rowbell.published) returns jsonb
 language sql stable
 begin atomic
@@ -37,8 +38,10 @@ begin atomic
            'subscope', array(select n.now::text from unnest((publication).subscope) with ordinality as s(was, i)
                                left join rowbell.published_columns(publication) n on n.was = s.was order by s.i),
            'schema_scope', nullif((publication).tenant is not null, false),
-           'soft_delete', min(c.now::text) filter (where c.was = (publication).soft_delete),
+           'soft_delete', min(case when is_unknown then c.was else c.now end::text)
+                            filter (where c.was = (publication).soft_delete),
            'watch', case when (publication).watch is not null
+                          and bool_or(is_unknown and c.was = any ((publication).watch)) is not true
                          then coalesce(array_agg(c.now::text order by array_position((publication).watch, c.was))
                                          filter (where c.was = any ((publication).watch) and c.now is not null),
                                        '{}') end,
@@ -46,7 +49,8 @@ begin atomic
            'context', nullif((publication).context, false),
            'webhook', (publication).webhook, 'capture', (publication).capture, 'lastval', (publication).lastval,
            'lost', array_agg(c.was::text) filter (where c.now is null))
-    from rowbell.published_columns(publication) c;
+    from rowbell.published_columns(publication) c
+   cross join lateral (select c.now is null and not rowbell.column_was_dropped(publication, c.was)) as u (is_unknown);
 end;
 
 -- Returns the options that differ from their defaults, as rowbell.publish_table takes them. A lost scope keeps its
@@ -70,37 +74,27 @@ end $$;
 create or replace function rowbell.publish_command(publication rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  target constant text := coalesce(publication.relation::text,
-                                   format('%I.%I', publication.relation_schema, publication.relation_name));
+  settings constant jsonb := rowbell.published_settings(publication);
+  present  constant rowbell.published := rowbell.published_to_read(publication);
+  target   constant text := coalesce(publication.relation::text,
+                                     format('%I.%I', publication.relation_schema, publication.relation_name));
 begin
   if publication.tenant is not null or rowbell.capture_has_values(publication) then   -- publish has no such arguments
     return format('select rowbell.publish_table(%L, %L)', target,
                   rowbell.published_options(publication)
                   || jsonb_build_object('name', publication.name, 'webhook', publication.webhook));
   end if;
-  return format('select rowbell.publish(%L', target)
-         || coalesce(', scope => ' ||
-              quote_literal(coalesce(min(c.now::text) filter (where c.was = (publication).scope),
-                                     (publication).scope::text)), '')
-         || coalesce(', subscope => ' || quote_literal((
-              select array_agg(coalesce(n.now, s.was) order by s.i)
-                from unnest((publication).subscope) with ordinality as s(was, i)
-                left join rowbell.published_columns(publication) n on n.was = s.was)::text), '')
-         || coalesce(', soft_delete => ' ||
-              quote_literal(min(c.now::text) filter (where c.was = (publication).soft_delete)), '')
-         || coalesce(', watch => ' || quote_literal((array_agg(c.now::text order by c.now)
-                     filter (where c.was = any ((publication).watch) and c.now is not null))::text), '')
-         || coalesce(', key => ' || quote_literal((case when bool_and(c.now is not null)
-                     filter (where c.was = any ((publication).key))
-              then array_agg(c.now::text order by array_position((publication).key, c.was))
-                     filter (where c.was = any ((publication).key)) end)::text), '')
-         || case when (publication).key = '{}'
-                      and exists (select from pg_index i where i.indrelid = (publication).relation and i.indisprimary)
-                 then ', key => ''{}''' else '' end
-         || format(', name => %L', (publication).name)
-         || case when (publication).webhook and rowbell.webhook_default() then ''
-                 else ', webhook => ' || (publication).webhook end
-         || case when (publication).capture = 'rows' then '' else format(', capture => %L', (publication).capture) end
-         || coalesce(', lastval => ' || (publication).lastval, '') || ')'
-    from rowbell.published_columns(publication) c;
+  return concat_ws(', ',
+    format('select rowbell.publish(%L', target),
+    'scope => ' || quote_literal(present.scope),
+    'subscope => ' || quote_literal(present.subscope),
+    'soft_delete => ' || quote_literal(settings ->> 'soft_delete'),
+    'watch => ' || quote_literal((select array_agg(c::name order by c::name)
+                                    from unnest(rowbell.call_texts(settings, 'watch')) c)),
+    case when settings -> 'key' <> '[]' or rowbell.primary_key(publication.relation) <> '{}'
+         then 'key => ' || quote_literal(rowbell.call_texts(settings, 'key')) end,
+    'name => ' || quote_literal(publication.name),
+    case when not (publication.webhook and rowbell.webhook_default()) then 'webhook => ' || publication.webhook end,
+    'capture => ' || quote_literal(nullif(publication.capture, 'rows')),
+    'lastval => ' || publication.lastval) || ')';
 end $$;

@@ -2,99 +2,27 @@
 -- compared with the shape that was stored at the last look. Dispatchers look every few seconds, and so do publish and
 -- follow_ddl. In doubt, an event is sent.
 
--- Returns a table's shape, which is what the catalog says about the values of its rows:
---   relation, function  OIDs. The numbers below are valid only while both stay the same.
---   columns             by name. `version` changes with each ALTER of the column. varchar counts as text, since the
---                       values are the same.
---   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and
---                       TRUNCATE keep the OID of a TOAST table, so they change it only for a table that has none.
-create or replace function rowbell.published_shape(publication rowbell.published) returns jsonb
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-begin
-  return jsonb_build_object(
-    'relation', publication.relation::oid,
-    'function', to_regprocedure(format('rowbell.capture_%s_insert()', publication.id))::oid,
-    'columns', (select coalesce(jsonb_object_agg(a.attname, (
-                         select jsonb_build_object(
-                                  'number', a.attnum, 'version', concat(a.xmin, '.', a.cmin),
-                                  'type', case t.oid when 'varchar'::regtype then 'text' else t.typname end,
-                                  'labels', array(select e.enumlabel from pg_enum e
-                                                   where e.enumtypid in (t.oid, t.typelem, t.typbasetype)
-                                                   order by e.enumsortorder))
-                           from pg_type t where t.oid = a.atttypid)), '{}')
-                  from pg_attribute a where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped),
-    'storage', (with recursive tree (oid) as (
-                  select publication.relation::oid
-                  union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
-                select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
-                                                 from pg_class c where c.oid = t.oid))
-                  from tree t));
-end $$;
+-- Returns all names by which options and subscriptions may know some columns.
+create or replace function rowbell.columns_aliases(publication rowbell.published, columns text[]) returns text[]
+language sql stable strict
+return array(select distinct c
+               from unnest(columns || rowbell.included_names(publication)
+                           || rowbell.published_uses(publication)::text[]) c
+              where rowbell.included_column(publication, c) = any (columns));
 
--- Returns the columns whose values may differ between the stored shape and this one. Returns NULL if anything may
--- differ, or if tenants may have missed changes.
-create or replace function rowbell.shape_rewrites(publication rowbell.published, shape jsonb) returns text[]
-language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  restored  constant boolean := publication.shape -> 'function' <> shape -> 'function'
-                                or (publication.cluster <> rowbell.cluster_id()) is true;
-  has_moved boolean;
-  replaced  text[];   -- the names that mean another column now
-begin
-  if publication.shape = shape or publication.shape is null then
-    return '{}'::text[];
-  elsif restored then
-    -- A restore makes the triggers after the columns. Only the grants on columns come later.
-    replaced := array(
-      select a.attname from pg_attribute a
-        join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
-       where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin));
-  elsif publication.shape -> 'relation' <> shape -> 'relation' then
-    return null;
-  end if;
-  replaced := replaced || array(
-    select n.name from jsonb_each(shape -> 'columns') as n (name, facts)
-     where case when publication.shape -> 'columns' ? n.name
-                  then not restored and n.facts -> 'number' <> publication.shape -> 'columns' -> n.name -> 'number'
-                -- The name was missing at the last look, and somebody may still use it.
-                when n.name = any (rowbell.published_uses(publication))
-                       and (publication.attnums || publication.renamed) ? n.name
-                     or publication.renamed ->> n.name is not null
-                     or n.name in (select r.value from jsonb_each_text(publication.renamed) r)
-                  then n.facts -> 'number'
-                       is distinct from publication.attnums -> rowbell.column_noted(publication, n.name) end);
-  if replaced && rowbell.columns_to_read(publication, publication.scope || publication.subscope) then
-    return null;
-  end if;
-  has_moved := exists (select from jsonb_each(shape -> 'storage') s
-                        where publication.shape -> 'storage' -> s.key <> s.value);
-  return array(
-    select unnest(replaced)
-    union
-    select n.name from jsonb_each(publication.shape -> 'columns') as o (name, facts)
-      join jsonb_each(shape -> 'columns') as n (name, facts)
-        on case when restored then n.name = o.name else n.facts -> 'number' = o.facts -> 'number' end
-     where n.facts -> 'type' <> o.facts -> 'type'
-        or not restored and has_moved and n.facts -> 'version' <> o.facts -> 'version'
-        -- An enum may gain labels, but a renamed label changes rows.
-        or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts)
-    order by 1);
-end $$;
-
--- Sends the collection event for rows that have changed without a write, and notes why. `columns` is the result of
--- rowbell.shape_rewrites.
-create or replace function rowbell.published_tell_rewrite(publication rowbell.published, columns text[]) returns void
+-- Sends the collection event for rows that have changed without a write, and notes why. `suspects` is the result of
+-- rowbell.shape_rewrites for this shape.
+create or replace function rowbell.published_tell_rewrite(publication rowbell.published, shape jsonb, suspects text[])
+returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  culprits constant text[] := rowbell.shape_culprits(publication, shape, suspects);
 begin
   perform rowbell.published_tell(publication, 'update');
-  insert into rowbell.rewrites (event_seq, published_id, columns, cause)
-  values (currval('rowbell.events_seq_seq'), publication.id,
-          case when columns is not null then array(
-            select distinct name
-              from unnest(columns || rowbell.included_names(publication) || rowbell.published_uses(publication)::text[])
-                as name
-             where rowbell.included_column(publication, name) = any (columns)) end,
-          coalesce('a migration gave other values to the column ' || array_to_string(columns, ', '),
+  insert into rowbell.rewrites (event_seq, published_id, columns, suspects, cause)
+  values (currval('rowbell.events_seq_seq'), publication.id, rowbell.columns_aliases(publication, culprits),
+          rowbell.columns_aliases(publication, suspects),
+          coalesce('a migration gave other values to the column ' || array_to_string(culprits, ', '),
                    'changes may have been missed while the table lacked its triggers or its scope column'))
   on conflict do nothing;
 end $$;
@@ -111,12 +39,6 @@ begin
                                     publication.name || '.delete')
                      and not r.joined);
 end $$;
-
--- Returns the columns that were added, dropped or renamed between the stored shape and this one.
-create or replace function rowbell.shape_changed_columns(publication rowbell.published, shape jsonb) returns text[]
-language sql immutable
-return array(select c from jsonb_object_keys(((publication).shape -> 'columns') || (shape -> 'columns')) c
-              where ((publication).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
 
 -- Returns the indexes whose documents have other fields in this shape.
 create or replace function rowbell.shape_stale_indexes(publication rowbell.published, shape jsonb)
@@ -155,7 +77,7 @@ begin
   end if;
   rewritten := case when not missed then rowbell.shape_rewrites(publication, present) end;
   if rewritten is distinct from '{}' then
-    perform rowbell.published_tell_rewrite(publication, rewritten);
+    perform rowbell.published_tell_rewrite(publication, present, rewritten);
   else
     perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
     perform rowbell.join_follow_table(publication, rowbell.shape_changed_columns(publication, present));
@@ -184,7 +106,7 @@ begin
   end if;
   -- published_parts_tell reports new partitions. follow_ddl has called that function already, and enables no trigger.
   return (rowbell.published_to_capture(was, rowbell.table_columns(was.relation))).scope_lost
-         and not publication.scope_lost
+         and not (rowbell.published_to_capture(publication, rowbell.table_columns(publication.relation))).scope_lost
       or rowbell.shape_rewrites(was, rowbell.published_shape(was)) is null
       or exists (
         select from rowbell.publish_relations(publication.relation) r

@@ -1,5 +1,17 @@
 -- Publishes a table again when the application's DDL has changed it.
 
+-- Returns the options that follow_ddl keeps as they were given. A migration often gives a name to another column in
+-- its next statement. A dropped soft-delete column is not kept, so that events go on naming their rows.
+create or replace function rowbell.followed_options(publication rowbell.published) returns jsonb
+language sql stable
+return jsonb_build_object(
+  'key', (publication).key, 'scope', (publication).scope, 'subscope', coalesce((publication).subscope, '{}'),
+  'watch', (publication).watch,
+  'soft_delete', case when rowbell.published_settings(publication) ->> 'soft_delete' is not null
+                      then (publication).soft_delete end,
+  'include', array(select concat_ws('=', c.name, nullif(c.source, c.name))
+                     from unnest((publication).include, (publication).sources) as c (name, source)));
+
 -- Returns the caller's publications that cover these relations, with the current column names. `lost` lists dropped
 -- columns, and `gone` former partitions and children. Also records events for rewritten tables and for attached and
 -- detached partitions, of any owner.
@@ -38,7 +50,8 @@ begin
     continue when not rowbell.owns(caller, publication.relation);
     return next rowbell.published_settings(publication)
                 || jsonb_build_object('relation', publication.relation::oid::text, 'gone', gone,
-                                      'include', rowbell.published_include(publication, as_given => true));
+                                      'include', rowbell.published_include(publication, as_given => true))
+                || case when rowbell.is_following() then rowbell.followed_options(publication) else '{}' end;
   end loop;
   perform rowbell.lastval_put(kept);
 end $$;
@@ -92,8 +105,8 @@ begin
       if publication.lost is not null then
         raise warning 'rowbell: table % is now captured without its column %', publication.relation::regclass,
           array_to_string(publication.lost, ', ')
-          || case when publication.scope is null
-                  then '. If that was its scope, no tenant gets its changes until you choose another' else '' end;
+          || case when publication.scope = any (publication.lost)
+                  then '. It was its scope, so no tenant gets its changes until you choose another' else '' end;
       end if;
     exception when others then
       raise warning 'rowbell: cannot follow the change of table %: %', publication.relation::regclass, sqlerrm

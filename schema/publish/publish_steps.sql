@@ -46,19 +46,18 @@ begin
       wanted.webhook);
   end if;
   perform rowbell.publish_check_options(wanted);
-  perform rowbell.publish_check_columns(wanted);
-  perform rowbell.publish_check_key(wanted);
+  if rowbell.is_following() then   -- its options may name former and lost columns
+    perform rowbell.publish_check_key(rowbell.published_to_capture(wanted, rowbell.table_columns(wanted.relation)));
+  else
+    perform rowbell.publish_check_columns(wanted);
+    perform rowbell.publish_check_key(wanted);
+  end if;
   if warns and not rowbell.is_following()
      and rowbell.published_include(wanted, as_given => true)
          <> rowbell.published_include(wanted, as_given => false) then
     raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know',
       wanted.relation using hint = format('Subscribers keep their names if you include %s.',
                                           array_to_string(rowbell.published_include(wanted, as_given => false), ','));
-  end if;
-  -- follow_ddl must let writes go on without a dropped scope column, and must not widen access.
-  if wanted.scope is null and wanted.tenant is null and was.scope is not null and options ->> 'scope' is null then
-    wanted.scope := was.scope;
-    wanted.scope_lost := true;
   end if;
 
   wanted.id := was.id;

@@ -32,7 +32,7 @@ begin
   if arguments ->> 'scope' is null and arguments ->> 'schema_scope' is null and was.tenant is not null then
     kept := '{"schema_scope": true}';
   elsif arguments ->> 'scope' is null and was.scope is not null and by_column then
-    if options ->> 'scope' is null and not rowbell.is_following() then
+    if options ->> 'scope' is null then
       raise exception 'rowbell.publish: table % has lost its scope column %', was.relation, quote_ident(was.scope)
         using errcode = 'undefined_column',
               hint = 'Name another. To let every subscriber see its changes, give * as the scope.';

@@ -74,7 +74,7 @@ begin atomic
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
     ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
-    ('column is not captured', 'warning', 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
+    ('column is not captured', 'notice', 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
     ('column was renamed', 'notice', 'Capture follows it, but slowly. This makes it fast again, and so does a running dispatcher within seconds.'),
     ('copy is out of date', 'notice', 'Run this only if the receiver keeps a copy of the rows: it sends every row that the condition accepts.'),
     ('captured as it was', 'notice', null),

@@ -19,11 +19,13 @@ begin
          p.relation::text,
          string_agg(case when c.now is null then concat_ws(': ', c.was, e.effect)
                          else format('%s is now %s', c.was, c.now) end, '; ' order by c.was),
-         rowbell.publish_command(p)
+         -- publish_command would write NAME=COLUMN, after which no new column can take that name over.
+         case when p.include is not null and count(e.effect) = 0 and not exists (select from rowbell.published_heirs(p))
+              then format('select rowbell.set_published(%L, ''{}'')', p.relation) else rowbell.publish_command(p) end
     from rowbell.published_tables() p cross join rowbell.published_columns(p) c
     left join rowbell.lost_column_effect(p, c.was) as e (effect) on c.now is null
    where p.relation is not null and c.was is distinct from c.now
-   group by p.*, p.relation
+   group by p.*, p.relation, p.include
   having bool_or(c.now is null) or not rowbell.capture_is_current(p);
 end $$;
 
@@ -42,7 +44,7 @@ begin
     join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or e.scope in ('*', r.scope))
     join rowbell.subscriptions s on s.id = r.subscription_id
    where s.condition is not null and s.settings ? 'include' and s.created_at < e.occurred_at
-     and (w.columns && (rowbell.values_columns(s) || (p.key || p.scope || p.soft_delete)::text[])) is not false
+     and (w.suspects && (rowbell.values_columns(s) || (p.key || p.scope || p.soft_delete)::text[])) is not false
      and not exists (select from rowbell.index_walks k
                       where k.subscription_id = s.id and k.published_id = p.id and k.version_mark > w.event_seq)
    group by s.name;

@@ -300,7 +300,8 @@ return condition::text ~ '[.]"(old|new|changed|omitted|version|context|tracepare
 
 -- Returns what a subscription's condition sees of an event. If the condition cannot be evaluated, data is NULL and
 -- problem says why. If neither the subscription nor the table includes columns, the condition sees only the row's
--- address, because it may be meant for domain events that have a member `new`.
+-- address, because it may be meant for domain events that have a member `new`. A column that the table
+-- once had is meant, however.
 create or replace function rowbell.condition_input(
   target rowbell.subscriptions, seq bigint, out data jsonb, out problem text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -315,7 +316,8 @@ begin
   if (data ? 'omitted' or got.unknown is not null)
      and exists (select from rowbell.events e where e.seq = seq and rowbell.event_kind(e) <> 'domain') then
     if not target.settings ? 'include'
-       and not exists (select from rowbell.published p where p.name = data ->> 'table' and p.include is not null)
+       and not exists (select from rowbell.published p
+                        where p.name = data ->> 'table' and (p.include is not null or p.renamed ?| columns))
        and not exists (select from rowbell.event_values v where v.event_seq = seq and v.columns is not null) then
       data := (rowbell.values_read(target, seq, '{}')).data;
       return;

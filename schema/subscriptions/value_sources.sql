@@ -2,7 +2,7 @@
 -- found under that column's other names, and that column's rights apply to it.
 
 -- True if a name has passed from one column to another since Rowbell last looked at the table. After a restore, only
--- the order of the columns can show that.
+-- the order of the columns can show that, or a dropped column, of which a restore leaves none.
 create or replace function rowbell.names_reused(publication rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -14,7 +14,7 @@ begin
     select from unnest(columns) with ordinality as c (name, number)
      where (publication.attnums ->> c.name)::int <> c.number
         or publication.attnums = '{}'
-           and not array_remove(columns[:c.number], null) <@ earlier[:array_position(earlier, c.name)]);
+           and (c.name is null or not columns[:c.number] <@ earlier[:array_position(earlier, c.name)]));
 end $$;
 
 -- Returns the names of an event's stored values.

@@ -99,7 +99,7 @@ static const struct {
     {"alter table t drop gone", "update t set v = 5", "update acme -",
      COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), "update acme 1"},
     // Another column of the same name is what the application means by it.
-    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, ""},
+    {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
     {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
     {"alter table t drop tenant, add tenant text default 'b'", "update t set v = 5; update t set tenant = '*'",
      "update b 1, delete b 1, create - 1", AS_BEFORE, NULL},
@@ -210,7 +210,8 @@ START_TEST(what_drifted_is_followed) {
             sql_run(conn, "select rowbell.published_follow()"); // no ALTER TABLE, so a dispatcher finds it
         }
         if (strncmp(moves[i].remedy, "select ", 7) == 0) {
-            expect(i, "doctor", remedies(conn), "none");
+            bool is_lost = strstr(moves[i].change, "drop v") && !strstr(moves[i].change, "add v");
+            expect(i, "doctor", remedies(conn), is_lost ? moves[i].remedy : "none");
         }
     }
 }

@@ -201,7 +201,7 @@ START_TEST(a_rewrite_poisons_only_the_conditions_that_read_its_column) {
     orders(STATUS_TOTAL);
     worker("paid", "a", PAID);
     worker("copy", "a", "`include`: [`total`], `condition`: `$.new.status == \\`open\\``");
-    sql_run(admin, "alter table orders alter total type bigint, alter id type bigint");
+    sql_run(admin, "alter table orders alter total type bigint, alter id type bigint, alter status set default 'x'");
     sql_run(admin, _i ? "select rowbell.publish_table('orders', '{\"include\": [\"status\", \"total\"]}')"
                       : "select rowbell.published_follow()");
     JOBS("paid", "");
@@ -218,6 +218,64 @@ START_TEST(a_rewrite_poisons_only_the_conditions_that_read_its_column) {
                      "because a migration gave other values to the column state");
 }
 
+START_TEST(follow_ddl_lets_a_later_statement_give_a_name_to_another_column) {
+    orders("`watch`: [`status`], `include`: [`status`]");
+    worker("w", "b", "`include`: [`status`]");
+    sql_run(fixture_admin(), "select rowbell.follow_ddl()");
+    sql_run(admin, "insert into orders values (1, 'a', 'old', 2, 'b'); alter table orders add s text;"
+                   "alter table orders add unique (total), alter total set not null");
+    static const char *const swaps[][2] = {{"status", "s"}, {"tenant", "note"}, {"id", "total"}};
+    for (size_t i = 0; i < sizeof swaps / sizeof *swaps; i++) {
+        const char *name = swaps[i][0];
+        sql_run(admin, _i ? text("alter table orders drop %s", name)
+                          : text("alter table orders rename %s to old_%s", name, name));
+        sql_run(admin, text("alter table orders rename %s to %s", swaps[i][1], name));
+    }
+    ck_assert_str_eq(events(), "create a 1, update *, update *, update *");
+    sql_run(admin, "update orders set status = 'new'");
+    JOBS("w", "{op: update, key: 2, new: {status: new}, old: {status: null}, changed: [status]}");
+}
+
+START_TEST(a_virtual_column_takes_no_name_over) {
+    orders("`include`: [`status`]");
+    if (PQserverVersion(admin) < 180000) {
+        fixture_skip("needs PostgreSQL 18");
+    }
+    worker("w", "a", "`include`: [`status`]");
+    sql_run(admin, "alter table orders rename status to state;"
+                   "alter table orders add status text generated always as (state) virtual;"
+                   "insert into orders values (1, 'a', 'open')");
+    JOBS("w", "{op: create, key: 1, new: {status: open}}");
+}
+
+START_TEST(a_remedy_keeps_the_address_and_opens_no_condition) {
+    orders("`include`: [`id=note`]");
+    worker("w", "a", "`condition`: `!($.new.note == \\`draft\\`)`");
+    static const char *const changes[] = {"rename id to number", "drop note"};
+    for (size_t i = 0; i < sizeof changes / sizeof *changes; i++) {
+        sql_run(admin, text("alter table orders %s", changes[i]));
+        sql_run(admin, sql_text(admin, "select remedy from rowbell.doctor() where subject = 'public.orders'"));
+    }
+    sql_run(admin, "insert into orders values (1, 'a')");
+    JOBS("w", "");
+    EXPECT(admin, "orders/1", "select subject from rowbell.events join rowbell.jobs_waiting on event_seq = seq");
+}
+
+START_TEST(a_migration_right_after_a_restore_opens_and_hides_nothing) {
+    orders("`include`: [`note`], `watch`: [`id`, `total`], `soft_delete`: `status`");
+    sql_run(admin, "insert into orders (id, tenant, note) values (1, 'a', 'secret')");
+    worker("w", "a", "`include`: [`note`]");
+    const char *user = PQuser(one);
+    dump_and_restore();
+    sql_run(admin, text("alter table orders drop note, add note text; revoke select on orders from %s;"
+                        "grant select (note) on orders to %s", user, user));
+    JOBS("w", "{op: create, key: 1, new: {}, omitted: [note]}");
+    sql_run(admin, "alter table orders rename total to amount; alter table orders rename status to gone");
+    EXPECT_ERROR(admin, "42703", "select rowbell.set_published('orders', '{}')");
+    sql_run(admin, text("select rowbell.set_published('orders', %s)", json("`soft_delete`: `gone`")));
+    EXPECT(admin, "t", "select watch is null from rowbell.published");
+}
+
 void value_column_tests(Suite *suite) {
     TCase *columns = suite_case(suite, "columns", 120);
     tcase_add_test(columns, a_renamed_column_keeps_its_name_for_subscribers_and_a_dropped_one_is_omitted);
@@ -227,11 +285,15 @@ void value_column_tests(Suite *suite) {
     add_sampled_loop_test(columns, a_lost_address_makes_collection_events_or_reaches_no_tenant, 0, 2);
     add_sampled_loop_test(columns, rights_belong_to_the_column_that_a_value_came_from, 0, 2);
     add_sampled_loop_test(columns, a_rewrite_poisons_only_the_conditions_that_read_its_column, 0, 2);
+    add_sampled_loop_test(columns, follow_ddl_lets_a_later_statement_give_a_name_to_another_column, 0, 2);
+    tcase_add_test(columns, a_virtual_column_takes_no_name_over);
+    tcase_add_test(columns, a_remedy_keeps_the_address_and_opens_no_condition);
 
     TCase *restores = suite_case(suite, "restores", 180);
     if (!fixture_is_superuser()) {
         suite_skip_case(restores, "runs only as the superuser");
     }
+    add_long_test(restores, a_migration_right_after_a_restore_opens_and_hides_nothing);
     add_long_loop_test(restores, a_number_from_before_a_restore_finds_no_column, 0, 3);
     add_long_loop_test(restores, a_restore_opens_no_value_of_a_column_that_lost_its_name, 0, 4);
 }

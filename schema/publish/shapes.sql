@@ -1,0 +1,109 @@
+-- Reads from the catalog what has happened to a table since Rowbell last looked at it. catch_up.sql acts on that.
+
+-- Returns a table's shape, which is what the catalog says about the values of its rows:
+--   relation, function  OIDs. The numbers below are valid only while both stay the same.
+--   columns             by name. `version` changes with each ALTER of the column. varchar counts as text, since the
+--                       values are the same. `rules` covers NOT NULL, the grants and the default.
+--   storage             by table of the tree. It changes when ALTER TABLE rewrites the rows. VACUUM FULL, CLUSTER and
+--                       TRUNCATE keep the OID of a TOAST table, so they change it only for a table that has none.
+create or replace function rowbell.published_shape(publication rowbell.published) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_build_object(
+    'relation', publication.relation::oid,
+    'function', to_regprocedure(format('rowbell.capture_%s_insert()', publication.id))::oid,
+    'columns', (select coalesce(jsonb_object_agg(a.attname, (
+                         select jsonb_build_object(
+                                  'number', a.attnum, 'version', concat(a.xmin, '.', a.cmin),
+                                  'modifier', a.atttypmod,
+                                  'rules', hashtext(concat(a.attnotnull, a.attacl, (
+                                    select d.adbin from pg_attrdef d
+                                     where d.adrelid = a.attrelid and d.adnum = a.attnum))),
+                                  'type', case t.oid when 'varchar'::regtype then 'text' else t.typname end,
+                                  'labels', array(select e.enumlabel from pg_enum e
+                                                   where e.enumtypid in (t.oid, t.typelem, t.typbasetype)
+                                                   order by e.enumsortorder))
+                           from pg_type t where t.oid = a.atttypid)), '{}')
+                  from pg_attribute a where a.attrelid = publication.relation and a.attnum > 0 and not a.attisdropped),
+    'storage', (with recursive tree (oid) as (
+                  select publication.relation::oid
+                  union select i.inhrelid from tree t join pg_inherits i on i.inhparent = t.oid)
+                select jsonb_object_agg(t.oid, (select coalesce(nullif(c.reltoastrelid, 0), c.relfilenode)
+                                                 from pg_class c where c.oid = t.oid))
+                  from tree t));
+end $$;
+
+-- Returns the columns whose values may differ between the stored shape and this one. Returns NULL if anything may
+-- differ, or if tenants may have missed changes.
+create or replace function rowbell.shape_rewrites(publication rowbell.published, shape jsonb) returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  restored  constant boolean := publication.shape -> 'function' <> shape -> 'function'
+                                or (publication.cluster <> rowbell.cluster_id()) is true;
+  has_moved boolean;
+  replaced  text[];   -- the names that mean another column now
+begin
+  if publication.shape = shape or publication.shape is null then
+    return '{}'::text[];
+  elsif restored then
+    -- A restore makes the triggers after the columns. Only the grants on columns come later.
+    replaced := array(
+      select a.attname from pg_attribute a
+        join pg_trigger g on g.tgrelid = a.attrelid and g.tgname = '~rowbell_truncate'
+       where a.attrelid = publication.relation and a.attnum > 0 and a.attacl is null and age(a.xmin) < age(g.xmin));
+  elsif publication.shape -> 'relation' <> shape -> 'relation' then
+    return null;
+  end if;
+  replaced := replaced || array(
+    select n.name from jsonb_each(shape -> 'columns') as n (name, facts)
+     where case when publication.shape -> 'columns' ? n.name
+                  then not restored and n.facts -> 'number' <> publication.shape -> 'columns' -> n.name -> 'number'
+                -- The name was missing at the last look, and somebody may still use it.
+                when n.name = any (rowbell.published_uses(publication))
+                       and (publication.attnums || publication.renamed) ? n.name
+                     or publication.renamed ->> n.name is not null
+                     or n.name in (select r.value from jsonb_each_text(publication.renamed) r)
+                  then n.facts -> 'number'
+                       is distinct from publication.attnums -> rowbell.column_noted(publication, n.name) end);
+  if replaced && rowbell.columns_to_read(publication, publication.scope || publication.subscope) then
+    return null;
+  end if;
+  has_moved := exists (select from jsonb_each(shape -> 'storage') s
+                        where publication.shape -> 'storage' -> s.key <> s.value);
+  return array(
+    select unnest(replaced)
+    union
+    select n.name from jsonb_each(publication.shape -> 'columns') as o (name, facts)
+      join jsonb_each(shape -> 'columns') as n (name, facts)
+        on case when restored then n.name = o.name else n.facts -> 'number' = o.facts -> 'number' end
+     where n.facts -> 'type' <> o.facts -> 'type'
+        or not restored and has_moved and n.facts -> 'version' <> o.facts -> 'version'
+        -- An enum may gain labels, but a renamed label changes rows.
+        or o.facts -> 'labels' <> jsonb_path_query_array(n.facts, '$.labels[*] ? (@ == $labels[*])', o.facts)
+    order by 1);
+end $$;
+
+-- Narrows the result of rowbell.shape_rewrites to the columns that were probably rewritten. The catalog tells only that
+-- the table was rewritten and which columns were altered. So a column is acquitted if it got a new name or new rules,
+-- and another column explains the rewrite.
+create or replace function rowbell.shape_culprits(publication rowbell.published, shape jsonb, suspects text[])
+returns text[]
+language sql immutable strict
+return coalesce(
+  (select array_agg(n.name order by n.name)
+     from jsonb_each(shape -> 'columns') as n (name, facts)
+     left join jsonb_each((publication).shape -> 'columns') as o (name, facts)
+       on o.facts -> 'number' = n.facts -> 'number'
+    where o.name is null
+       or n.name = any (suspects)
+          and (n.facts - '{version,rules}'::text[] = o.facts - '{version,rules}'::text[]
+               and case when n.name = o.name then n.facts -> 'rules' <> o.facts -> 'rules'
+                        else not ((publication).attnums || (publication).renamed) ? n.name end
+               and (publication).attnums <> '{}') is not true),
+  suspects);
+
+-- Returns the columns that were added, dropped or renamed between the stored shape and this one.
+create or replace function rowbell.shape_changed_columns(publication rowbell.published, shape jsonb) returns text[]
+language sql immutable
+return array(select c from jsonb_object_keys(((publication).shape -> 'columns') || (shape -> 'columns')) c
+              where ((publication).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
