@@ -3,7 +3,7 @@
 revoke all on all tables in schema rowbell from public;
 revoke all on all sequences in schema rowbell from public;
 revoke create on schema rowbell from public;
--- ALL FUNCTIONS would also rewrite the five functions of each published table, while an upgrade holds its locks.
+-- ALL FUNCTIONS would also rewrite the functions of each published table, while an upgrade holds its locks.
 do $$
 declare
   opened constant text := (select string_agg(f.oid::regprocedure::text, ', ') from pg_proc f
@@ -64,6 +64,8 @@ grant execute on function rowbell.publish_check_json, rowbell.publish_option_typ
   rowbell.tables_matching, rowbell.table_pattern, rowbell.tables_chosen, rowbell.tell_unmatched, rowbell.capture_mode, rowbell.version_tag to public;
 -- PostgreSQL evaluates the WHEN of a trigger with the writer's rights. The second function only tests a text.
 grant execute on function rowbell.version_mark, rowbell.condition_may_read_values to public;
+-- Those who publish, write or extend a partitioned table need these (moved_rows.sql).
+grant execute on function rowbell.is_partitioned, rowbell.row_may_move, rowbell.row_left, rowbell.capture_moves to public;
 -- These run with the caller's rights, so they work only for those who may change jobs.
 grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbell.jobs_unblock, rowbell.jobs_alert_poisoned,
   rowbell.job_next_attempt, rowbell.job_next_uncounted, rowbell.first_pending, rowbell.subject_first_waiting,
@@ -84,6 +86,7 @@ begin
   for entry in
       select f.oid from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace and f.proname !~ '^capture_[0-9]'
+         and f.proname <> 'version_mark'   -- it reads no table, and each setting slows every write
          and (f.prosecdef or f.proname in ('capture_covers', 'truncate_is_covered')) loop
     execute format('alter function %s set row_security = off set quote_all_identifiers = off', entry);
   end loop;

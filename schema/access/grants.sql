@@ -6,7 +6,7 @@ revoke all on all tables in schema rowbell from rowbell_app, rowbell_record, row
   rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 revoke all on all sequences in schema rowbell from rowbell_app, rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index,
   rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
--- ALL FUNCTIONS would also rewrite the five functions of each published table, while an upgrade holds its locks.
+-- ALL FUNCTIONS would also rewrite the functions of each published table, while an upgrade holds its locks.
 do $$
 declare
   held record;

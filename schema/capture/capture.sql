@@ -2,10 +2,10 @@
 -- transition tables, one INSERT ... SELECT a statement whatever its row count, and run as the schema's owner, so that writers
 -- need no rights. capture_body.sql writes their bodies.
 
--- The functions of a table: one for each kind of statement, and the one that keeps lastval().
+-- The functions of a table: one for each kind of statement, the one that keeps lastval(), and the one for a statement's beginning.
 create or replace function rowbell.capture_kinds() returns text[]
 language sql immutable
-return array['insert', 'update', 'delete', 'truncate', 'lastval'];
+return array['insert', 'update', 'delete', 'truncate', 'lastval', 'begin'];
 
 -- The same functions as a list for GRANT and DROP.
 create or replace function rowbell.capture_functions(published_id bigint) returns text
@@ -42,6 +42,7 @@ declare
   op      text;
 begin
   foreach op in array rowbell.capture_kinds() loop
+    continue when to_regprocedure(format('rowbell.capture_%s_%s()', p.id, op)) is null;   -- until capture_renew
     execute format('comment on function rowbell.%I() is %L', 'capture_' || p.id || '_' || op, command);
   end loop;
 end $$;
@@ -68,7 +69,7 @@ begin
   foreach op in array rowbell.capture_kinds() loop
     name := 'capture_' || p.id || '_' || op;
     execute format('create or replace function rowbell.%I() returns trigger language plpgsql %s as %L', name,
-                   case when op <> 'lastval' then 'security definer set search_path = pg_temp' || pinned end, rowbell.capture_body(p, op));
+                   case when op not in ('lastval', 'begin') then 'security definer set search_path = pg_temp' || pinned end, rowbell.capture_body(p, op));
     execute format('revoke all on function rowbell.%I() from public', name);
   end loop;
   perform rowbell.capture_comment(p);

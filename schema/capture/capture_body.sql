@@ -168,7 +168,7 @@ begin
     if changed then{insert row}
     elsif found and changed is null then{open cursors}{pair rows}
     else
-      return old;
+      found := false;
     end if;$sql$,
     'stays', rowbell.capture_stays_sql(publication, old_row, new_row),
     'old image', rowbell.capture_image_sql(publication, old_row),
@@ -274,12 +274,21 @@ begin
     rows_sql := case event_op when 'update' then rowbell.capture_updated_rows_sql(present)
                               else rowbell.capture_rows_sql(present, event_op) end;
   end if;
+  if given.include is not null and rows_sql is not null then   -- only the pairing writes the journal
+    rows_sql := format($sql$
+    if noting then%s
+    else%s
+    end if;$sql$, rowbell.capture_value_pairing_sql(present, event_op), rows_sql);
+  end if;
   return rowbell.fill(case when given.include is null then $sql$
-    if {check} is null$sql$ else $sql$
+    if {check} is null$sql$ else $sql${overlap}
     label := {check};
     if label is null$sql$ end || $sql$ then{adapt}{rows}
     else{scopes}
-    end if;$sql$,
+    end if;{moved rows}$sql$,
+    'overlap', rowbell.capture_overlap_sql(given, event_op),
+    'moved rows', case when event_op = 'update' and rowbell.is_partitioned(given.relation)
+                       then rowbell.capture_moved_sql(given) end,
     'check', rowbell.capture_check_sql(given),
     'adapt', rowbell.capture_adapt_sql(given, event_op),
     'rows', $sql$
@@ -292,10 +301,13 @@ create or replace function rowbell.capture_body(publication rowbell.published, o
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
-  class record;
+  tracked constant boolean := op <> 'truncate' and rowbell.tracks_statements(publication);
+  class   record;
 begin
   if op = 'lastval' then
     return rowbell.capture_lastval_body(publication);
+  elsif op = 'begin' then
+    return rowbell.capture_begin_body(publication);
   end if;
   select c.relname, n.nspname into class
     from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = publication.relation;
@@ -304,11 +316,11 @@ begin
   -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
   return rowbell.fill($body$
 declare
-  kept bigint;{variables}{value variables}
+  kept bigint;{variables}{value variables}{entry}
 begin
   if rowbell.capture_is_ours({id}, {create type}) and tg_table_name = {table} and tg_table_schema = {schema}$body$
       || $body$ or rowbell.capture_covers({id}, tg_relid) then{record events}
-  end if;
+  end if;{end journal}
   if found then{after events}
   end if;
   return old;
@@ -322,6 +334,11 @@ end $body$,
   new_rows refcursor;$sql$, case op when 'update' then 'changed' else 'unfit' end) end,
     'value variables', case when op <> 'truncate' and rowbell.capture_has_values(publication)
                             then rowbell.capture_values_declare_sql(publication, op) end,
+    'entry', case when tracked then rowbell.capture_entry_sql(publication, op) end,
+    'end journal', case when tracked then $sql$
+  if accompanied then
+    found := case when current_setting('rowbell.marks') like '%;journal:::' then rowbell.journal_end() end or found;
+  end if;$sql$ end,
     'id', publication.id::text,
     'create type', rowbell.capture_type_id(publication, 'create')::text,
     'table', quote_nullable(class.relname),

@@ -86,47 +86,6 @@ return case when (publication).include is null then 'null::jsonb[]' else format(
            format('%s.%I', alias, c.name)) end, ',' order by c.i)
     from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
 
--- ---- versions
---
--- Of two changes of a row, the later has the higher version. The seq cannot be the version: if an AFTER ROW trigger
--- updates its own row, the inner statement is captured first. So a version has three parts:
---   mark   the newest seq when the statement has changed and locked all its rows, and none of their AFTER triggers has
---          run. That is when PostgreSQL evaluates the WHEN of a statement trigger.
---   place  orders statements with the same mark. It is their position among the statements that wait for capture.
---   turn   orders the changes within one statement.
-
--- Returns the version of a change, as a text of fixed length that compares as the numbers do.
-create or replace function rowbell.row_version(mark bigint, place int, turn bigint) returns text
-language sql immutable
-return lpad(to_hex(mark), 16, '0')
-       || '-' || lpad(to_hex(least(place, 65535)), 4, '0')
-       || '-' || lpad(to_hex(turn), 10, '0');
-
--- Returns the number that identifies the statements of one kind (insert, update, delete) on a published table.
-create or replace function rowbell.version_tag(published_id int, op text) returns bigint
-language sql immutable
-return 4::bigint * published_id + array_position('{insert,update,delete}'::text[], op);
-
--- Notes the mark of a statement in the setting rowbell.marks, newest first, as ";TAG:DEPTH:PLACE:MARK:". The statements
--- that a foreign key runs for each row are captured together, so a mark replaces one of the same tag and depth.
-create or replace function rowbell.version_mark(tag bigint) returns boolean
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-declare
-  own   constant text := concat(';', tag, ':', pg_trigger_depth(), ':');
-  marks text := current_setting('rowbell.marks', true);
-  mark  bigint := pg_sequence_last_value('rowbell.events_seq_seq');
-  place int := 1;
-begin
-  if mark is null then
-    select q.last_value - 1 into mark from rowbell.events_seq_seq q;
-  end if;
-  if marks <> '' then
-    marks := replace(marks, own || split_part(split_part(marks, own, 2), ';', 1), '');
-    place := greatest(cardinality(string_to_array(marks, ';')), 1);
-  end if;
-  return set_config('rowbell.marks', concat(own, place, ':', mark, ':', marks), true) is not null;
-end $$;
-
 -- ---- what the generated functions call
 
 -- Returns the writer's context, unchecked. A context that is too long becomes the empty text, which is invalid.
@@ -234,6 +193,8 @@ create or replace function rowbell.capture_value_updates(
 returns boolean
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
 #variable_conflict use_variable
+declare
+  recorded boolean;
 begin
   with changes as materialized (
     select case when not unfit_keys or rowbell.key_fits(c.key) then nextval('rowbell.events_seq_seq') end as seq, c.*
@@ -247,14 +208,23 @@ begin
     select c.seq, published_id, mark, place, context, traceparent, columns, c.old, c.new, c.unchanged, c.turn
       from changes c where c.seq is not null
     union all
-    select c.seq, published_id, mark, place, context, traceparent, null, null, null, null, 0 from collections c)
-  insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
-  select c.seq, type_ids[array_position('{create,update,delete}'::text[], c.op)], c.scope, c.key, c.op,
-         coalesce(name || '/' || c.key, name)
-    from (select k.seq, k.op, k.scope, k.key from changes k where k.seq is not null
-          union all
-          select k.seq, k.op, k.scope, null from collections k) c;
-  return found;
+    select c.seq, published_id, mark, place, context, traceparent, null, null, null, null, 0 from collections c
+    returning ctid as address),
+  made as (
+    insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
+    select c.seq, type_ids[array_position('{create,update,delete}'::text[], c.op)], c.scope, c.key, c.op,
+           coalesce(name || '/' || c.key, name)
+      from (select k.seq, k.op, k.scope, k.key from changes k where k.seq is not null
+            union all
+            select k.seq, k.op, k.scope, null from collections k) c
+    returning ctid as address)
+  select case when not exists (select from changes) then false
+              when current_setting('rowbell.noting', true) <> ''   -- see overlaps.sql
+                then rowbell.journal_add(array(select m.address from made m limit rowbell.journal_limit()),
+                                         array(select s.address from stored s limit rowbell.journal_limit()))
+              else true end
+    into recorded;
+  return recorded;
 end $$;
 
 -- ---- the generated code; capture_body puts it together
@@ -264,18 +234,13 @@ create or replace function rowbell.capture_has_values(publication rowbell.publis
 language sql immutable
 return (publication).include is not null or (publication).context is true;
 
--- Writes the variables that a capture function needs for values, in addition to the variables of capture_body. Their
--- initializers take the statement's mark out of rowbell.marks.
+-- Writes the variables that a capture function needs for values, in addition to the variables of capture_body.
 create or replace function rowbell.capture_values_declare_sql(publication rowbell.published, op text) returns text
 language sql stable
 return concat(
   case op when 'update' then E'\n  row_key    text;\n  row_scope  text;\n  old_values jsonb[];\n  new_values jsonb[];'
   end,
-  case when (publication).include is not null then format($sql$
-  marked constant text := split_part(split_part(current_setting('rowbell.marks', true), %1$L, 2), ';', 1);
-  others constant text := set_config('rowbell.marks', replace(current_setting('rowbell.marks', true),$sql$
-      || $sql$ %1$L || marked, ''), true);$sql$,
-    format(';%s:', rowbell.version_tag((publication).id, op))) end);
+  case when (publication).include is not null then E'\n  noting boolean;' end);
 
 -- Writes the list of the values that all rows of a statement share in event_values: published_id, mark, place, context,
 -- traceparent and columns.
@@ -403,7 +368,7 @@ begin
     select m.seq, {shared}, old_values, new_values from made m;
     elsif found and changed is not false then{pair rows}
     else
-      return old;
+      found := false;
     end if;$sql$,
     'stays', rowbell.capture_stays_sql(publication, old_row, new_row),
     'old image', rowbell.capture_image_sql(publication, old_row),

@@ -26,6 +26,9 @@ create or replace function rowbell.publish_triggers(published_id int, root oid, 
 returns table (target regclass, name name, is_there boolean, ddl text)
 language plpgsql stable set search_path = pg_catalog, pg_temp
 set plan_cache_mode = force_generic_plan set jit = off as $$
+declare
+  partitioned constant boolean := rowbell.is_partitioned(root);
+  tag         constant bigint := rowbell.version_tag(published_id, 'update');
 begin
   return query
   with recursive over_foreign as (
@@ -41,23 +44,27 @@ begin
                     and (g.tgenabled in ('O', 'A') or rowbell.is_following())
                     and g.tgfoid = to_regprocedure(format('rowbell.%I()', w.function)) and g.tgtype = w.type
                     and (g.tgoldtable is not null) = w.has_old and (g.tgnewtable is not null) = w.has_new
-                    and (g.tgqual is not null) = (w.tag is not null)),
-         format('create or replace trigger %I %s on %s %s for each statement%s execute function rowbell.%I()',
+                    and (g.tgqual is not null) = (w.condition is not null)
+                    and g.tgargs = coalesce(convert_to(w.argument::text, 'UTF8') || decode('00', 'hex'), '')),
+         format('create or replace trigger %I %s on %s %s for each %s%s execute function rowbell.%I(%s)',
                 w.name, w.event, t.oid::regclass,
                 nullif(concat(case when w.has_old or w.has_new then 'referencing' end,
                               case when w.has_old then ' old table as "rowbell$old"' end,
                               case when w.has_new then ' new table as "rowbell$new"' end), ''),
-                ' when (rowbell.version_mark(' || w.tag || '))', w.function)
+                case when w.type & 1 = 1 then 'row' else 'statement' end,
+                ' when (' || w.condition || ')', w.function, w.argument)
     from targets t
    -- The names sort last, because an AFTER trigger of the application may change the row again. ~rowbell saves
-   -- lastval() and the next trigger restores it; nothing fires between them. The numbers are values of
-   -- pg_trigger.tgtype.
-    join lateral (
+   -- lastval() and the capture trigger restores it. The numbers are values of pg_trigger.tgtype.
+   cross join lateral (
           select v.name::name, v.event,
                  format('capture_%s_%s', published_id,
                         case when t.blind and v.op <> 'lastval' then 'truncate' else v.op end) as function,
-                 v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new, v.only_parents,
-                 case when capture = 'values' and not t.blind then rowbell.version_tag(published_id, v.op) end as tag
+                 null::bigint as argument,
+                 v.type, v.has_old and not t.blind as has_old, v.has_new and not t.blind as has_new,
+                 case when capture = 'values' and not t.blind
+                      then 'rowbell.version_mark(' || quote_literal(rowbell.version_tag(published_id, v.op)) || ')'
+                 end as condition   -- an unquoted number would be cast in each statement
             from (values ('~rowbell', 'after insert or update or delete or truncate',
                           'lastval', 60, false, false, false),
                          ('~rowbell_insert', 'after insert', 'insert', 4, false, true, false),
@@ -66,7 +73,25 @@ begin
                          ('~rowbell_truncate', 'after truncate', 'truncate', 32, false, false, false),
                          ('~rowbell_truncate_tree', 'before truncate', 'truncate', 34, false, false, true))
               as v(name, event, op, type, has_old, has_new, only_parents)
-           where v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) w on t.has_children or not w.only_parents;
+           where (v.op <> 'lastval' or rowbell.keeps_lastval(root, lastval)) and (t.has_children or not v.only_parents)
+          union all
+          -- The triggers of open_statements.sql and moved_rows.sql. Dropping one would stop readers, so one that is no
+          -- longer needed gets a false condition. PostgreSQL copies the row trigger to each partition.
+          -- The id keeps its name apart from that of an attached table's own trigger.
+          select v.name::name, v.event, v.function, v.argument, v.type, v.has_rows and n.needed,
+                 v.has_rows and n.needed, coalesce(v.condition, case when not n.needed then 'false' end)
+            from (values ('~rowbell_begin', 'before insert or update or delete',
+                          format('capture_%s_begin', published_id), null, 30, false, null,
+                          capture = 'values' or partitioned),
+                         ('~rowbell_moves', 'after update', 'capture_moves', tag, 16, true, null,
+                          partitioned and rowbell.is_partitioned(t.oid)),
+                         (concat('~rowbell_moves_', published_id), 'after delete', 'capture_moves', tag, 9, false,
+                          format('rowbell.row_may_move(%1$L) and rowbell.row_left(%1$L, old.tableoid)', tag),
+                          partitioned and t.oid = root))
+              as v(name, event, function, argument, type, has_rows, condition, applies)
+           cross join lateral (select v.applies and not t.blind as needed) n
+           where n.needed or exists (select from pg_trigger g
+                                      where g.tgrelid = t.oid and g.tgname = v.name::name and g.tgparentid = 0)) w;
 end $$;
 
 -- True if the role owns the table, is a member of its owner, or is a superuser. The snapshot may predate a change of

@@ -103,7 +103,7 @@ begin
     for target in
         select g.tgrelid::regclass as relation, g.tgname from pg_trigger g join pg_proc f on f.oid = g.tgfoid
          where g.tgrelid = any (publication.gone)
-           and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_[0-9]+_' loop
+           and f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '^capture_([0-9]+_|moves$)' loop
       begin
         execute format('drop trigger %I on %s', target.tgname, target.relation);
       exception when others then

@@ -50,11 +50,15 @@ begin
          coalesce(array_agg(format('drop trigger if exists %I on %s', g.tgname, g.tgrelid::regclass)), '{}')
     into targets, drops
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
-   where not g.tgisinternal and f.pronamespace = 'rowbell'::regnamespace
+   where not g.tgisinternal and g.tgparentid = 0 and f.pronamespace = 'rowbell'::regnamespace
      and (f.proname ~ format('^capture_%s(_|$)', found_id)
-          or f.proname ~ '^capture_[0-9]+(_|$)'
+          or f.proname = 'capture_moves'
+             and g.tgargs = convert_to(rowbell.version_tag(found_id, 'update')::text, 'UTF8') || decode('00', 'hex')
+          or f.proname ~ '^capture_([0-9]+|moves)(_|$)'
              and g.tgrelid in (select r from rowbell.publish_relations(relation) as r));
-  -- Dropping a trigger stops readers, too.
+  -- Dropping a trigger stops readers, too. Each partition has a copy of the row trigger, even if it has no other.
+  targets := targets || array(select r from rowbell.publish_relations(relation) as r
+                               where drops <> '{}' and rowbell.is_partitioned(relation) and r <> all (targets));
   perform rowbell.lock_gently(targets, 'access exclusive');
   perform set_config('lock_timeout', '1s', true);
   foreach ddl in array drops loop

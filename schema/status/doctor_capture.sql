@@ -49,7 +49,15 @@ begin
               when t.target = p.relation then 'a trigger is missing, disabled or of an earlier version' else 'written directly, its changes are missed' end,
          rowbell.publish_command(p)
     from rowbell.published_tables() p cross join rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t
-   where p.relation is not null and not t.is_there and t.name <> '~rowbell'
+   where p.relation is not null and not t.is_there and t.name !~ '^~rowbell($|_begin|_moves)'
+  union all
+  select 'some statements are captured in part', p.relation::text,
+         'a trigger is missing or disabled: a MERGE that moves a row to another partition may make no event, '
+         'and a row that one statement changes twice may get wrong versions', rowbell.publish_command(p)
+    from rowbell.published_tables() p
+   where p.relation is not null and (p.include is not null or rowbell.is_partitioned(p.relation))
+     and (select bool_and(t.name ~ '^~rowbell_(begin|moves)')
+            from rowbell.publish_triggers(p.id, p.relation, rowbell.capture_mode(p.capture, p.include), p.lastval) t where not t.is_there)
   union all
   select 'lastval() is not kept', t.target::text, 'a trigger is missing, disabled or of an earlier version: lastval() is an error after a write, also for drivers',
          rowbell.publish_command(p)
@@ -97,7 +105,9 @@ begin
          format('drop trigger %I on %s', g.tgname, g.tgrelid::regclass)
     from pg_trigger g join pg_proc f on f.oid = g.tgfoid
    where f.pronamespace = 'rowbell'::regnamespace and starts_with(f.proname, 'capture_') and not g.tgisinternal
-     and split_part(f.proname, '_', 2) in (select p.id::text from rowbell.published p cross join rowbell.published_candidates(p))
+     and case when f.proname = 'capture_moves' and g.tgparentid = 0   -- its argument is a rowbell.version_tag
+              then (substring(encode(g.tgargs, 'escape'), '^[0-9]{1,18}')::bigint / 4)::text else split_part(f.proname, '_', 2) end
+         in (select p.id::text from rowbell.published p cross join rowbell.published_candidates(p))
      and g.tgrelid not in (select r from rowbell.published p cross join rowbell.published_candidates(p) c
                             cross join rowbell.publish_relations(c.relation) r)
   union all

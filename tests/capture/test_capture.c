@@ -460,7 +460,7 @@ START_TEST(publish_again_changes_options_and_unpublish_stops) {
          {"select rowbell.publish('p')", "p.update - -"}, {"insert into p values (5, 'x')", "p.create - 5"});
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('p')"), "t");
     ck_assert_str_eq(sql_text(conn, "select rowbell.unpublish('p')"), "f");
-    ck_assert_int_eq(sql_int(conn, "select count(*) from pg_proc where proname like 'capture\\_%' and pronamespace = "
+    ck_assert_int_eq(sql_int(conn, "select count(*) from pg_proc where proname ~ '^capture_[0-9]' and pronamespace = "
                                    "'rowbell'::regnamespace and prorettype = 'trigger'::regtype"),
                      0);
 }

@@ -166,7 +166,7 @@ START_TEST(what_was_detached_rings_no_more) {
     ck_assert_int_eq(
         sql_int(owner, "select count(*) from pg_trigger where tgname like '~rowbell%' and tgrelid in ('p_2'::regclass, "
                        "'p_3'::regclass, 'child'::regclass)"),
-        _i == 1 ? 0 : 13);
+        _i == 1 ? 0 : 16);
     // Back again, it rings.
     sql_run(owner, "alter table p attach partition p_2 for values from (10) to (20); select rowbell.publish('p', scope "
                    "=> 'tenant');"
@@ -378,6 +378,61 @@ START_TEST(a_table_with_a_key_gets_no_foreign_partition) {
 }
 END_TEST
 
+#define MERGE(table, rows) "merge into " table " t using (values " rows ") s (id, goal) on t.id = s.id "
+#define MOVE "when matched and goal > 0 then update set id = goal, v = 1 "
+#define DELETE "when matched then delete "
+#define INSERT "when not matched then insert values (s.id, 'a') "
+
+static const struct {
+    const char *command, *told;
+} merges[] = {
+    {"update p set id = 12 where id = 1", "delete a 1, create a 12"},
+    {"update p set id = 13 - id where id in (1, 11)", "delete a 1, delete a 11, create a 12, create a 2"},
+    {"delete from p where id = 1; update p set v = 1 where id = 11", "delete a 1, update a 11"},
+    {"with gone as (delete from p where id = 1 returning id) update p set v = 1 where id = 10 + (table gone)",
+     "delete a 1, update a 11"},
+    {MERGE("p", "(1, 12)") MOVE, "update * -"},
+    {MERGE("p", "(1, 12), (11, 2)") MOVE "; update p set v = 2 where id = 2", "update * -, update a 2"},
+    {MERGE("p", "(1, 12), (21, 21)") MOVE, "update b 21, update * -"},
+    {MERGE("p", "(1, 12), (21, 22)") MOVE, "delete b 21, create b 22, update * -"},
+    {MERGE("p", "(1, 12)") MOVE INSERT, "update * -, create a 12"},
+    {MERGE("p", "(1, 12)") MOVE DELETE, "delete a 1, update * -"},
+    {MERGE("p", "(1, 12)") MOVE DELETE INSERT, "delete a 1, create a 12"},
+    {MERGE("p", "(1, 1), (11, 0)") MOVE DELETE, "delete a 11, update a 1"},
+    {MERGE("p", "(1, 1), (2, 0)") MOVE INSERT, "update a 1, create a 2"},
+    {MERGE("p", "(1, 1), (11, 0), (2, 0)") MOVE DELETE INSERT, "delete a 11, update a 1, create a 2"},
+    {MERGE("p", "(2, 12)") MOVE, ""},
+    {MERGE("p_3", "(21, 26)") MOVE, "update * -"},
+    {"insert into p values (27, 'a');" MERGE("p", "(27, 2)") MOVE, "create a 27, update * -"},
+    {"savepoint s;" MERGE("p", "(1, 12)") MOVE "; rollback to s; update p set v = 1 where id = 1", "update a 1"},
+    {"alter table p rename id to n; update p set n = 12 where n = 1", "delete a 1, create a 12"},
+};
+
+START_TEST(a_merge_that_moves_a_row_is_told) {
+    fixture_database();
+    PGconn *owner = fixture_connect();
+    sql_run(owner, tree);
+    if (_i == 1) {
+        sql_run(owner, "select rowbell.set_published('p', '{\"include\": [\"v\"], \"context\": true}')");
+    }
+    sql_run(owner, "create table p_32 partition of p_3 for values from (25) to (30)");
+    told(owner);
+    for (size_t i = 0; i < sizeof merges / sizeof *merges; i++) {
+        if (PQserverVersion(owner) < 150000 && strstr(merges[i].command, "merge")) {
+            continue;
+        }
+        sql_run(owner, "begin");
+        sql_run(owner, merges[i].command);
+        const char *events = told(owner);
+        ck_assert_msg(strcmp(events, merges[i].told) == 0, "%s: %s", merges[i].command, events);
+        ck_assert_str_eq(sql_text(owner, "show rowbell.marks"), "");
+        sql_run(owner, "rollback");
+    }
+    sql_run(owner, "alter table p detach partition p_3; select rowbell.unpublish('p'), rowbell.unpublish('base')");
+    ck_assert_int_eq(sql_int(owner, "select count(*) from pg_trigger where tgname like '~rowbell%'"), 0);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "partitions", 120);
     tcase_add_test(suite_long_case(suite, "changes", 600), partitions_that_come_and_go_are_told);
@@ -385,6 +440,7 @@ static void add_tests(Suite *suite) {
     tcase_add_loop_test(tcase, what_was_detached_rings_no_more, 0, 2);
     tcase_add_loop_test(tcase, a_reused_oid_is_not_the_published_table, 0, 2);
     tcase_add_test(tcase, a_detachment_that_is_broken_off);
+    add_sampled_loop_test(tcase, a_merge_that_moves_a_row_is_told, 0, 2);
     tcase_add_test(tcase, the_index_follows);
     tcase_add_test(tcase, a_partition_of_another_owner);
     tcase_add_test(tcase, no_command_fails_because_of_us);

@@ -253,7 +253,7 @@ START_TEST(a_writer_cannot_raise_the_version_of_its_change) {
         admin, WRITE
         ";"
         "with forged as (update orders set note = 'forged' returning 1)"
-        "select set_config('rowbell.marks', regexp_replace(current_setting('rowbell.marks'), '[0-9]+:[0-9]+:$', '60000:999999999999:'), true)"
+        "select set_config('rowbell.marks', regexp_replace(current_setting('rowbell.marks'), '[0-9]+:[0-9]+:#', '60000:999999999999:#'), true)"
         "  from (select count(*) from forged) done");
     sql_run(admin, "update orders set note = 'last'");
     fan_out();

@@ -135,7 +135,8 @@ START_TEST(a_value_that_jsonb_cannot_hold_fails_no_write) {
 START_TEST(a_table_without_values_runs_none_of_their_code) {
     static const char *const code =
         "select md5(string_agg(concat(prosrc, proconfig), '' order by proname)) || (select md5(string_agg("
-        "pg_get_triggerdef(oid), '' order by tgname)) from pg_trigger where tgrelid = 'orders'::regclass) "
+        "pg_get_triggerdef(oid), '' order by tgname)) from pg_trigger where tgrelid = 'orders'::regclass "
+        "and pg_get_triggerdef(oid) !~ 'WHEN .false.') "
         "from pg_proc where proname ~ '^capture_[0-9]'";
     orders("");
     const char *before = sql_text(admin, code);
