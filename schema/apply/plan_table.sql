@@ -163,7 +163,8 @@ begin
                                             rowbell.published_options(wanted)) end;
   locks := exists (select from rowbell.publish_triggers(
                             was.id, relation, rowbell.capture_mode(wanted.capture, wanted.include), wanted.lastval) t
-                    where not t.is_there);
+                    where not t.is_there   -- an upgrade cannot add these triggers, and must leave the plan empty
+                      and (t.name !~ '^~rowbell_(begin|moves)' or was.id is null or changes <> '{}'));
   if was.id is not null and changes = '{}' then
     changes := array(select case when locks then 'its triggers are missing or disabled'
                                  else 'it has changed since it was published' end
