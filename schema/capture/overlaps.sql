@@ -76,7 +76,7 @@ begin atomic
     select (l.line ->> 'statement')::int as statement, l.line - '{events,stored}'::text[] as facts,
            (l.line ->> 'events')::tid[] as events, (l.line ->> 'stored')::tid[] as stored
       from (select string_to_table(current_setting('rowbell.journal_' || part), chr(10))::jsonb as line
-              from generate_series(0, (current_setting('rowbell.noted')::int - 1) / 256) as part offset 0) l)
+              from generate_series(0, (current_setting('rowbell.noted', true)::int - 1) / 256) as part offset 0) l)
   select v.published_id, e.key, l.statement, least(v.mark, e.seq - 1), coalesce(v.place, 1), v.turn,
          t.number = rowbell.journal_limit(),
          l.facts || jsonb_build_object(
