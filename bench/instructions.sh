@@ -1,12 +1,13 @@
 #!/usr/bin/env bash
 # The CPU instructions of a single-row write, which do not depend on the machine's load.
-# [PROGRAM...]: other builds of `rowbell` to count beside this one, such as that of the last release.
+# [--beside PROGRAM...]: other builds of `rowbell` to count beside this one, such as that of the last release.
 # Callgrind counts 100 prepared statements, each its own transaction, in a single-user PostgreSQL that has made its plans.
 # Tables: plain (not published), captured, included (with two values), parted (published, written through its root).
 set -euo pipefail
 # shellcheck source=dev/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../dev/lib.sh"
 
+[ $# -eq 0 ] || { [ "$1" = --beside ] && shift; } || die "there is no option $1" 2
 tables=(plain captured included parted) writes=(insert update delete)
 
 statements() {

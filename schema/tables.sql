@@ -67,8 +67,8 @@ create table rowbell.published (
   shape           jsonb,                                -- The columns and storage of the table at the last look, to notice a rewrite.
   former_names    text[] not null default '{}',         -- The names that the table has had since its owner last published it, to notice a
                                                         -- swap.
-  scope_lost      boolean not null default false,       -- Whether follow_ddl captures the table without its dropped scope column, for no
-                                                        -- tenant.
+  scope_lost      boolean not null default false,       -- Whether the scope column is lost. rowbell.published_to_capture() decides; the
+                                                        -- stored value is not used.
   tenant          name,                                 -- With schema_scope, the scope: the schema in which it was published. Such tables
                                                         -- can share a name.
   include         name[],                               -- The names under which old and new values are captured; NULL for none.
@@ -521,6 +521,7 @@ create table rowbell.rewrites (
   published_id int not null,                            -- The table.
   columns      text[],                                  -- All names of the columns that have other values; NULL if anything may have
                                                         -- changed.
+  suspects     text[],                                  -- The same for all columns that may have other values.
   cause        text not null                            -- What happened, for a person.
 );
 

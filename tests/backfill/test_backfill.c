@@ -190,7 +190,9 @@ START_TEST(a_table_that_cannot_be_read_is_reported_and_delays_nobody) {
     step_until("select phase = 'waiting' and mark > 0 from rowbell.index_walks");
     sql_run(ddl, "begin; lock table orders");
     step_until_detail("w", "%a lock");
-    sql_run(ddl, "alter table orders rename tenant to customer; commit");
+    sql_run(
+        ddl,
+        "alter table orders add customer text generated always as (chr(97 + id % 2)) stored; alter table orders drop tenant; commit");
     step_until_detail("w", "column % does not exist");
     EXPECT(one, "failing", STATES);
     EXPECT(admin, "subscription w", "select subject from rowbell.doctor() where problem = 'backfill is stuck'");

@@ -20,8 +20,8 @@ export const MODES = {
 const CHANGES = {
   // The files of schema/ are applied again. Only table migrations have a version.
   'rowbell.migrations': row => (row.version === null ? {} : row),
-  // An object id gives way to the table's name.
-  'rowbell.published': row => ({ ...row, relation: undefined }),
+  // An object id gives way to the table's name. What the catalog says of its columns is noted again.
+  'rowbell.published': row => ({ ...row, relation: undefined, attnums: undefined, shape: undefined }),
   // The types of a table go to that table's owner.
   'rowbell.event_types': row => ({ ...row, relation: undefined, owner: row.published_id ? 'app' : row.owner }),
   // This was a copy of the subscription's setting.

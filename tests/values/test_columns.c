@@ -268,7 +268,8 @@ START_TEST(a_migration_right_after_a_restore_opens_and_hides_nothing) {
     const char *user = PQuser(one);
     dump_and_restore();
     sql_run(admin, text("alter table orders drop note, add note text; revoke select on orders from %s;"
-                        "grant select (note) on orders to %s", user, user));
+                        "grant select (note) on orders to %s",
+                        user, user));
     JOBS("w", "{op: create, key: 1, new: {}, omitted: [note]}");
     sql_run(admin, "alter table orders rename total to amount; alter table orders rename status to gone");
     EXPECT_ERROR(admin, "42703", "select rowbell.set_published('orders', '{}')");
