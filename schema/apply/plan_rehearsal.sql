@@ -71,7 +71,7 @@ return rowbell.is_operator(caller) and (
 
 -- Rehearses a step, and returns the members that it gains: its problem, or the right that a reviewer lacks.
 create or replace function rowbell.rehearse_step(caller name, file text, step jsonb) returns jsonb
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   hint   text;
   denial text;

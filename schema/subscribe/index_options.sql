@@ -113,7 +113,12 @@ returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   tables   constant text[] := array(select p.name from rowbell.index_tables(stored.id) p order by p.name);
-  lost     constant text[] := array(select unnest(indexed) except select unnest(tables) order by 1);
+  -- Only its walks still know the former name of a table.
+  lost     constant text[] := array(
+    select unnest(indexed)
+    union select w.name from rowbell.index_walks w
+           where w.subscription_id = stored.id and not rowbell.index_covers(stored.types, w.name)
+    except select unnest(tables) order by 1);
   rebuilds constant boolean := was.id is null or stored.settings -> 'joined' <> was.settings -> 'joined'
     or rowbell.options_differing(rowbell.subscription_declared(was), rowbell.subscription_declared(stored))
        && rowbell.option_keys('rebuilds');

@@ -13,7 +13,7 @@ return (select a from pg_attribute a
 -- filters, so exists($.a ? (1 < @.b)) gives the path $."a"."b", the sign < and 1. A path alone is compared with true.
 create or replace function rowbell.condition_comparisons(condition jsonpath)
 returns table (written text, path text, sign text, other text)
-language plpgsql immutable strict set search_path = pg_catalog, pg_temp as $$
+language plpgsql immutable strict set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   string  constant text := $re$"(?:[^"\\]|\\.)*"$re$;
   step    constant text := format($re$(?:\.%s|\.\*|\.\w+\(\)|\[[^]]*\])$re$, string);
@@ -92,16 +92,17 @@ end $$;
 -- Describes what a path finds in the events of a table. There is no row unless the path leads to a member that every
 -- row change has, or to an included column that the role `owner` may read.
 --   kind       the JSON type; `nothing` if the path goes into a value that has no parts; NULL if it can be any
---   attribute  the column, if any
+--   source     the column, if any
 --   type       the base type of the value, if that is the column or one of its elements
 create or replace function rowbell.path_finds(owner name, publication rowbell.published, path text, is_strict boolean)
-returns table (kind text, attribute pg_attribute, type oid)
-language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp as $$
+returns table (kind text, source name, type oid)
+language plpgsql stable rows 1 set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   parts       constant text[] := regexp_match(
     path, $re$^\$\.(?:"(?:old|new)"\.("(?:[^"\\]|\\.)*")|"(table|key|op|version|changed|omitted)")(.*)$re$);
   column_name constant text := parts[1]::jsonb #>> '{}';
   steps       constant text := parts[3];
+  attribute   pg_attribute;
   is_array    boolean := parts[2] in ('changed', 'omitted');
 begin
   if parts[2] is not null then
@@ -112,6 +113,7 @@ begin
        or rowbell.columns_denied(owner, publication.relation, array[attribute.attname]) is not null then
       return;
     end if;
+    source := attribute.attname;
     is_array := rowbell.type_element(attribute.atttypid) is not null;
     type := rowbell.type_base(coalesce(rowbell.type_element(attribute.atttypid), attribute.atttypid));
     kind := rowbell.type_json_kind(type);
@@ -158,14 +160,15 @@ begin
               when v.value in ('"NaN"', '"Infinity"', '"-Infinity"')
                    and f.type = any ('{float4,float8,numeric}'::regtype[]) then null
               when f.kind <> coalesce(jsonb_typeof(v.value), o.kind) or f.kind = 'array' then 'kind'
-              when not rowbell.type_may_match(f.type, (f.attribute).atttypmod, c.sign, v.value #>> '{}')
+              when not rowbell.type_may_match(f.type, a.atttypmod, c.sign, v.value #>> '{}')
                 then 'value' end,
-         (f.attribute).attname is not null,
+         f.source is not null,
          case when f.type is null then format('%s is %s.', c.path, coalesce('a ' || nullif(f.kind, 'nothing'), 'empty'))
-              when rowbell.columns_denied(reader, publication.relation, array[(f.attribute).attname]) is null
-                then rowbell.column_json_hint(f.attribute, f.type) end
+              when rowbell.columns_denied(reader, publication.relation, array[f.source]) is null
+                then rowbell.column_json_hint(a, f.type) end
     from rowbell.condition_comparisons(target.condition) c
    cross join lateral (select case when not c.other ^@ '$' then c.other::jsonb end) as v (value)
    cross join rowbell.path_finds(target.owner, publication, c.path, is_strict) f
+    left join pg_attribute a on a.attrelid = publication.relation and a.attname = f.source
     left join rowbell.path_finds(target.owner, publication, c.other, is_strict) o on true;
 end $$;

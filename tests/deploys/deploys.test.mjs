@@ -15,7 +15,8 @@ test('deploys: no write fails, each copy equals its table, and nobody gets too m
     try {
       await story.play();
     } catch (error) {
-      reports.push(`seed ${seed} fails; dev/test --suite deploys --seed ${seed} plays it again.\n${story.trace.join('\n')}\n${error.message}`);
+      const fault = error.operator === 'deepStrictEqual' ? `got ${JSON.stringify(error.actual)}\nnot ${JSON.stringify(error.expected)}` : error.message;
+      reports.push(`seed ${seed} fails; dev/test --suite deploys --seed ${seed} plays it again.\n${story.trace.join('\n')}\n${fault}`);
       if (reports.length === MOST_FAILURES) break;
     }
     await site.clear();

@@ -14,23 +14,24 @@ export const TABLES = `create table customers (id int primary key, name text);
 
 export const FIRST = {
   columns: Object.fromEntries(['id', 'tenant', 'customer', 'status', 'total', 'note', 'name'].map(name => [name, name])),
+  name: 'orders', // in events
   hook: 'copy',
   keepsNames: true, // whether the file's include gives the columns their first names
 };
 
-export function fileOf({ columns, hook, formerHook, keepsNames }, site) {
-  const values = ['status', 'total', 'note'].filter(name => columns[name]);
+export function fileOf({ columns, name: published, hook, formerHook, keepsNames }, site) {
+  const types = [`${published}.*`], values = ['status', 'total', 'note'].filter(name => columns[name]);
   const entry = name => (keepsNames && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
   const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
-    types: ['orders.*'], include: ['status', 'total'] });
+    types, include: ['status', 'total'] });
   return {
-    tables: { orders: { scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
+    tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
     types: { due: { description: 'A reminder', webhook: true } },
     subscriptions: {
-      [hook]: { ...webhook('/copy'), types: ['orders.*', 'due'], renamed_from: formerHook },
+      [hook]: { ...webhook('/copy'), types: [...types, 'due'], renamed_from: formerHook },
       paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
-      bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types: ['orders.*'], include: values, backfill: true },
-      search: { kind: 'index', target: 'postgres', types: ['orders.*'], columns: ['status', 'total'], join: ['customers.name'] },
+      bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types, include: values, backfill: true },
+      search: { kind: 'index', target: 'postgres', types, columns: ['status', 'total'], join: ['customers.name'] },
     },
   };
 }
@@ -70,6 +71,10 @@ export const MIGRATIONS = [
   },
   function renameHook(release, dice, fresh) {
     Object.assign(release, { formerHook: release.hook, hook: fresh });
+    return {};
+  },
+  function renameEvents(release) {
+    release.name = release.name === 'orders' ? 'sales' : 'orders';
     return {};
   },
   function changeStyle(release) {

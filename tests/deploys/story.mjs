@@ -11,10 +11,12 @@ import { copyOf, valuesOf } from './copies.mjs';
 import { fileOf, FIRST, MIGRATIONS, TABLES } from './release.mjs';
 
 const DEPLOYS = 3;
+const PATIENCE = 3; // minutes
 const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
     and not exists (select from rowbell.timers) and not exists (select from rowbell.backfills)
     and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
                      where s.kind <> 'worker' and j.state not in ('poisoned', 'cancelled')) as idle`;
+const GIVE_UP = "select rowbell.cancel_jobs('paid', array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))";
 
 export class Story {
   trace = [];
@@ -32,7 +34,10 @@ export class Story {
     const { site, dice } = this;
     await site.deploy(TABLES);
     await this.#apply();
-    await site.partner(`select rowbell.add_worker('partner', '{orders.*}', 'b', '{"include": ["card"]}')`);
+    // An earlier story had a table of this name, so publishing it has sent a collection event.
+    await until('the first events', async () => (await site.admin('select from rowbell.events where fanned_out_at is null')).length === 0);
+    await site.admin(GIVE_UP);
+    await site.partner(`select rowbell.add_worker('partner', '{orders.*,sales.*}', 'b', '{"include": ["card"]}')`);
     for (let step = 0, undo; step < DEPLOYS; step++) {
       if (undo && dice.chance(0.4)) {
         await this.#deploy(undo);
@@ -49,6 +54,7 @@ export class Story {
 
   async #deploy({ release, statements, poisons }) {
     const { site, dice } = this, gainsNote = release.columns.note && !this.#release.columns.note;
+    poisons ||= release.name !== this.#release.name; // a name that returns is taken to have missed changes
     if (dice.chance(0.3)) statements.push("select rowbell.set_published('orders', '{}')");
     const ownWrite = `update orders set ${release.columns.total} = -1 where ${release.columns.id} = 1`;
     for (const sql of dice.chance(0.5) ? statements : [['lock orders, customers', ...statements, ownWrite].join('; ')]) {
@@ -67,7 +73,8 @@ export class Story {
     const file = fileOf(this.#release, this.site);
     this.trace.push(`-- apply: ${JSON.stringify(file.tables.orders)}, webhook ${this.#release.hook}`);
     this.site.writeFile(file);
-    return this.site.shell('rowbell apply');
+    // The manual says to apply again if a lock is not to be had.
+    return until('apply', () => this.site.shell('rowbell apply').catch(error => assert.match(error.stderr, /lock/)), PATIENCE);
   }
 
   // What a dispatcher does every few seconds. The lock waits for one that is doing it.
@@ -86,7 +93,8 @@ export class Story {
     for (const { reason } of results) assert.ifError(reason);
   }
 
-  // Each writer has its own rows. It may run the code of the previous release, whose statements name former columns.
+  // Each writer has its own rows. It may run the code of the previous release, whose statements name former columns, and a rewrite of the
+  // table can fail its snapshot. An error from within a trigger has a `where`.
   async #write(number) {
     const dice = this.writerDice[number];
     for (let i = 0; i < 2; i++) {
@@ -99,6 +107,8 @@ export class Story {
         set(`${status} = '${dice.pick(['open', 'paid'])}'`),
         set(`${tenant} = '${dice.pick(['a', 'b'])}'`),
         set(`${note ?? total} = ${value}, ${customer} = ${1 + number}`),
+        `with gone as (delete from orders where ${id} = ${row} returning 1)
+           insert into orders (${id}, ${tenant}, ${status}, ${total}) select ${row}, 'a', 'paid', ${value} from gone`,
         `delete from orders where ${id} = ${row}`,
         `update customers set ${name} = 'name ${value}' where id = ${1 + number}`,
       ]);
@@ -107,14 +117,14 @@ export class Story {
         await this.site.writers[number](`${sql}; ${hasTimer ? `select rowbell.record_at(now(), 'due', '${value}', scope => 'a')` : ''}`);
         if (hasTimer) this.#timers.push(String(value));
       } catch (error) {
-        assert.ok(error.code === '42703' && !error.where, `a write failed: ${sql}: ${error.message}\n${error.where}`);
+        assert.ok(['42703', '40001'].includes(error.code) && !error.where, `a write failed: ${sql}: ${error.message}\n${error.where}`);
       }
     }
   }
 
   async #settle() {
     await until('all is delivered', async () =>
-      (await this.site.admin(`select rowbell.requeue_jobs(states => '{waiting}'); ${IDLE}`))[0].idle);
+      (await this.site.admin(`select rowbell.requeue_jobs(states => '{waiting}'); ${IDLE}`))[0].idle, PATIENCE);
   }
 
   #got(path) {
@@ -163,7 +173,7 @@ export class Story {
         this.trace.push(`-- doctor: ${problem}: ${remedy}`);
         await (remedy.startsWith('rowbell') ? site.shell(remedy) : site.deploy(remedy));
       }
-      await site.admin("select rowbell.cancel_jobs('paid', array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))");
+      await site.admin(GIVE_UP);
     }
     await this.#settle();
     assert.deepEqual({ paid: copy() }, { paid: expected });
