@@ -171,7 +171,8 @@ begin
                       where locks
                          or (was.scope, was.tenant, rowbell.published_uses(was))
                             is distinct from (wanted.scope, wanted.tenant, rowbell.published_uses(wanted))
-                         or not rowbell.capture_is_current(was));
+                         or not rowbell.capture_is_current(was)   -- unless migrate has yet to renew it
+                            and exists (select from rowbell.capture_made m where m.published_id = was.id));
     if changes = '{}' then
       return case when manager is distinct from file then jsonb_build_object('action', 'none') end;
     end if;

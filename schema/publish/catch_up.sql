@@ -137,14 +137,17 @@ begin
             left join pg_attribute a on a.attrelid = c.oid and a.attname = k::name);
 end $$;
 
--- True if a table was restored or renamed, or has other columns, since its names and numbers were noted.
+-- True if a table was restored or renamed, or has other columns, since its names and numbers were noted. Columns
+-- do not count while an upgrade has yet to renew the table (capture_renew.sql).
 create or replace function rowbell.published_has_moved(publication rowbell.published) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return publication.relation is not null
-     and (publication.function_oid is null or publication.cluster is distinct from rowbell.cluster_id()
+     and (publication.function_oid is null
           or rowbell.oid_if_named(publication.relation, publication.relation_name, publication.relation_schema) is null
-          or publication.attnums <> rowbell.table_attnums(publication.relation));
+          or (publication.attnums, publication.cluster)
+               is distinct from (rowbell.table_attnums(publication.relation), rowbell.cluster_id())
+             and exists (select from rowbell.capture_made m where m.published_id = publication.id));
 end $$;
 
 -- Reports tables that changed without a write. Notes the names and numbers of tables that have moved, and writes their
@@ -152,12 +155,13 @@ end $$;
 create or replace function rowbell.published_follow() returns void
 language plpgsql set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
+  room        int := 50;   -- tables for this call, because new subscriptions wait for its lock
   moved_id    int;
   publication rowbell.published;
 begin
   perform rowbell.published_catch_up(t) from rowbell.published_tables() t where t.relation is not null;
   for moved_id in select t.id from rowbell.published_tables() t where rowbell.published_has_moved(t) loop
-    exit when not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
+    exit when room = 0 or not pg_try_advisory_xact_lock(:LOCK_PUBLICATION, 0);
     -- Its owner may have published it before we had the lock.
     select * into publication from rowbell.published_tables() t where t.id = moved_id and t.relation is not null;
     continue when not found;
@@ -165,6 +169,7 @@ begin
       perform rowbell.published_parts_tell(publication);
       if publication.function_oid is null or not rowbell.capture_is_current(publication) then
         perform rowbell.capture_create(publication);
+        room := room - 1;
       end if;
       -- A change since the look above must not be noted before it is reported.
       perform rowbell.published_note(publication) where publication.shape = rowbell.published_shape(publication);

@@ -258,7 +258,7 @@ START_TEST(a_remedy_keeps_the_address_and_opens_no_condition) {
     }
     sql_run(admin, "insert into orders values (1, 'a')");
     JOBS("w", "");
-    EXPECT(admin, "orders/1", "select subject from rowbell.events join rowbell.jobs_waiting on event_seq = seq");
+    EXPECT(admin, "orders/1", "select e.subject from rowbell.events e join rowbell.jobs_waiting on event_seq = seq");
 }
 
 START_TEST(a_migration_right_after_a_restore_opens_and_hides_nothing) {
