@@ -157,6 +157,8 @@ begin
   select c.* into class from pg_class c where c.oid = relation;
   wanted := rowbell.publish_wanted(class, options);
   wanted.id := was.id;
+  -- Unchanged options can name a column that a migration has taken away.
+  perform rowbell.publish_check_columns(wanted) where was.renamed <> '{}';
   -- A stored publication equals the wanted one, except for what publish notes beside the options.
   changes := case when to_jsonb(was) - noted = to_jsonb(wanted) - noted then '{}'
                   else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end,

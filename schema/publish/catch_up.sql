@@ -44,12 +44,11 @@ end $$;
 create or replace function rowbell.shape_stale_indexes(publication rowbell.published, shape jsonb)
 returns setof rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-declare
-  changed constant text[] := rowbell.shape_changed_columns(publication, shape);
 begin
-  if changed <> '{}' then
+  if rowbell.shape_changed_columns(publication, shape) <> '{}' then
     return query select s.* from rowbell.published_indexes(publication) s
-                 where coalesce(rowbell.index_columns(s.settings) && changed, true);
+                 where (rowbell.index_columns(s.settings) && rowbell.shape_other_columns(publication, shape))
+                       is not false;
   end if;
 end $$;
 
@@ -80,7 +79,7 @@ begin
     perform rowbell.published_tell_rewrite(publication, present, rewritten);
   else
     perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
-    perform rowbell.join_follow_table(publication, rowbell.shape_changed_columns(publication, present));
+    perform rowbell.join_follow_table(publication, rowbell.shape_other_columns(publication, present));
   end if;
   update rowbell.published o
      set shape = present,

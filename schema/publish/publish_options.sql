@@ -70,6 +70,11 @@ begin
   wanted.renamed := coalesce(was.renamed, '{}');
   wanted.reused_seq := was.reused_seq;
   wanted.cluster := was.cluster;
+  if exists (select from unnest(rowbell.call_texts(arguments, 'include')) e
+              where octet_length(substring(e, '^(.*[^ ]) *=')) > 63) then
+    raise exception 'rowbell.publish: in include, the NAME of NAME=COLUMN has at most 63 bytes'
+      using errcode = 'invalid_parameter_value';
+  end if;
   -- An entry of include is NAME=COLUMN, unless it is the name of a column as it stands.
   select array_agg(p.parts[1] order by e.place),
          nullif(array_agg(p.parts[2] order by e.place), array_agg(p.parts[1] order by e.place))

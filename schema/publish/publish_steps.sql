@@ -52,19 +52,24 @@ begin
     perform rowbell.publish_check_columns(wanted);
     perform rowbell.publish_check_key(wanted);
   end if;
-  if warns and not rowbell.is_following()
-     and rowbell.published_include(wanted, as_given => true)
-         <> rowbell.published_include(wanted, as_given => false) then
-    raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know',
-      wanted.relation using hint = format('Subscribers keep their names if you include %s.',
-                                          array_to_string(rowbell.published_include(wanted, as_given => false), ','));
-  end if;
 
   wanted.id := was.id;
   wanted.shape := was.shape;
   wanted.former_names := case when rowbell.is_following() then was.former_names else '{}' end;
   wanted.function_oid := to_regprocedure(format('rowbell.capture_%s_insert()', was.id));
   return wanted;
+end $$;
+
+-- Warns if a table includes a column by a name that it no longer has.
+create or replace function rowbell.publish_warn_former(publication rowbell.published) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  present constant text[] := rowbell.published_include(publication, as_given => false);
+begin
+  if rowbell.published_include(publication, as_given => true) <> present then
+    raise warning 'rowbell.publish: table % includes a column by a former name, which a new database would not know: '
+                  'include %, and subscribers keep their names', publication.relation, array_to_string(present, ',');
+  end if;
 end $$;
 
 -- Stores a checked publication, makes its capture functions, and tells subscribers what has changed. Returns its id.
@@ -119,6 +124,7 @@ begin
   perform rowbell.published_note(wanted);
 
   if not rowbell.is_following() then   -- the owner has said which table is meant
+    perform rowbell.publish_warn_former(wanted);
     for heir in select * from rowbell.published_heirs(was) loop
       raise warning 'rowbell.publish: table % has a former name of table %, and stays unpublished', heir,
         wanted.relation;

@@ -107,3 +107,10 @@ create or replace function rowbell.shape_changed_columns(publication rowbell.pub
 language sql immutable
 return array(select c from jsonb_object_keys(((publication).shape -> 'columns') || (shape -> 'columns')) c
               where ((publication).shape -> 'columns' ? c) <> (shape -> 'columns' ? c));
+
+-- Returns those of rowbell.shape_changed_columns that are not the former name of a column, which indexes keep.
+create or replace function rowbell.shape_other_columns(publication rowbell.published, shape jsonb) returns text[]
+language sql immutable
+return array(select c from unnest(rowbell.shape_changed_columns(publication, shape)) c
+              where not (publication).attnums ? c
+                 or not jsonb_path_query_array(shape, '$.columns.*.number') @> ((publication).attnums -> c));

@@ -181,3 +181,13 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
   p.sql('delete from rowbell.managed');
   assert.doesNotMatch(findings(), /file named/);
 });
+
+test('deploy: a renamed column rebuilds no index, and a file that names a dropped one is refused', SLOW, async t => {
+  const p = await project(t), text = file('posts: {include: [title, team]}', 'i: {kind: index, target: postgres, types: posts.*, columns: title}');
+  await p.apply(text);
+  p.sql('delete from rowbell.jobs; alter table posts rename title to heading');
+  assert.match((await p.exits(5, 'plan')).error, /include title=heading,team/);
+  p.sql('alter table posts drop team; select rowbell.published_follow()');
+  assert.equal(p.sql('select count(*) from rowbell.jobs'), '0');
+  await p.refuses(text, /column team .* does not exist/);
+});

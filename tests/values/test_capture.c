@@ -153,6 +153,8 @@ START_TEST(include_names_existing_columns) {
     EXPECT_ERROR(admin, "22023", "select rowbell.set_published('orders', %s)", json("`include`: [`*`]"));
     EXPECT_ERROR(admin, "22023", "select rowbell.set_published('orders', %s)", json("`include`: [null]"));
     EXPECT_ERROR(admin, "22023", "select rowbell.set_published('orders', %s)", json("`include`: [`id`, `id`]"));
+    EXPECT_ERROR(admin, "22023", "select rowbell.set_published('orders', %s)",
+                 json(text("`include`: [`%064d=id`]", 0)));
     EXPECT_ERROR(admin, "42703", "select rowbell.set_published('orders', %s)", json("`include`: [`Status`]"));
 }
 
