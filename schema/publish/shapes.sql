@@ -84,23 +84,30 @@ begin
 end $$;
 
 -- Narrows the result of rowbell.shape_rewrites to the columns that were probably rewritten. The catalog tells only that
--- the table was rewritten and which columns were altered. So a column is acquitted if it got a new name or new rules,
--- and another column explains the rewrite.
+-- the table was rewritten, and which columns have a new version. If another column explains the rewrite, a column that
+-- has kept its type is acquitted in two cases:
+--   * A new name or new rules explain its version.
+--   * A column before it does. On some servers, such as 15.20, ALTER TYPE gives all later columns a new version.
 create or replace function rowbell.shape_culprits(publication rowbell.published, shape jsonb, suspects text[])
 returns text[]
 language sql immutable strict
-return coalesce(
-  (select array_agg(n.name order by n.name)
-     from jsonb_each(shape -> 'columns') as n (name, facts)
-     left join jsonb_each((publication).shape -> 'columns') as o (name, facts)
-       on o.facts -> 'number' = n.facts -> 'number'
-    where o.name is null
-       or n.name = any (suspects)
-          and (n.facts - '{version,rules}'::text[] = o.facts - '{version,rules}'::text[]
-               and case when n.name = o.name then n.facts -> 'rules' <> o.facts -> 'rules'
-                        else not ((publication).attnums || (publication).renamed) ? n.name end
-               and (publication).attnums <> '{}') is not true),
-  suspects);
+begin atomic
+  with columns as (
+    select n.name, n.facts -> 'number' as number, string_to_array(n.facts ->> 'version', '.')::bigint[] as version,
+           o.name is null or n.name = any (suspects) as is_suspect,
+           (n.facts - '{version,rules}'::text[] = o.facts - '{version,rules}'::text[] and (publication).attnums <> '{}'
+            and (n.name = o.name or not ((publication).attnums || (publication).renamed) ? n.name)) is true as is_alike,
+           n.name <> o.name or n.facts -> 'rules' <> o.facts -> 'rules' as is_edited
+      from jsonb_each(shape -> 'columns') as n (name, facts)
+      left join jsonb_each((publication).shape -> 'columns') as o (name, facts)
+        on o.facts -> 'number' = n.facts -> 'number'),
+  unexplained as (select c.* from columns c where c.is_suspect and not (c.is_alike and c.is_edited))
+  select coalesce(array_agg(c.name order by c.name), suspects) from unexplained c
+   where not c.is_alike or not exists (
+           select from unexplained earlier
+            where earlier.number < c.number and earlier.version >= c.version
+              and not exists (select from columns later where later.number > earlier.number and not later.is_suspect));
+end;
 
 -- Returns the columns that were added, dropped or renamed between the stored shape and this one.
 create or replace function rowbell.shape_changed_columns(publication rowbell.published, shape jsonb) returns text[]
