@@ -81,9 +81,10 @@ begin
              and (types is null
                   or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
                                     where rowbell.type_matches(p, t.type)))
-             -- A route may outlast the wish for its type (retired_routes.sql).
+             -- A route may outlast the wish for a table's type (retired_routes.sql).
              and (target.kind = 'index'
-                  or l.type_id in (select t.id from rowbell.event_types t where rowbell.route_wanted(target, t)))
+                  or l.type_id in (select t.id from rowbell.event_types t
+                                    where t.published_id is null or rowbell.route_wanted(target, t)))
              -- The relay's rule (relay/sql/fan_out.sql).
              and exists (select from rowbell.routes r
                           where r.type_id = l.type_id and r.subscription_id = target.id

@@ -185,8 +185,8 @@ START_TEST(a_restore_opens_no_value_of_a_column_that_lost_its_name) {
         "%s",
         SWAP "select rowbell.published_follow(); %s;" SWAP,
         SWAP "select rowbell.published_follow(); %s;" SWAP "select rowbell.published_follow()",
-        "select rowbell.set_published('orders', '{\"include\": [\"status=note\"]}'); %s;"
-        "select rowbell.set_published('orders', '{\"include\": [\"status\"]}')",
+        ("select rowbell.set_published('orders', '{\"include\": [\"status=note\"]}'); %s;"
+         "select rowbell.set_published('orders', '{\"include\": [\"status\"]}')"),
     };
     read_only_status("`include`: [`status`], `condition`: `$.key == \\`1\\``");
     sql_run(admin, sql_text(admin, text("select format($f$%s$f$, $i$%s$i$)", stories[_i],
