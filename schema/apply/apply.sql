@@ -143,7 +143,7 @@ begin
   elsif step ->> 'object' = 'schedule' then
     perform rowbell.apply_schedule(step);
   elsif step ? 'published' then
-    perform rowbell.apply_forget_as((step ->> 'published')::int, ticket);
+    perform rowbell.unpublish_dropped_as((step ->> 'published')::int, ticket);
   elsif step ->> 'action' = 'remove' then
     perform rowbell.unpublish((step ->> 'relation')::oid);
   elsif step ->> 'action' <> 'none' then

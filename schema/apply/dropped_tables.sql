@@ -44,7 +44,7 @@ begin
 end $$;
 
 -- Deletes the publication of one of the caller's dropped tables, with its functions.
-create or replace function rowbell.apply_forget_as(published_id int, ticket text default rowbell.caller_ticket())
+create or replace function rowbell.unpublish_dropped_as(published_id int, ticket text default rowbell.caller_ticket())
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
