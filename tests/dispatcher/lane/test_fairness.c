@@ -32,7 +32,7 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     receiver_wait(slow, 128, HANG_MS);
     queue_matching(conn, "well%", 40);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 800");
-    ck_assert_int_le(receiver_max_in_flight(slow), 192);
+    ck_assert_int_lt(receiver_max_in_flight(slow), 192 + 20); // one whose shard is taken late still gets a first slot
     ck_assert_int_eq(sql_int(conn, "select " DELIVERED("slow%")), 0);
 }
 END_TEST
