@@ -108,7 +108,7 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform set_config('lock_timeout', '5s', true);
   perform pg_advisory_xact_lock(:LOCK_APPLY, 0);
-  perform pg_advisory_xact_lock_shared(:LOCK_PUBLICATION, 0);   -- a migration's GRANT would collide with the ALTERs
+  perform pg_advisory_xact_lock_shared(:LOCK_MIGRATION);   -- each migrate grants, which would collide with the ALTERs
   -- From here on, others may wait for us. In a deadlock we must be the first to give up.
   perform set_config('lock_timeout', '500ms', true), set_config('rowbell.rehearsal', rowbell.caller_ticket(), true);
   -- A dump of the schema has these numbers, so a plan must not use any up. An altered sequence is rolled back.

@@ -191,3 +191,10 @@ test('deploy: a renamed column rebuilds no index, and a file that names a droppe
   assert.equal(p.sql('select count(*) from rowbell.jobs'), '0');
   await p.refuses(text, /column team .* does not exist/);
 });
+
+test('deploy: a rehearsal waits for a migrate that only renews the grants', SLOW, async t => {
+  const p = await project(t), migration = await connect(t, p);
+  await migration.query(`begin; select pg_advisory_xact_lock(x'726f7762656c6c'::bigint)`);
+  p.write(file('posts: ', 'a: {kind: worker, types: posts.*}'));
+  assert.match((await p.exits(5, 'plan')).error, /not tried out, because another transaction/);
+});
