@@ -20,7 +20,7 @@ export const MODES = {
 const CHANGES = {
   // The files of schema/ are applied again. Only table migrations have a version.
   'rowbell.migrations': row => (row.version === null ? {} : row),
-  // An object id gives way to the table's name. What the catalog says of its columns is noted again.
+  // An object id gives way to the table's name. attnums and shape gain members: see assertRowsKept.
   'rowbell.published': row => ({ ...row, relation: undefined, attnums: undefined, shape: undefined }),
   // The types of a table go to that table's owner.
   'rowbell.event_types': row => ({ ...row, relation: undefined, owner: row.published_id ? 'app' : row.owner }),
@@ -66,6 +66,12 @@ export async function assertRowsKept(shop, before) {
     .filter(row => !after[table]?.some(kept => Object.keys(row).every(key => row[key] === undefined || isDeepStrictEqual(kept[key], row[key]))))
     .map(row => `${table} ${JSON.stringify(row)}`));
   assert.deepEqual(lost, []);
+  const within = (earlier, now) => (earlier?.constructor === Object ?
+    Object.fromEntries(Object.entries(earlier).map(([key, part]) => [key, within(part, now?.[key])])) : now);
+  for (const row of before['rowbell.published']) {
+    const kept = after['rowbell.published'].find(({ name, tenant }) => name === row.name && tenant === (row.tenant ?? null));
+    for (const key of ['attnums', 'shape'].filter(each => each in row)) assert.deepEqual(within(row[key], kept[key]), row[key]);
+  }
 }
 
 export async function assertCallsKept(shop) {

@@ -86,7 +86,7 @@ START_TEST(a_condition_that_lacks_its_value_poisons_its_job) {
     JOBS("paid", "");
     EXPECT(admin, "poisoned condition, poisoned condition", STATES_OF("paid"));
     EXPECT(admin, "t",
-           "select count(*) > 0 from rowbell.doctor() where problem = 'poisoned' and subject ~ '^jobs of .*paid'");
+           "select count(*) > 0 from rowbell.doctor() where problem = 'poisoned' and subject = 'jobs of note, paid'");
     sql_run(one, "select rowbell.requeue_jobs('paid')");
     JOBS("paid",
          "{op: update, key: , new: {}, old: {}, omitted: [note]}\n{op: delete, key: , old: {}, omitted: [note]}");

@@ -26,13 +26,16 @@ START_TEST(healthy_deliveries_complete_while_slow_endpoints_are_held) {
     receiver_answer(slow, 200, NULL, HOLD_MS);
     webhooks(conn, "slow", 20, receiver_url(slow), "");
     webhooks(conn, "well", 20, receiver_url(well), "");
-    queue_matching(conn, "slow%", 30);
+    // An endpoint's first slot has more room, so each takes it before the others can fill the share.
+    queue_matching(conn, "slow%", 1);
     start(webhook_only);
+    receiver_wait(slow, 20, HANG_MS);
+    queue_matching(conn, "slow%", 29);
     // Unknown endpoints may hold 192 slots. If the second round comes a second late, they are slow and keep 128.
     receiver_wait(slow, 128, HANG_MS);
     queue_matching(conn, "well%", 40);
     sql_wait(conn, HANG_MS, "select " DELIVERED("well%") " = 800");
-    ck_assert_int_lt(receiver_max_in_flight(slow), 192 + 20); // one whose shard is taken late still gets a first slot
+    ck_assert_int_le(receiver_max_in_flight(slow), 192);
     ck_assert_int_eq(sql_int(conn, "select " DELIVERED("slow%")), 0);
 }
 END_TEST
