@@ -134,7 +134,8 @@ START_TEST(a_dispatcher_has_no_session_for_brokers_until_there_is_one) {
         " where d.datname = current_database() and l.classid = x'726f7763'::int and l.objid >= 256";
     server_start(BROKER_REDIS, NULL);
     start_fleet();
-    sql_wait(conn, HANG_MS, "select shards -> 'index' = '64' from rowbell.processes where shards is not null");
+    sql_wait(conn, HANG_MS,
+             "select count(*) from rowbell.processes where shards @> '{\"index\": 64, \"webhook\": 64}'");
     expect_sql(lanes, "index webhook");
     expect_sql(locks, "0");
     ADD("--type", "posts.*");
