@@ -4,8 +4,8 @@ import { test } from 'node:test';
 import { openSite } from './site.mjs';
 import { Story } from './story.mjs';
 
-const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: count = process.env.ROWBELL_TEST_LONG ? 5 : 1 } = process.env;
-const SEEDS = only ? [Number(only)] : Array.from({ length: count }, (_, i) => i + 1);
+const { ROWBELL_TEST_SEED: first, ROWBELL_TEST_SEEDS: count = process.env.ROWBELL_TEST_LONG && !first ? 5 : 1 } = process.env;
+const SEEDS = Array.from({ length: count }, (_, i) => Number(first ?? 1) + i);
 const MOST_FAILURES = 3;
 
 test('deploys: no write fails, each copy equals its table, and nobody gets too much', async t => {
@@ -20,6 +20,7 @@ test('deploys: no write fails, each copy equals its table, and nobody gets too m
       if (reports.length === MOST_FAILURES) break;
     }
     await site.clear();
+    if (seed % 20 === 0) await site.admin('vacuum analyze');
   }
   assert.ok(reports.length === 0, reports.join('\n\n'));
 });

@@ -1,9 +1,13 @@
 // A release of the application: its columns, its rowbell.yaml, and the migrations that lead to the next release.
 // Receivers know each column by its first name, and `columns` gives its present one.
 
-export const TABLES = `create table customers (id int primary key, name text);
+const PARTITIONS = `partition by range (id);
+  create table orders_low partition of orders for values from (0) to (100);
+  create table orders_high partition of orders default`;
+
+export const tablesOf = ({ isPartitioned }) => `create table customers (id int primary key, name text);
   create table orders (id int primary key, tenant text, customer int references customers, status text, total int, note text,
-                       card text default 'masked', secret text default 'secret');
+                       card text default 'masked', secret text default 'secret') ${isPartitioned ? PARTITIONS : ''};
   create index on orders (customer);
   insert into customers values (1, 'one'), (2, 'two');
   insert into orders select i, (array['a', 'b'])[1 + i / 2 % 2], 1 + i % 2, (array['open', 'paid', 'paid'])[1 + i % 3], i
@@ -27,6 +31,7 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames 
   return {
     tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
     types: { due: { description: 'A reminder', webhook: true } },
+    schedules: { leap: { cron: '0 0 29 2 *', type: 'due', scope: 'a', subject: hook } },
     subscriptions: {
       [hook]: { ...webhook('/copy'), types: [...types, 'due'], renamed_from: formerHook },
       paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
@@ -55,8 +60,9 @@ export const MIGRATIONS = [
     delete columns.note;
     return note ? { up: [`alter table orders drop ${note}`], down: [`alter table orders add ${note} text`] } : {};
   },
-  function rewrite({ columns: { id, total, status } }, dice) {
-    const change = dice.pick([`${id} type bigint`, `${total} type int using ${total} + 100`, `${status} type text using ${status} || ''`]);
+  function rewrite({ columns: { id, customer, total, status }, isPartitioned }, dice) {
+    const change = dice.pick([`${isPartitioned ? customer : id} type bigint`, `${total} type int using ${total} + 100`,
+      `${status} type text using ${status} || ''`]);
     return { up: [`alter table orders alter ${change}`], poisons: change.startsWith(`${status} `) };
   },
   function replaceTotal({ columns: { total } }, dice, fresh) {

@@ -47,11 +47,13 @@ export async function openSite(t) {
   const [admin, deploy, partner, ...writers] =
     await Promise.all([database.superuserUrl, ...['deploy', 'partner', 'app', 'app'].map(urlOf)].map(session));
   await writers[1]("set default_transaction_isolation = 'repeatable read'");
+  const [{ version }] = await admin("select current_setting('server_version_num')::int as version");
   const redisUrl = process.env.ROWBELL_TEST_REDIS, stream = `deploys.${process.pid}`;
   const redis = async (...words) => (await run('redis-cli', ['--no-auth-warning', '-u', redisUrl, ...words], { maxBuffer: 1 << 26 })).stdout;
 
   return {
     admin, deploy, partner, writers, requests, redisUrl, stream,
+    hasMerge: version >= 150000,
     hooks: `http://127.0.0.1:${receiver.address().port}`,
     writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),
     shell: command => run('sh', ['-ec', command], { cwd: folder, env }),
@@ -60,6 +62,7 @@ export async function openSite(t) {
     async clear() {
       await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
       await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers');
+      await admin('select rowbell.cancel_timer(id) from rowbell.timers');
       await redis('del', stream);
       requests.length = 0;
     },

@@ -8,12 +8,12 @@ import { isDeepStrictEqual } from 'node:util';
 import { until } from '../docs/world.mjs';
 import { Dice } from '../support/dice.mjs';
 import { copyOf, valuesOf } from './copies.mjs';
-import { fileOf, FIRST, MIGRATIONS, TABLES } from './release.mjs';
+import { fileOf, FIRST, MIGRATIONS, tablesOf } from './release.mjs';
 
 const DEPLOYS = 3;
 const PATIENCE = 3; // minutes
 const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
-    and not exists (select from rowbell.timers) and not exists (select from rowbell.backfills)
+    and not exists (select from rowbell.timers where cron is null) and not exists (select from rowbell.backfills)
     and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
                      where s.kind <> 'worker' and j.state not in ('poisoned', 'cancelled')) as idle`;
 const GIVE_UP = "select rowbell.cancel_jobs('paid', array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))";
@@ -21,7 +21,7 @@ const GIVE_UP = "select rowbell.cancel_jobs('paid', array(select event_seq from 
 export class Story {
   trace = [];
   #release = structuredClone(FIRST);
-  #timers = []; // the subjects of those that were committed
+  #timers = []; // the subjects of those that were committed, and of the schedule's runs
   #counter = 0;
 
   constructor(site, seed) {
@@ -32,7 +32,9 @@ export class Story {
 
   async play() {
     const { site, dice } = this;
-    await site.deploy(TABLES);
+    this.#release.isPartitioned = dice.chance(0.3);
+    if (this.#release.isPartitioned) this.trace.push('-- orders is partitioned');
+    await site.deploy(tablesOf(this.#release));
     await this.#apply();
     // An earlier story had a table of this name, so publishing it has sent a collection event.
     await until('the first events', async () => (await site.admin('select from rowbell.events where fanned_out_at is null')).length === 0);
@@ -63,10 +65,24 @@ export class Story {
       if (dice.chance(0.2)) await this.#look();
     }
     this.#release = release;
+    if (release.isPartitioned && await this.#moveRow()) poisons = true;
     await this.#besideWriters(this.#apply());
     await this.#besideWriters();
+    await site.deploy("select rowbell.run_timer(key => 'leap', scope => 'a')");
+    this.#timers.push(release.hook);
     if (gainsNote) await this.#backfill('bus');
     await this.#check(poisons);
+  }
+
+  // Moves a row to the other partition. Returns true if a MERGE did so, which makes a collection event.
+  async #moveRow() {
+    const { site, dice } = this, { id } = this.#release.columns, merges = dice.chance(0.5) && site.hasMerge;
+    const change = `set ${id} = ${100 + ++this.#counter}`, row = `${id} = ${dice.pick([2, 3, 4, 5])}`;
+    const sql = merges ? `merge into orders using (select) one on ${row} when matched then update ${change}`
+      : `update orders ${change} where ${row}`;
+    this.trace.push(sql);
+    await site.writers[0](sql);
+    return merges;
   }
 
   #apply() {
@@ -150,7 +166,9 @@ export class Story {
         document -> 'customers' -> 'name' as name
       from rowbell.search where subscription_id = (select id from rowbell.subscriptions where name = 'search')`);
     assert.deepEqual({ index: valuesOf(documents, ['status', 'total', 'name']) }, { index: valuesOf(rows, ['status', 'total', 'name']) });
-    assert.deepEqual(new Set(this.#got('/copy').filter(({ type }) => type === 'due').map(({ subject }) => subject)), new Set(this.#timers));
+    const fired = new Map(this.#got('/copy').filter(({ type }) => type === 'due').map(({ id, subject }) => [id, subject]));
+    assert.deepEqual([...fired.values()].sort(), this.#timers.sort());
+    assert.deepEqual(await site.admin('select subject from rowbell.timers'), [{ subject: hook }]);
     assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
       [hook, 'paid'].sort());
 
