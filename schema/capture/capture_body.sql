@@ -49,6 +49,27 @@ begin
           having count(*) > 0);
 end $$;
 
+-- Writes the key of a row's event. capture_unfit_sql trusts the plain types, so if a column has lost such a type, an
+-- unfit key becomes NULL here, which makes a collection event. Until then, the planner removes the test.
+create or replace function rowbell.capture_event_key_sql(publication rowbell.published, alias text) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  key_sql constant text := rowbell.capture_key_sql(publication.relation, publication.key, alias);
+begin
+  return (select coalesce('case when ' || string_agg(format('rowbell.type_is(case when false then %s.%I end, %s)',
+                                                            alias, a.attname, a.atttypid), ' and ' order by a.attnum)
+                          || format(' or rowbell.key_fits(%1$s) then %1$s end', key_sql), key_sql)
+            from pg_attribute a
+           where a.attrelid = publication.relation and a.attname = any (publication.key)
+             and rowbell.capture_plain_type(a.atttypid));
+end $$;
+
+-- Writes the subject of a row's event: that of the collection, if `key_sql` gives NULL.
+create or replace function rowbell.capture_subject_sql(publication rowbell.published, key_sql text) returns text
+language sql stable
+return format('coalesce(%L || %s, %L)', rowbell.published_subject(publication) || '/', key_sql,
+              rowbell.published_subject(publication));
+
 -- Writes a row's image, which is its watched columns as one value: row(ALIAS.title, ALIAS.body)::record. Without the
 -- option watch, the image is the whole row. The key and the scope need not be watched, because a change of them is a
 -- change of the row's address.
@@ -67,8 +88,7 @@ declare
 begin
   return rowbell.fill(
     'select {key} as key, {scope} as scope, {gone} as gone, {image} as image from "rowbell${side}" as {row}',
-    'key', coalesce(rowbell.capture_key_sql(publication.relation, publication.key, alias) || ' collate "C"',
-                    'null::text'),
+    'key', coalesce(rowbell.capture_event_key_sql(publication, alias) || ' collate "C"', 'null::text'),
     'scope', rowbell.capture_scope_sql(publication, alias),
     'gone', rowbell.capture_gone_sql(publication, alias),
     'image', rowbell.capture_image_sql(publication, alias),
@@ -112,8 +132,8 @@ declare
     with sides as (%s)
     insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(publication, side));
   rows_sql  constant text := format($sql$
-    select %s, s.scope, s.key, %L, %L || s.key from sides s where not s.gone$sql$,
-    rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication) || '/');
+    select %s, s.scope, s.key, %L, %s from sides s where not s.gone$sql$,
+    rowbell.capture_type_id(publication, event_op), event_op, rowbell.capture_subject_sql(publication, 's.key'));
 begin
   if unfit_sql is null or event_op = 'update' then
     return sides || rows_sql || ';';

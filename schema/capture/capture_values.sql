@@ -197,11 +197,12 @@ declare
   recorded boolean;
 begin
   with changes as materialized (
-    select case when not unfit_keys or rowbell.key_fits(c.key) then nextval('rowbell.events_seq_seq') end as seq, c.*
+    select case when not unfit_keys and c.key is not null or rowbell.key_fits(c.key)
+                then nextval('rowbell.events_seq_seq') end as seq, c.*
       from rowbell.capture_value_changes(old_rows, new_rows, columns) c),
   collections as materialized (
     select nextval('rowbell.events_seq_seq') as seq, d.*
-      from (select distinct c.op, c.scope from changes c where unfit_keys and c.seq is null) d),
+      from (select distinct c.op, c.scope from changes c where c.seq is null) d),
   stored as (
     insert into rowbell.event_values
       (event_seq, published_id, mark, place, context, traceparent, columns, old, new, unchanged, turn)
@@ -295,7 +296,7 @@ create or replace function rowbell.capture_value_pairing_sql(publication rowbell
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   alias   constant text := rowbell.capture_alias();
-  key_sql constant text := rowbell.capture_key_sql(publication.relation, publication.key, alias);
+  key_sql constant text := rowbell.capture_event_key_sql(publication, alias);
 begin
   return format($sql$
     open old_rows no scroll for %s;
@@ -318,10 +319,10 @@ declare
         from "rowbell${side}" as {row} where not {gone}),
     stored as (
       insert into rowbell.event_values (event_seq, published_id, mark, place, context, traceparent, columns, {side})
-      select s.seq, {shared}, s.values from sides s)
+      select s.seq, {shared}, s.values from sides s where s.key is not null)
     insert into rowbell.events (seq, type_id, scope, key, op, subject) overriding system value
-    select s.seq, {type}, s.scope, s.key, {op}, {prefix} || s.key from sides s;$sql$,
-    'key', rowbell.capture_key_sql(publication.relation, publication.key, alias),
+    select s.seq, {type}, s.scope, s.key, {op}, {subject} from sides s;$sql$,
+    'key', rowbell.capture_event_key_sql(publication, alias),
     'scope', rowbell.capture_scope_sql(publication, alias),
     'values', rowbell.capture_values_sql(publication, alias),
     'side', side,
@@ -330,7 +331,7 @@ declare
     'shared', rowbell.capture_shared_sql(publication),
     'type', rowbell.capture_type_id(publication, event_op)::text,
     'op', quote_nullable(event_op),
-    'prefix', quote_nullable(rowbell.published_subject(publication) || '/'));
+    'subject', rowbell.capture_subject_sql(publication, 's.key'));
 begin
   if unfit_sql is null then
     return rows_sql;
@@ -360,7 +361,7 @@ begin
       || $sql$ then {old image} *<> {new image} end, {key}, {scope}, {old values}, {new values}
       into changed, row_key, row_scope, old_values, new_values
       from "rowbell$old" as {old row} left join "rowbell$new" as {new row} on true limit 1;
-    if changed and array_position(old_values || new_values, null) is null then
+    if changed and row_key is not null and array_position(old_values || new_values, null) is null then
     with made as (
       insert into rowbell.events (type_id, scope, key, op, subject)$sql$
       || $sql$ values ({type}, row_scope, row_key, 'update', {prefix} || row_key) returning seq)
@@ -373,7 +374,7 @@ begin
     'stays', rowbell.capture_stays_sql(publication, old_row, new_row),
     'old image', rowbell.capture_image_sql(publication, old_row),
     'new image', rowbell.capture_image_sql(publication, new_row),
-    'key', rowbell.capture_key_sql(publication.relation, publication.key, new_row),
+    'key', rowbell.capture_event_key_sql(publication, new_row),
     'scope', rowbell.capture_scope_sql(publication, new_row),
     'old values', rowbell.capture_values_sql(publication, old_row),
     'new values', rowbell.capture_values_sql(publication, new_row),

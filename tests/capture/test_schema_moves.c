@@ -32,6 +32,23 @@ static const struct {
               {"'%2F'", "%252F", "%2F"},
               {"'é'", "%C3%A9", "é"}};
 
+START_TEST(a_key_that_a_migration_lets_become_unfit_names_no_row) {
+    static const char *const publish[] = {"select rowbell.publish('t')",
+                                          "select rowbell.publish_table('t', '{\"include\": [\"v\"]}')"};
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table t (id int primary key, v int)");
+    sql_run(conn, publish[_i]);
+    sql_run(conn, "alter table t drop constraint t_pkey, alter id type text; alter table t alter id drop not null;"
+                  "insert into t values ('..', 1), (repeat('x', 2000), 2), (null, 3), ('fit', 4);"
+                  "update t set v = 5 where v = 1; update t set v = 6; delete from t");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(distinct format('%s %s', subject, key is null), ', ')"
+                                    "  from rowbell.events where key is distinct from 'fit'"),
+                     "t t");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(op, ' ' order by seq) from rowbell.events where key = 'fit'"),
+                     "create update delete");
+}
+
 START_TEST(numbers_become_texts) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -297,6 +314,7 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "schema_moves", 120);
     add_long_test(tcase, numbers_become_texts);
+    tcase_add_loop_test(tcase, a_key_that_a_migration_lets_become_unfit_names_no_row, 0, 2);
     tcase_add_test(suite_long_case(suite, "named", 600), what_drifted_is_named_and_mended);
     tcase_add_test(suite_long_case(suite, "followed", 120), what_drifted_is_followed);
     tcase_add_test(tcase, a_scope_that_is_gone_is_for_people_to_say);
