@@ -182,13 +182,14 @@ END_TEST
 
 // G8
 START_TEST(a_look_does_not_wait_for_a_migration) {
+    // The commit has no timeout: its NOTIFY takes a lock that all databases share.
+    static const char hasty_look[] = "set lock_timeout = '10ms'; select rowbell.published_follow(); reset lock_timeout";
     PGconn *conn = published(true), *dispatcher = fixture_connect();
     sql_run(conn, "alter type mood rename value 'calm' to 'quiet'");
     sql_run(conn, "begin; alter table t alter v type bigint");
-    sql_run(dispatcher, "set lock_timeout = '10ms'");
-    look(dispatcher);
+    sql_run(dispatcher, hasty_look);
     sql_run(conn, "rollback");
-    look(dispatcher);
+    sql_run(dispatcher, hasty_look);
     ck_assert_str_eq(told(conn), "update * -");
 }
 END_TEST

@@ -76,7 +76,8 @@ START_TEST(each_table_has_a_transaction_of_its_own) {
     sql_wait(conn, HANG_MS,
              "select count(*) from pg_locks where relation = 't2.notes'::regclass and not granted and "
              "database = (select oid from pg_database where datname = current_database())");
-    sql_run(writer, "set lock_timeout = '1ms'; insert into t1.notes values (1); commit");
+    // A commit with a NOTIFY takes a lock that all databases share.
+    sql_run(writer, "set lock_timeout = '1ms'; insert into t1.notes values (1); reset lock_timeout; commit");
     PGresult *result = command ? NULL : PQgetResult(caller);
     ck_assert(command ? daemon_wait_exit(command, HANG_MS) == 0 : PQresultStatus(result) == PGRES_COMMAND_OK);
     PQclear(result);
