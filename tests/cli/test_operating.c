@@ -191,7 +191,8 @@ START_TEST(dev_avoids_a_busy_port_and_says_when_it_is_ready) {
         .sin_family = AF_INET, .sin_port = htons(8080), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int holder = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     setsockopt(holder, SOL_SOCKET, SO_REUSEADDR, &(int){1}, sizeof(int));
-    if (bind(holder, (struct sockaddr *)&usual, sizeof usual) == 0) { // otherwise it is busy already
+    setsockopt(holder, SOL_SOCKET, SO_REUSEPORT, &(int){1}, sizeof(int)); // shared with this test of another login
+    if (bind(holder, (struct sockaddr *)&usual, sizeof usual) == 0) {     // otherwise it is busy already
         listen(holder, 1);
     }
     struct daemon *daemon = daemon_start("rowbell", WITH("dev"));

@@ -341,10 +341,10 @@ END_TEST
 
 // ---- what needs a session says so
 
-static const char *const programs[][4] = {{"rowbell-relay"},
+static const char *const programs[][6] = {{"rowbell-relay"},
                                           {"rowbell-dispatcher"},
                                           {"rowbell-dispatcher", "--lanes", "sse"},
-                                          {"rowbell-gateway", "--auth", "none"}};
+                                          {"rowbell-gateway", "--auth", "none", "--listen", "127.0.0.1:0"}};
 
 static void expect_refusal(const char *direct_url, const char *says, size_t first) {
     for (size_t i = first; i < sizeof programs / sizeof *programs; i++) {
