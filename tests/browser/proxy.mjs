@@ -2,24 +2,11 @@
 import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import http from 'node:http';
-import net from 'node:net';
 import { tmpdir } from 'node:os';
+import { freePort } from '../support/port.mjs';
 import { programStart } from './harness.mjs';
 
-// Below those that the kernel gives to outgoing connections: it stays free until it is used.
-export async function freePort() {
-    for (;;) {
-        const port = 20000 + Math.floor(Math.random() * 12000);
-        const server = net.createServer();
-        const free = await new Promise((resolve) => {
-            server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true));
-        });
-        if (free) {
-            await new Promise((resolve) => server.close(resolve));
-            return port;
-        }
-    }
-}
+export { freePort };
 
 const status = (port, path) =>
     new Promise((resolve) => {

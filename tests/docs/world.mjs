@@ -4,7 +4,6 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { after } from 'node:test';
 import { Worker } from 'node:worker_threads';
@@ -19,12 +18,7 @@ export const shellBlocks = text => blocksOf(text, 'sh');
 export const psql = (url, sql) =>
   execFileSync('psql', ['-qXAt', '-v', 'ON_ERROR_STOP=1', url, '-c', sql], { encoding: 'utf8' }).trim();
 
-// Neither the kernel (port 0) nor other tests pick from this range, so the port stays free until it is used.
-export const freePort = () => new Promise(resolve => {
-  const port = 10_100 + Math.floor(Math.random() * 1900);
-  const probe = createServer().on('error', () => resolve(freePort()));
-  probe.listen(port, '127.0.0.1', () => probe.close(() => resolve(port)));
-});
+export { freePort } from '../support/port.mjs';
 
 export async function until(what, condition, minutes = 1) {
   const end = Date.now() + minutes * 60_000;

@@ -22,7 +22,7 @@ static bool reserve(int port) {
 }
 
 int support_port(void) {
-    enum { FIRST = 12000, RANGE = 20000 };
+    enum { FIRST = 12000, RANGE = 8000 }; // above those of port.mjs, and below those of dev/lib.sh
     static int next;
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int one = 1;

@@ -1,4 +1,5 @@
 #include "tests/support/tcp_proxy.h"
+#include "tests/support/support.h"
 #include <arpa/inet.h>
 #include <check.h>
 #include <errno.h>
@@ -50,8 +51,6 @@ static void listener_open(struct tcp_proxy *proxy) {
         listen(proxy->listener, 64) != 0) {
         abort();
     }
-    socklen_t size = sizeof proxy->own;
-    getsockname(proxy->listener, (struct sockaddr *)&proxy->own, &size);
 }
 
 static void socket_reset(int fd) {
@@ -214,7 +213,8 @@ struct tcp_proxy *tcp_proxy_start_at(const char *own_host, const char *host, int
     struct tcp_proxy *proxy = calloc(1, sizeof *proxy);
     ck_assert_ptr_nonnull(proxy);
     proxy->listener = -1;
-    proxy->own = (struct sockaddr_in){.sin_family = AF_INET};
+    // It does not listen while it refuses, and must get its port back.
+    proxy->own = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)support_port())};
     ck_assert_int_eq(inet_pton(AF_INET, own_host, &proxy->own.sin_addr), 1);
     proxy->target = (struct sockaddr_in){.sin_family = AF_INET, .sin_port = htons((uint16_t)port)};
     ck_assert_int_eq(inet_pton(AF_INET, host, &proxy->target.sin_addr), 1);

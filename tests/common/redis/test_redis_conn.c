@@ -4,6 +4,7 @@
 #include "tests/support/fixture.h"
 #include "tests/support/loop.h"
 #include "tests/support/redis_server.h"
+#include "tests/support/support.h"
 #include "tests/support/tcp_proxy.h"
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -425,14 +426,7 @@ static pid_t tls_redis_start(char *directory, int *ret_port) {
         "-keyout %s/key -out %s/certificate 2>/dev/null",
         directory, directory);
     ck_assert_int_eq(system(command), 0);
-    struct sockaddr_in address = {.sin_family = AF_INET};
-    socklen_t size = sizeof address;
-    int probe = socket(AF_INET, SOCK_STREAM, 0);
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    ck_assert_int_eq(bind(probe, (struct sockaddr *)&address, size), 0);
-    ck_assert_int_eq(getsockname(probe, (struct sockaddr *)&address, &size), 0);
-    close(probe);
-    *ret_port = ntohs(address.sin_port);
+    *ret_port = support_port();
     snprintf(port, sizeof port, "%d", *ret_port);
     snprintf(certificate, sizeof certificate, "%s/certificate", directory);
     snprintf(key, sizeof key, "%s/key", directory);

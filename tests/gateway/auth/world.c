@@ -1,4 +1,5 @@
 #include "tests/gateway/auth/world.h"
+#include "tests/support/support.h"
 #include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdarg.h>
@@ -120,14 +121,12 @@ void app_listen(void) {
     setsockopt(app.listener, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
     ck_assert_int_eq(bind(app.listener, (struct sockaddr *)&address, size), 0);
     ck_assert_int_eq(listen(app.listener, 100), 0);
-    getsockname(app.listener, (struct sockaddr *)&address, &size);
-    app.port = ntohs(address.sin_port);
     ck_assert_int_eq(pthread_create(&app.thread, NULL, app_serve, NULL), 0);
 }
 
 const char *app_start(const char *path) {
     static char url[100];
-    app.port = 0;
+    app.port = support_port(); // it stays ours between app_stop and app_listen
     app_listen();
     snprintf(url, sizeof url, "http://127.0.0.1:%d%s", app.port, path);
     return url;
