@@ -179,6 +179,14 @@ START_TEST(a_change_of_settings_is_followed_while_it_runs) {
 }
 END_TEST
 
+// These counters follow the commit, which others see first.
+static bool has_counted_the_poisoned(void *url) {
+    const char *metrics;
+    ck_assert_int_eq(http_get(url, &metrics), 200);
+    return strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_4xx\"} 2\n") &&
+           strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_5xx\"} 1\n");
+}
+
 // Customers' answers are not the operator's faults: told apart in the state, the attempts, the metrics and the lists.
 START_TEST(field_11_customers_errors_are_told_apart) {
     PGconn *conn = fresh();
@@ -204,8 +212,7 @@ START_TEST(field_11_customers_errors_are_told_apart) {
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"http_5xx\"} 1\n"));
     ck_assert_ptr_nonnull(strstr(metrics, "rowbell_attempts_total{lane=\"webhook\",class=\"egress_denied\"} 1\n"));
     // What wakes the operator can leave the customers' out.
-    ck_assert_ptr_nonnull(strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_4xx\"} 2\n"));
-    ck_assert_ptr_nonnull(strstr(metrics, "rowbell_jobs_poisoned_total{lane=\"webhook\",class=\"http_5xx\"} 1\n"));
+    wait_for(has_counted_the_poisoned, url, WAIT_MS, "the poisoned jobs in /metrics, by class");
     program_run("rowbell", (const char *const[]){"doctor", NULL}, &out, &err);
     ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of customer (2: http_4xx"));
     ck_assert_ptr_nonnull(strstr(out, "poisoned: jobs of ours (1: http_5xx"));
