@@ -246,6 +246,9 @@ START_TEST(field_10_a_requeue_by_time_survives_its_own_death_and_misses_none) {
         sql_wait(conn, WAIT_MS, changed);
         kill(command->pid, SIGKILL);
         daemon_wait_exit(command, WAIT_MS);
+        sql_wait(conn, WAIT_MS, // its last step may still lock jobs, which a requeue skips
+                 "select count(*) = 0 from pg_stat_activity where datname = current_database() "
+                 "and backend_type = 'client backend' and pid <> pg_backend_pid()");
         left = sql_int(conn, "select count(*) from rowbell.jobs_waiting");
     }
     program_run("rowbell", arguments, &out, &err);

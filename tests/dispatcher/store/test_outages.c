@@ -72,6 +72,7 @@ START_TEST(field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_se
     if (faults[_i].killed) {
         daemon_signal(daemon, SIGKILL);
         daemon_wait_exit(daemon, WAIT_MS);
+        sql_wait(conn, WAIT_MS, NO_SESSIONS); // a round that it has sent would succeed without the fault
     }
     receiver_answer(receiver, 200, NULL, 0);
     sql_run(conn, "drop function fault() cascade");
