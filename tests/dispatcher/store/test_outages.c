@@ -225,6 +225,10 @@ START_TEST(field_13_the_fleet_survives_a_database_that_was_away_and_readiness_sa
     // It goes on by itself: what is written from now on arrives, and so does everything from before.
     int written = atomic_load(&writer.written);
     receiver_wait(receiver, receiver_count(receiver) + 100, HANG_MS);
+    char newer_row[100]; // those requests may all be of the backlog
+    snprintf(newer_row, sizeof newer_row, "select count(*) > %lld from posts",
+             (long long)sql_int(conn, "select count(*) from posts"));
+    sql_wait(conn, HANG_MS, newer_row);
     atomic_store(&writer.stop, true);
     pthread_join(writer.thread, NULL);
     ck_assert_int_gt(atomic_load(&writer.written), written);
