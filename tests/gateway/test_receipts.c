@@ -293,9 +293,10 @@ END_TEST
 START_TEST(a_transaction_that_a_failover_took_back_is_aborted) {
     PGconn *conn = fresh();
     int port = start_gateway();
+    // Other tests use up transaction ids too, so this one lies far ahead.
     const char *body, *receipt = sql_text(conn, "select b || '.' || rowbell.receipt_hash(b) from (select format("
-                                                "'r2.%s.%s.7.8', id, pg_current_xact_id()::text::bigint + 1000) as b "
-                                                "from rowbell.installation) as its_body");
+                                                "'r2.%s.%s.7.8', id, pg_current_xact_id()::text::bigint + 100000000) "
+                                                "as b from rowbell.installation) as its_body");
     ck_assert_int_eq(get(port, receipt, "?wait=30s&for=index", &body), 200);
     HAS(body, "\"state\":\"aborted\"");
 }
@@ -309,8 +310,9 @@ START_TEST(the_gateway_ends_with_waiters) {
     daemon_wait_log(daemon, "stream_ready", WAIT_MS);
     int port = daemon_log_port(daemon, "listen");
     const char *body, *receipt = write_post(conn, "insert into posts values (1)");
-    ck_assert_int_eq(get(port, receipt, "", &body), 200); // with the rights of its role
     int waiting = open_get(port, receipt, "?wait=30s");
+    // With the rights of its role. This answer also shows that the gateway has read the earlier request.
+    ck_assert_int_eq(get(port, receipt, "", &body), 200);
     ck_assert(!answered(waiting, 200));
     daemon_signal(daemon, SIGTERM);
     HAS(answer(waiting), "the gateway is restarting"); // and not what is said when a wait ends
