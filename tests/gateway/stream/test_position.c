@@ -125,8 +125,8 @@ START_TEST(an_entry_that_is_given_up_resets_everybody) { // G5; stream_damaged
     int64_t start = all.last_id;
     post(db, "bad");
     // Its tries are 2, 4, 8 and 16 s apart; three of them are left out here.
-    sql_wait(db, SOON_MS, "select count(*) from rowbell.jobs where attempts = 1");
-    sql_run(db, "update rowbell.jobs set attempts = 4 where attempts = 1");
+    sql_wait(db, SOON_MS, "select count(*) from rowbell.jobs where attempts >= 1");
+    sql_run(db, "update rowbell.jobs set attempts = 4 where attempts >= 1");
     post(db, "good");
     watcher_wait_key(&all, "good"); // it blocked no other event
     watcher_wait_reset(&all, "stream_damaged");
