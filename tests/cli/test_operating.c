@@ -80,9 +80,10 @@ START_TEST(test_doctor) {
 }
 END_TEST
 
-static pid_t child_of(const struct daemon *daemon, const char *name) {
+static pid_t child_of(struct daemon *daemon, const char *name) {
     char pattern[64];
     snprintf(pattern, sizeof pattern, "rowbell-%s runs as process ", name);
+    daemon_wait_log(daemon, pattern, HANG_MS); // a child may log its start first
     const char *found = strstr(daemon->log, pattern);
     ck_assert_ptr_nonnull(found);
     return atoi(found + strlen(pattern));
