@@ -206,6 +206,10 @@ static bool proxy_holds_bytes(void *arg) {
     return holds;
 }
 
+static bool redis_has_the_late_copy(void *arg) {
+    return server_redis("XLEN rowbell.posts")->integer >= 4;
+}
+
 // Its write is held up in the network, and arrives after another dispatcher has sent the same event and a newer one.
 START_TEST(the_late_copy_of_a_frozen_dispatcher_arrives_only_without_a_fence) {
     bool fenced = _i < 2;
@@ -223,6 +227,9 @@ START_TEST(the_late_copy_of_a_frozen_dispatcher_arrives_only_without_a_fence) {
     start_dispatcher();
     wait_delivered();
     tcp_proxy_pass(server.proxy);
+    if (!fenced) { // once it is awake, the dispatcher may time out and end without Redis's answer
+        wait_for(redis_has_the_late_copy, NULL, HANG_MS, "the late copy");
+    }
     daemon_signal(frozen, SIGCONT);
     daemon_wait_log(frozen, "lease_lost", HANG_MS);
     daemon_signal(frozen, SIGTERM);
