@@ -10,13 +10,12 @@ return array(select distinct c
                            || rowbell.published_uses(publication)::text[]) c
               where rowbell.included_column(publication, c) = any (columns));
 
--- Sends the collection event for rows that have changed without a write, and notes why. `suspects` is the result of
--- rowbell.shape_rewrites for this shape.
-create or replace function rowbell.published_tell_rewrite(publication rowbell.published, shape jsonb, suspects text[])
+-- Sends the collection event for rows that have changed without a write, and notes why. The columns `culprits` have
+-- other values, and `suspects` may have. NULL stands for anything.
+create or replace function rowbell.published_tell_rewrite(
+  publication rowbell.published, culprits text[], suspects text[])
 returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
-declare
-  culprits constant text[] := rowbell.shape_culprits(publication, shape, suspects);
 begin
   perform rowbell.published_tell(publication, 'update');
   insert into rowbell.rewrites (event_seq, published_id, columns, suspects, cause)
@@ -25,6 +24,17 @@ begin
           coalesce('a migration gave other values to the column ' || array_to_string(culprits, ', '),
                    'changes may have been missed while the table lacked its triggers or its scope column'))
   on conflict do nothing;
+end $$;
+
+-- Tells of the names that new options give to other columns, or to a column after theirs was lost.
+create or replace function rowbell.published_tell_sources(was rowbell.published, wanted rowbell.published) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.published_tell_rewrite(wanted, array_agg(source::text), array_agg(source::text))
+     from unnest(wanted.include) as given cross join rowbell.included_column(wanted, given) as source
+    where given = any (was.include) and source is not null
+      and source is distinct from rowbell.included_column(was, given)
+   having count(*) > 0;
 end $$;
 
 -- Returns the indexes that get events of a publication. A table without a key has no documents.
@@ -76,7 +86,8 @@ begin
   end if;
   rewritten := case when not missed then rowbell.shape_rewrites(publication, present) end;
   if rewritten is distinct from '{}' then
-    perform rowbell.published_tell_rewrite(publication, present, rewritten);
+    perform rowbell.published_tell_rewrite(publication, rowbell.shape_culprits(publication, present, rewritten),
+                                           rewritten);
   else
     perform rowbell.queue_walk(s, publication.name) from rowbell.shape_stale_indexes(publication, present) s;
     perform rowbell.join_follow_table(publication, rowbell.shape_other_columns(publication, present));

@@ -120,6 +120,7 @@ begin
     was.tenant := wanted.tenant;
     perform rowbell.published_parts_tell(was);
   end if;
+  perform rowbell.published_tell_sources(was, wanted) where not missed;
   perform rowbell.published_catch_up(wanted, missed);
   perform rowbell.published_note(wanted);
 

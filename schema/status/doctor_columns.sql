@@ -29,20 +29,27 @@ begin
   having bool_or(c.now is null) or not rowbell.capture_is_current(p);
 end $$;
 
--- Returns the subscriptions that receive a rewritten column, but whose conditions kept the news from them. A finding
--- ends with a backfill, or when the rewrite's event is pruned.
+-- Returns the subscriptions whose conditions kept a collection event from them: it told of a rewritten column that they
+-- receive, or its job is poisoned. A finding ends with a backfill, or when that event or job is gone.
 create or replace function rowbell.doctor_copies() returns table (problem text, subject text, detail text, remedy text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set jit = off as $$
 begin
   return query
+  with news as (
+    select w.event_seq, null::int as subscription_id, w.published_id, w.suspects, w.cause from rowbell.rewrites w
+    union all
+    select j.event_seq, j.subscription_id, null, null, 'a change was not captured by row'
+      from (select k.* from rowbell.jobs_waiting k where k.state = 'poisoned' limit 10000) j
+     where j.last_class = 'condition' and not exists (select from rowbell.rewrites w where w.event_seq = j.event_seq))
   select 'copy is out of date', 'subscription ' || s.name,
          string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '), 'rowbell backfill ' || s.name
-    from rowbell.rewrites w
-    join rowbell.published p on p.id = w.published_id
+    from news w
     -- `offset 0` keeps this a lookup by the event's seq.
-   cross join lateral (select x.* from rowbell.events x where x.seq = w.event_seq offset 0) e
+   cross join lateral (select x.* from rowbell.events x where x.seq = w.event_seq and x.key is null offset 0) e
+    join rowbell.event_types t on t.id = e.type_id
+    join rowbell.published p on p.id = coalesce(w.published_id, t.published_id)
     join rowbell.routes r on r.type_id = e.type_id and (r.scope is null or e.scope in ('*', r.scope))
-    join rowbell.subscriptions s on s.id = r.subscription_id
+    join rowbell.subscriptions s on s.id = r.subscription_id and s.id = coalesce(w.subscription_id, s.id)
    where s.condition is not null and s.settings ? 'include' and s.created_at < e.occurred_at
      and (w.suspects && (rowbell.values_columns(s) || (p.key || p.scope || p.soft_delete)::text[])) is not false
      and not exists (select from rowbell.index_walks k

@@ -21,11 +21,12 @@ export const FIRST = {
   name: 'orders', // in events
   hook: 'copy',
   keepsNames: true, // whether the file's include gives the columns their first names
+  hasLostTotal: false, // one deploy has renamed and replaced it, so only the file knows its first name
 };
 
-export function fileOf({ columns, name: published, hook, formerHook, keepsNames }, site) {
+export function fileOf({ columns, name: published, hook, formerHook, keepsNames, hasLostTotal }, site) {
   const types = [`${published}.*`], values = ['status', 'total', 'note'].filter(name => columns[name]);
-  const entry = name => (keepsNames && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
+  const entry = name => ((keepsNames || hasLostTotal) && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
   const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
     types, include: ['status', 'total'] });
   return {
@@ -67,7 +68,7 @@ export const MIGRATIONS = [
   },
   function replaceTotal({ columns: { total } }, dice, fresh) {
     return { up: [`alter table orders add ${fresh} int default 7`, `alter table orders rename ${total} to old_${fresh}`,
-      `alter table orders rename ${fresh} to ${total}`, `alter table orders drop old_${fresh}`] };
+      `alter table orders rename ${fresh} to ${total}`, `alter table orders drop old_${fresh}`], replaces: true };
   },
   function loseScope({ columns: { tenant } }, dice) {
     return { up: [`alter table orders drop ${tenant}`, `alter table orders add ${tenant} text default '${dice.pick(['a', 'b'])}'`], poisons: true };

@@ -49,6 +49,7 @@ export class Story {
       const release = { ...structuredClone(this.#release), formerHook: undefined };
       const migrations = ['x', 'y'].map(letter => dice.pick(MIGRATIONS)(release, dice, letter + step));
       if (release.formerHook) release.formerHook = this.#release.hook;
+      release.hasLostTotal ||= release.columns.total !== this.#release.columns.total && migrations.some(({ replaces }) => replaces);
       undo = { release: this.#release, statements: migrations.map(({ down = [] }) => down).reverse().flat() };
       await this.#deploy({ release, statements: migrations.flatMap(({ up = [] }) => up), poisons: migrations.some(({ poisons }) => poisons) });
     }

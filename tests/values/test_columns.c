@@ -218,6 +218,20 @@ START_TEST(a_rewrite_poisons_only_the_conditions_that_read_its_column) {
                      "because a migration gave other values to the column state");
 }
 
+START_TEST(doctor_names_a_copy_that_misses_a_change_of_many_rows) {
+    static const char *const stories[][2] = {
+        {"truncate orders", "in table orders, a change was not captured by row"},
+        {"alter table orders drop total, add amount int default 7;"
+         "select rowbell.publish_table('orders', '{\"include\": [\"status\", \"total=amount\"]}')",
+         "in table orders, a migration gave other values to the column amount"},
+    };
+    orders(STATUS_TOTAL);
+    worker("copy", "a", "`include`: [`total`], `condition`: `$.new.status == \\`open\\``");
+    sql_run(admin, stories[_i][0]);
+    JOBS("copy", "");
+    EXPECT(admin, stories[_i][1], "select max(detail) from rowbell.doctor() where remedy = 'rowbell backfill copy'");
+}
+
 START_TEST(follow_ddl_lets_a_later_statement_give_a_name_to_another_column) {
     orders("`watch`: [`status`], `include`: [`status`]");
     worker("w", "b", "`include`: [`status`]");
@@ -286,6 +300,7 @@ void value_column_tests(Suite *suite) {
     add_sampled_loop_test(columns, a_lost_address_makes_collection_events_or_reaches_no_tenant, 0, 2);
     add_sampled_loop_test(columns, rights_belong_to_the_column_that_a_value_came_from, 0, 2);
     add_sampled_loop_test(columns, a_rewrite_poisons_only_the_conditions_that_read_its_column, 0, 2);
+    add_sampled_loop_test(columns, doctor_names_a_copy_that_misses_a_change_of_many_rows, 0, 2);
     add_sampled_loop_test(columns, follow_ddl_lets_a_later_statement_give_a_name_to_another_column, 0, 2);
     tcase_add_test(columns, a_virtual_column_takes_no_name_over);
     tcase_add_test(columns, a_remedy_keeps_the_address_and_opens_no_condition);
