@@ -26,7 +26,7 @@ export const FIRST = {
 
 export function fileOf({ columns, name: published, hook, formerHook, keepsNames, hasLostTotal }, site) {
   const types = [`${published}.*`], values = ['status', 'total', 'note'].filter(name => columns[name]);
-  const entry = name => ((keepsNames || hasLostTotal) && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
+  const entry = name => ((keepsNames || (hasLostTotal && name === 'total')) && name !== columns[name] ? `${name}=${columns[name]}` : columns[name]);
   const webhook = path => ({ kind: 'webhook', url: site.hooks + path, allow_http: true, secret: '${SECRET}', scope: 'a', backfill: true,
     types, include: ['status', 'total'] });
   return {

@@ -82,8 +82,9 @@ export class Story {
     const sql = merges ? `merge into orders using (select) one on ${row} when matched then update ${change}`
       : `update orders ${change} where ${row}`;
     this.trace.push(sql);
+    const rows = await site.admin(`select from orders where ${row}`);
     await site.writers[0](sql);
-    return merges;
+    return merges && rows.length > 0;
   }
 
   #apply() {
