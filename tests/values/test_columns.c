@@ -220,7 +220,8 @@ START_TEST(a_rewrite_poisons_only_the_conditions_that_read_its_column) {
 
 START_TEST(doctor_names_a_copy_that_misses_a_change_of_many_rows) {
     static const char *const stories[][2] = {
-        {"truncate orders", "in table orders, a change was not captured by row"},
+        {"set local rowbell.capture = 'collection'; insert into orders values (1, 'a', 'open')",
+         "in table orders, a change was not captured by row"},
         {"alter table orders drop total, add amount int default 7;"
          "select rowbell.publish_table('orders', '{\"include\": [\"status\", \"total=amount\"]}')",
          "in table orders, a migration gave other values to the column amount"},
