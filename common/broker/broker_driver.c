@@ -1,8 +1,10 @@
 #include "common/broker/broker_driver.h"
 #include "common/base/clock.h"
+#include "common/net/dead_addresses.h"
 #include "common/net/resolver.h"
 #include <netdb.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -36,36 +38,80 @@ bool broker_may_connect(const struct broker_target *target, const struct sockadd
                             "the broker's address %s is denied (%s): allow it with --allow-egress", text, range);
 }
 
+// One address of a host.
+struct place {
+    const struct broker_host *host;
+    union resolver_address address;
+    uint64_t rank; // among the dead addresses
+};
+
+struct dial {
+    struct broker_batch *batch;
+    broker_connect *connect_to;
+    void *client;
+    bool tried;
+    struct buffer dead_places; // they are tried last
+};
+
+// Connects, unless there is a client already or no time.
+static void dial_place(struct dial *dial, const struct place *place) {
+    int time_ms = MIN(broker_left_ms(dial->batch), CONNECT_MS);
+    if (dial->client || time_ms == 0) {
+        return;
+    }
+    uint64_t began_ms = clock_ms();
+    dial->tried = true;
+    dial->client = dial->connect_to(dial->batch, place->host, &place->address, time_ms);
+    if (!dial->client && clock_ms() - began_ms > CONNECT_MS / 2) {
+        dead_addresses_add(&place->address, atoi(place->host->port));
+    }
+}
+
 // An address that was tried says more than one that was denied, such as the other address of localhost.
-static void *dial_host(struct broker_batch *batch, const struct broker_host *host, broker_connect *connect_to,
-                       bool *tried) {
-    struct broker_fault ignored, *untried = *tried ? &ignored : &batch->fault;
+static void dial_host(struct dial *dial, const struct broker_host *host) {
+    struct broker_fault ignored, *fault = &dial->batch->fault;
     struct addrinfo *found = NULL;
     int status = getaddrinfo(host->name, host->port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, &found);
     if (status != 0) {
-        broker_fault_set(untried, CLASS_DNS, "%s: %s", host->name, gai_strerror(status));
-        return NULL;
+        broker_fault_set(dial->tried ? &ignored : fault, CLASS_DNS, "%s: %s", host->name, gai_strerror(status));
+        return;
     }
-    void *client = NULL;
-    union resolver_address address;
-    for (const struct addrinfo *at = found; at && !client && broker_left_ms(batch) > 0; at = at->ai_next) {
-        address = address_copy(at->ai_addr);
-        if (broker_may_connect(batch->target, &address.any, *tried ? &ignored : &batch->fault)) {
-            *tried = true;
-            client = connect_to(batch, host, &address, MAX(MIN(broker_left_ms(batch), CONNECT_MS), 1));
+    for (const struct addrinfo *at = found; at && !dial->client; at = at->ai_next) {
+        struct place place = {.host = host, .address = address_copy(at->ai_addr)};
+        if (!broker_may_connect(dial->batch->target, &place.address.any, dial->tried ? &ignored : fault)) {
+            continue;
+        }
+        place.rank = dead_addresses_rank(&place.address, atoi(host->port));
+        if (place.rank > 0) {
+            buffer_append(&dial->dead_places, &place, sizeof place);
+        } else {
+            dial_place(dial, &place);
         }
     }
     freeaddrinfo(found);
-    return client;
+}
+
+// The place that failed longest ago comes first.
+static int compare_places(const void *a, const void *b) {
+    const struct place *first = a, *second = b;
+    return (first->rank > second->rank) - (first->rank < second->rank);
 }
 
 void *broker_dial(struct broker_batch *batch, broker_connect *connect_to) {
     const struct broker_url *url = &batch->target->url;
-    void *client = NULL;
-    bool tried = false;
+    struct dial dial = {.batch = batch, .connect_to = connect_to};
     broker_fault_set(&batch->fault, CLASS_DNS, "%s: the name server did not answer in time", url->hosts[0].name);
-    for (int i = 0; i < url->host_count && !client; i++) {
-        client = dial_host(batch, &url->hosts[i], connect_to, &tried);
+    for (int i = 0; i < url->host_count && !dial.client; i++) {
+        dial_host(&dial, &url->hosts[i]);
     }
-    return client;
+    struct place *places = (void *)dial.dead_places.bytes;
+    size_t count = dial.dead_places.length / sizeof *places;
+    if (places) {
+        qsort(places, count, sizeof *places, compare_places);
+        for (size_t i = 0; i < count; i++) {
+            dial_place(&dial, &places[i]);
+        }
+    }
+    buffer_free(&dial.dead_places);
+    return dial.client;
 }

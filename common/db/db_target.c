@@ -4,6 +4,7 @@
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/db/db_url.h"
+#include "common/net/dead_addresses.h"
 #include <arpa/inet.h>
 #include <errno.h>
 #include <limits.h>
@@ -246,6 +247,7 @@ void db_target_found(struct db_target *target, const struct resolver_answer *ans
     if (target->shuffles) {
         shuffle(target->answer.addresses, answer->count, sizeof *answer->addresses);
     }
+    dead_addresses_put_last(&target->answer, atoi(host_now(target)->port));
 }
 
 // ---- one place
@@ -338,6 +340,9 @@ void db_target_failed(struct db_target *target, const struct error *failure) {
 
 void db_target_silent(struct db_target *target, uint64_t waited_ms) {
     const struct host *host = host_now(target);
+    if (!*host->address && is_name(host->name) && target->addresses_taken > 0) {
+        dead_addresses_add(&target->answer.addresses[target->addresses_taken - 1], atoi(host->port));
+    }
     bool both = *host->name && *target->address;
     const char *name = *host->name ? host->name : *target->address ? target->address : "the local socket";
     struct error error;

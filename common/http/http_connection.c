@@ -12,6 +12,7 @@
 #include "common/base/memory.h"
 #include "common/http/curl_loop.h"
 #include "common/http/http_tunnel.h"
+#include "common/net/tcp_race.h"
 #include <arpa/inet.h>
 #include <assert.h>
 #include <curl/curl.h>
@@ -53,9 +54,11 @@ struct http_connection {
     struct http_connection_facts facts;
     const char *egress_rule; // the rule that denied opening a socket
     bool secure;
+    int port;
     unsigned connect_ms;
     struct http_tunnel *tunnel; // while it is being opened
-    int tunnel_fd;              // from then until libcurl takes it; else -1
+    struct tcp_race *race;      // likewise
+    int given_fd;               // from then until libcurl takes it; else -1
     struct buffer pin;
     struct curl_slist pins;
     char curl_error[CURL_ERROR_SIZE];
@@ -191,8 +194,11 @@ static void connection_close(struct http_connection *connection) {
     if (connection->tunnel) {
         http_tunnel_cancel(connection->tunnel);
     }
-    if (connection->tunnel_fd >= 0) {
-        close(connection->tunnel_fd);
+    if (connection->race) {
+        tcp_race_cancel(connection->race);
+    }
+    if (connection->given_fd >= 0) {
+        close(connection->given_fd);
     }
     if (connection->watch) {
         curl_watch_close(connection->watch);
@@ -356,6 +362,16 @@ static const struct cause {
     {CURLE_PEER_FAILED_VERIFICATION, X509_V_ERR_UNSPECIFIED, "certificate_wrong_name"},
 };
 
+// The code of a failure, or NULL if it has none.
+static const char *cause_find(CURLcode result, long detail) {
+    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
+        if (causes[i].result == result && causes[i].detail == detail) {
+            return causes[i].code;
+        }
+    }
+    return result == CURLE_PEER_FAILED_VERIFICATION ? "certificate_untrusted" : NULL;
+}
+
 static const char *cause_of(CURL *easy, CURLcode result) {
     long detail = 0;
     if (result == CURLE_COULDNT_CONNECT) {
@@ -363,12 +379,7 @@ static const char *cause_of(CURL *easy, CURLcode result) {
     } else {
         curl_easy_getinfo(easy, CURLINFO_SSL_VERIFYRESULT, &detail);
     }
-    for (size_t i = 0; i < sizeof causes / sizeof *causes; i++) {
-        if (causes[i].result == result && causes[i].detail == detail) {
-            return causes[i].code;
-        }
-    }
-    return result == CURLE_PEER_FAILED_VERIFICATION ? "certificate_untrusted" : NULL;
+    return cause_find(result, detail);
 }
 
 static void on_tcp(void *arg) {
@@ -393,7 +404,7 @@ static void read_peer(struct http_connection *connection) {
     long port = 0;
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_IP, &address);
     curl_easy_getinfo(connection->easy, CURLINFO_PRIMARY_PORT, &port);
-    if (address && *address && !*connection->facts.peer) { // a tunnel has named its own
+    if (address && *address && !*connection->facts.peer) { // a tunnel or a race has named its own
         snprintf(connection->facts.peer, sizeof connection->facts.peer, strchr(address, ':') ? "[%s]:%ld" : "%s:%ld",
                  address, port);
     }
@@ -446,7 +457,7 @@ static void on_connected(void *easy_private, CURLcode code) {
 // libcurl connects only to the checked addresses. It resolves no names.
 static void set_pins(struct http_connection *connection, const struct http_connect *to) {
     struct buffer *pin = &connection->pin;
-    if (to->target->literal || to->proxy) {
+    if (to->target->literal || to->proxy || connection->race) {
         curl_easy_setopt(connection->easy, CURLOPT_RESOLVE, (struct curl_slist *)NULL);
         return;
     }
@@ -471,18 +482,27 @@ static void set_tls(CURL *easy, const struct http_pool *pool, const struct http_
     assert(!failed); // else a setting would be left out silently
 }
 
-// ---- connecting through a proxy
+// ---- connecting through a proxy, or to one of several addresses
 
-// libcurl gets the tunnel, once. It can open no socket of its own, so nothing falls back to a direct connection.
-static curl_socket_t on_open_tunnel(void *arg, curlsocktype purpose, struct curl_sockaddr *address) {
+// libcurl gets the socket, once. It can open no socket of its own, so nothing falls back to a direct connection.
+static curl_socket_t on_open_given(void *arg, curlsocktype purpose, struct curl_sockaddr *address) {
     struct http_connection *connection = arg;
-    int fd = connection->tunnel_fd;
-    connection->tunnel_fd = -1;
+    int fd = connection->given_fd;
+    connection->given_fd = -1;
     return fd < 0 ? CURL_SOCKET_BAD : curl_loop_adopt_socket(connection->pool->curl, connection->easy, fd);
 }
 
-static int on_tunnel_socket(void *arg, curl_socket_t fd, curlsocktype purpose) {
+static int on_given_socket(void *arg, curl_socket_t fd, curlsocktype purpose) {
     return CURL_SOCKOPT_ALREADY_CONNECTED;
+}
+
+// libcurl goes on with a connected socket, in the time that is left.
+static void hand_over(struct http_connection *connection, int fd) {
+    on_tcp(connection);
+    connection->given_fd = fd;
+    long left_ms = (long)connection->connect_ms - (long)connection->facts.connect_ms;
+    curl_easy_setopt(connection->easy, CURLOPT_CONNECTTIMEOUT_MS, left_ms > 0 ? left_ms : 1L);
+    curl_loop_add(connection->pool->curl, connection->easy);
 }
 
 static void on_tunnel(void *arg, const struct http_tunnel_result *result) {
@@ -497,20 +517,51 @@ static void on_tunnel(void *arg, const struct http_tunnel_result *result) {
         connection->pool->options.opened(connection->user);
         return;
     }
-    on_tcp(connection);
-    connection->tunnel_fd = result->fd;
-    long left_ms = (long)connection->connect_ms - (long)facts->connect_ms;
-    curl_easy_setopt(connection->easy, CURLOPT_CONNECTTIMEOUT_MS, left_ms > 0 ? left_ms : 1L);
-    curl_loop_add(connection->pool->curl, connection->easy);
+    hand_over(connection, result->fd);
 }
 
-static void set_route(CURL *easy, bool tunnelled) {
+// One of the host's addresses has answered, or none will.
+static void on_race(void *arg, int fd, const union resolver_address *address) {
+    struct http_connection *connection = arg;
+    struct http_connection_facts *facts = &connection->facts;
+    char text[INET6_ADDRSTRLEN];
+    connection->race = NULL;
+    resolver_address_text(address, text);
+    if (fd >= 0) {
+        snprintf(facts->peer, sizeof facts->peer, strchr(text, ':') ? "[%s]:%d" : "%s:%d", text, connection->port);
+        hand_over(connection, fd);
+        return;
+    }
+    facts->failure = HTTP_CONNECT;
+    if (fd == -ETIMEDOUT) {
+        facts->code = "connect_timeout";
+        snprintf(facts->error, sizeof facts->error, "no result after %.0f ms, connecting",
+                 ms_since(connection->began_ns));
+    } else {
+        facts->code = cause_find(CURLE_COULDNT_CONNECT, -fd);
+        snprintf(facts->error, sizeof facts->error, "Failed to connect to %s port %d: %s", text, connection->port,
+                 strerror(-fd));
+    }
+    connection->pool->options.opened(connection->user);
+}
+
+// libcurl would give a silent address half of the time. A denied address is left to on_open_socket.
+static bool needs_race(const struct http_pool *pool, const struct http_connect *to) {
+    const char *rule = NULL;
+    bool needed = !to->proxy && to->addresses->count > 1;
+    for (size_t i = 0; needed && i < to->addresses->count; i++) {
+        needed = egress_allows(pool->options.egress, &to->addresses->addresses[i].any, &rule);
+    }
+    return needed;
+}
+
+static void set_route(CURL *easy, bool given) {
     // libcurl wants an address for the socket that it is given. This one saves a lookup and is never connected to.
     static char unused[] = "::127.0.0.1:9";
     static struct curl_slist unused_address = {.data = unused};
-    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, tunnelled ? &unused_address : NULL);
-    curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, tunnelled ? on_open_tunnel : on_open_socket);
-    curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, tunnelled ? on_tunnel_socket : NULL);
+    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, given ? &unused_address : NULL);
+    curl_easy_setopt(easy, CURLOPT_OPENSOCKETFUNCTION, given ? on_open_given : on_open_socket);
+    curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, given ? on_given_socket : NULL);
 }
 
 bool http_connection_waits_for_proxy(const struct http_connection *connection) {
@@ -535,7 +586,12 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     connection->facts.connect_ms = connection->facts.tls_ms = -1;
     connection->began_ns = clock_ns();
     connection->connect_ms = to->connect_ms;
-    connection->tunnel_fd = -1;
+    connection->given_fd = -1;
+    connection->port = atoi(to->target->port);
+    if (needs_race(pool, to)) {
+        connection->race =
+            tcp_race_start(pool->idle_timer.loop, to->addresses, connection->port, to->connect_ms, on_race, connection);
+    }
 
     CURL *easy = connection->easy = easy_take(pool);
     curl_easy_setopt(easy, CURLOPT_URL, to->target->origin);
@@ -545,7 +601,7 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)to->connect_ms);
     set_pins(connection, to);
     set_tls(easy, pool, to);
-    set_route(easy, to->proxy != NULL);
+    set_route(easy, to->proxy || connection->race);
     if (to->proxy) {
         connection->tunnel =
             http_tunnel_open(pool->idle_timer.loop, &(struct http_tunnel_options){.proxy = to->proxy,
@@ -555,7 +611,7 @@ struct http_connection *http_pool_connect(struct http_pool *pool, const struct h
                                                                                   .timeout_ms = to->connect_ms,
                                                                                   .done = on_tunnel,
                                                                                   .arg = connection});
-    } else {
+    } else if (!connection->race) {
         curl_loop_add(pool->curl, easy);
     }
     return connection;

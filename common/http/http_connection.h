@@ -1,5 +1,6 @@
-// http_connection: a pool of connections to HTTP servers. libcurl tries the given addresses, connects and does TLS. The
-// egress policy is checked before each socket is opened. Through a proxy, libcurl gets the socket of an http_tunnel.
+// http_connection: a pool of connections to HTTP servers. libcurl connects and does TLS. For a host with several
+// addresses it gets the socket of a tcp_race, and through a proxy that of an http_tunnel. The egress policy is checked
+// before each socket is opened.
 #pragma once
 #include "common/http/http_failure.h"
 #include "common/http/http_proxy.h"

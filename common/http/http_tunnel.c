@@ -9,6 +9,7 @@
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/http/http_answer.h"
+#include "common/net/dead_addresses.h"
 #include "common/net/socket_watch.h"
 #include <errno.h>
 #include <stdarg.h>
@@ -36,7 +37,7 @@ struct http_tunnel {
     struct resolver_wait *wait;
     struct line *line, *probe;
     bool heard;
-    uint64_t due_ms;
+    uint64_t due_ms, attempt_ms; // attempt_ms: when the current one began
     uv_timer_t timer, probe_timer;
     struct http_tunnel_result result;
 };
@@ -155,6 +156,19 @@ __attribute__((format(printf, 3, 4))) static void note(struct http_tunnel *tunne
     va_end(arguments);
 }
 
+// An address that has used up a good part of the time is tried last from now on. So one that was left too little time
+// comes first in the next tunnel.
+static void remember_delay(const struct http_tunnel *tunnel) {
+    if (tunnel->wait || clock_ms() - tunnel->attempt_ms < tunnel->options.timeout_ms / 10) {
+        return;
+    }
+    if (tunnel->result.failure == HTTP_PROXY) {
+        dead_addresses_add(&tunnel->proxies.addresses[tunnel->proxy], atoi(tunnel->options.proxy->at.port));
+    } else if (tunnel->destinations.count > 0) {
+        dead_addresses_add(&tunnel->destinations.addresses[tunnel->destination], atoi(tunnel->target.port));
+    }
+}
+
 // Moves on to the next address of whichever was at fault. False: there is none, or no time.
 static bool advance(struct http_tunnel *tunnel) {
     line_close(&tunnel->line);
@@ -167,6 +181,7 @@ static bool advance(struct http_tunnel *tunnel) {
 }
 
 static void go_on(struct http_tunnel *tunnel) {
+    remember_delay(tunnel);
     if (advance(tunnel)) {
         attempt(tunnel);
     } else {
@@ -299,10 +314,11 @@ static void attempt(struct http_tunnel *tunnel) {
         }
     }
     request_write(tunnel);
-    // As in a direct connection, an address leaves half of the time to those that follow.
+    // An address leaves half of the time to those that follow.
     bool last = tunnel->proxy + 1 >= tunnel->proxies.count && tunnel->destination + 1 >= tunnel->destinations.count;
     uint64_t now = clock_ms(), left_ms = tunnel->due_ms > now ? tunnel->due_ms - now : 0;
     uint64_t own_ms = last ? left_ms : left_ms / 2;
+    tunnel->attempt_ms = now;
     uv_update_time(tunnel->timer.loop);
     uv_timer_start(&tunnel->timer, on_timer, own_ms, 0);
     uv_timer_start(&tunnel->probe_timer, on_probe_timer, MIN(own_ms / 4, PROBE_AFTER_MOST_MS), 0);
@@ -313,6 +329,7 @@ static void on_resolved(void *arg, const struct resolver_answer *answer, const s
     tunnel->wait = NULL;
     if (answer) {
         tunnel->proxies = *answer;
+        dead_addresses_put_last(&tunnel->proxies, atoi(tunnel->options.proxy->at.port));
         attempt(tunnel);
     } else {
         note(tunnel, NULL, "cannot be reached: %.140s", error->text);
@@ -327,6 +344,7 @@ struct http_tunnel *http_tunnel_open(uv_loop_t *loop, const struct http_tunnel_o
     tunnel->options.addresses = NULL;
     tunnel->target = *options->target;
     tunnel->destinations = *options->addresses;
+    dead_addresses_put_last(&tunnel->destinations, atoi(tunnel->target.port));
     tunnel->due_ms = clock_ms() + options->timeout_ms;
     tunnel->result.fd = -1;
     uv_timer_init(loop, &tunnel->timer);

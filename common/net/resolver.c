@@ -3,6 +3,9 @@
 // answers in callbacks from on_readable and on_tick. When one half has addresses and the other is late, the answer is
 // complete without it.
 //
+// A query asks one source: /etc/hosts, or the DNS for one name of the search list. The next source is asked only if
+// neither half has an address. Left to c-ares, each half would search alone, and they could find different machines.
+//
 // The failure modes are: a name server is silent (c-ares tries twice; after LOOKUP_MOST_MS the query fails, but a late
 // answer is still cached); it answers with a fault; the servers change (resolv.conf), and then all queries are sent
 // again. Waiters are called from a zero timer, so that no callback runs inside resolver_lookup.
@@ -11,6 +14,7 @@
 #include "common/base/closing.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/net/search_list.h"
 #include "common/net/socket_watch.h"
 #include <ares.h>
 #include <assert.h>
@@ -35,7 +39,7 @@ enum {
 
 // c-ares 1.18 says "refused the connection" for servers that answer with a fault, since it goes on to the next server.
 // Then a second channel, which takes any answer, is asked what the fault is.
-enum channel { CHANNEL_ANSWERS, CHANNEL_FAULTS, CHANNELS };
+enum channel { CHANNEL_ANSWERS, CHANNEL_FAULTS, CHANNEL_HOSTS, CHANNELS };
 
 struct half {
     struct query *query;
@@ -51,7 +55,11 @@ struct query {
     struct resolver *resolver;
     struct query *prev, *next;
     struct name *name;          // NULL: timed out, but a late answer is still cached
-    uint64_t began_ms, half_ms; // half_ms: when the first half had addresses
+    uint64_t began_ms, half_ms; // half_ms: when the first half ended
+    size_t source;              // 0: /etc/hosts; then the turns of the search list
+    bool passed;                // the next source is asked, so a late answer is dropped
+    bool exists;                // an earlier source has the name, without an address
+    char question[SEARCH_NAME_BYTES];
     int pending;
     struct half halves[2];
     char host[];
@@ -85,6 +93,7 @@ struct resolver {
     struct resolver *next; // of this thread
     int users;
     struct channel_of channels[CHANNELS];
+    struct search_list search;
     struct name_cache cache;
     struct query *queries;
     struct resolver_wait *waits, *ready;
@@ -175,7 +184,8 @@ static enum name_fault fault_of(int status) {
 // Returns the more specific failure of the two halves. "No address" is the least specific.
 static enum name_fault query_fault(const struct query *query) {
     int first = query->halves[0].status, second = query->halves[1].status;
-    return fault_of(first == ARES_ENODATA || (first == ARES_ENOTFOUND && second != ARES_ENODATA) ? second : first);
+    int status = first == ARES_ENODATA || (first == ARES_ENOTFOUND && second != ARES_ENODATA) ? second : first;
+    return fault_of(status == ARES_ENOTFOUND && query->exists ? ARES_ENODATA : status);
 }
 
 static void query_give_up(struct query *query, enum name_fault fault, uint64_t now_ms) {
@@ -221,6 +231,63 @@ static void query_free(struct query *query) {
 
 static void half_ask(struct half *half);
 
+// Adds a query for one source, without sending it.
+static struct query *query_new(struct resolver *resolver, const char *host, size_t source, const char *question) {
+    static const int families[2] = {AF_INET, AF_INET6};
+    struct query *query = memory_alloc(sizeof *query + strlen(host) + 1);
+    memcpy(query->host, host, strlen(host) + 1);
+    snprintf(query->question, sizeof query->question, "%s", question);
+    query->resolver = resolver;
+    query->source = source;
+    query->pending = 2;
+    DL_APPEND(resolver->queries, query);
+    enum channel channel = source == 0 ? CHANNEL_HOSTS : CHANNEL_ANSWERS;
+    for (int i = 0; i < 2; i++) {
+        query->halves[i] = (struct half){.query = query, .family = families[i], .channel = channel, .pending = true};
+    }
+    return query;
+}
+
+// The query may be freed when this returns.
+static void query_send(struct query *query) {
+    half_ask(&query->halves[0]);
+    half_ask(&query->halves[1]); // the query lives: this half is pending
+}
+
+// True once either half has one.
+static bool query_has_address(const struct query *query) {
+    return query->halves[0].answer.count + query->halves[1].answer.count > 0;
+}
+
+// True if its source does not know the host. Some name servers drop questions for IPv6, so that half is waited for
+// only briefly if there is no such name.
+static bool query_is_in_vain(const struct query *query, uint64_t now_ms) {
+    int status = query->halves[0].status;
+    bool waits = query->halves[1].pending && (status != ARES_ENOTFOUND || now_ms < query->half_ms + HALF_MS);
+    if (query_has_address(query) || query->halves[0].pending || waits) {
+        return false;
+    }
+    bool one_label = strchr(query->question, '.') == strrchr(query->question, '.'); // systemd-resolved takes none
+    return query->source == 0 || status == ARES_ENOTFOUND || status == ARES_ENODATA ||
+           (one_label && (status == ARES_ESERVFAIL || status == ARES_EREFUSED));
+}
+
+// Hands the look-up to the next source, if this one was asked in vain and is not the last.
+static void query_pass_on(struct query *query, uint64_t now_ms) {
+    char question[SEARCH_NAME_BYTES];
+    if (query->passed || !query_is_in_vain(query, now_ms) ||
+        !search_list_name(&query->resolver->search, query->host, query->source, question)) {
+        return;
+    }
+    struct query *next = query_new(query->resolver, query->host, query->source + 1, question);
+    next->name = query->name;
+    next->began_ms = query->began_ms;
+    next->exists = query->exists || (query->source > 0 && query->halves[0].status == ARES_ENODATA);
+    query->name = NULL;
+    query->passed = true;
+    query_send(next);
+}
+
 static void half_read(struct half *half, const struct ares_addrinfo *found) {
     int ttl_s = INT32_MAX;
     for (const struct ares_addrinfo_node *node = found->nodes; node; node = node->ai_next) {
@@ -263,22 +330,26 @@ static void on_half(void *arg, int status, int timeouts, struct ares_addrinfo *f
         return;
     }
     if (--query->pending == 0) {
-        query_settle(query, now_ms);
+        query_pass_on(query, now_ms);
+        if (!query->passed) {
+            query_settle(query, now_ms);
+        }
         query_free(query);
         waits_settle(resolver, now_ms);
-    } else if (half->status == ARES_SUCCESS) {
+    } else {
         query->half_ms = now_ms;
     }
 }
 
 static void half_ask(struct half *half) {
     struct resolver *resolver = half->query->resolver;
-    struct ares_addrinfo_hints hints = {
-        .ai_flags = ARES_AI_NOSORT, .ai_family = half->family, .ai_socktype = SOCK_STREAM};
+    struct ares_addrinfo_hints hints = {.ai_flags = ARES_AI_NOSORT | (getenv("CARES_HOSTS") ? ARES_AI_ENVHOSTS : 0),
+                                        .ai_family = half->family,
+                                        .ai_socktype = SOCK_STREAM};
     half->pending = true;
     half->unasked = false;
     if (resolver->channels[half->channel].ares) {
-        ares_getaddrinfo(resolver->channels[half->channel].ares, half->query->host, NULL, &hints, on_half, half);
+        ares_getaddrinfo(resolver->channels[half->channel].ares, half->query->question, NULL, &hints, on_half, half);
     } else {
         on_half(half, ARES_ENOTINITIALIZED, 0, NULL);
     }
@@ -287,22 +358,13 @@ static void half_ask(struct half *half) {
 static void on_tick(uv_timer_t *timer);
 
 static void query_start(struct resolver *resolver, struct name *name, uint64_t now_ms) {
-    static const int families[2] = {AF_INET, AF_INET6};
-    struct query *query = memory_alloc(sizeof *query + strlen(name->host) + 1);
-    memcpy(query->host, name->host, strlen(name->host) + 1);
-    query->resolver = resolver;
+    struct query *query = query_new(resolver, name->host, 0, name->host);
     query->name = name;
     query->began_ms = now_ms;
-    query->pending = 2;
-    DL_APPEND(resolver->queries, query);
-    for (int i = 0; i < 2; i++) {
-        query->halves[i] = (struct half){.query = query, .family = families[i], .pending = true};
-    }
     if (!uv_is_active((uv_handle_t *)&resolver->tick)) {
         uv_timer_start(&resolver->tick, on_tick, TICK_MS, TICK_MS);
     }
-    half_ask(&query->halves[0]);
-    half_ask(&query->halves[1]); // the query lives: this half is pending
+    query_send(query);
 }
 
 // ---- channels
@@ -336,14 +398,15 @@ static void on_socket(void *arg, ares_socket_t fd, int readable, int writable) {
 static void channel_open(struct resolver *resolver, enum channel which) {
     struct channel_of *channel = &resolver->channels[which];
     struct ares_options options = {
-        .flags = ARES_FLAG_NOALIASES | (which == CHANNEL_FAULTS ? ARES_FLAG_NOCHECKRESP : 0),
+        .flags = ARES_FLAG_NOALIASES | ARES_FLAG_NOSEARCH | (which == CHANNEL_FAULTS ? ARES_FLAG_NOCHECKRESP : 0),
         .timeout = TRY_MS,
         .tries = TRIES,
-        .lookups = (char[]){"fb"}, // /etc/hosts, then the name servers
+        .lookups = which == CHANNEL_HOSTS ? (char[]){"f"} : (char[]){"b"},
         .sock_state_cb = on_socket,
         .sock_state_cb_data = channel,
     };
     int mask = ARES_OPT_FLAGS | ARES_OPT_TIMEOUTMS | ARES_OPT_TRIES | ARES_OPT_LOOKUPS | ARES_OPT_SOCK_STATE_CB;
+    mask |= ARES_OPT_DOMAINS;   // none, because c-ares 1.18 searches in spite of ARES_FLAG_NOSEARCH
 #ifdef ARES_OPT_UDP_MAX_QUERIES // a new source port now and then
     options.udp_max_queries = 64;
     mask |= ARES_OPT_UDP_MAX_QUERIES;
@@ -377,6 +440,7 @@ static void channels_open(struct resolver *resolver) {
     stat("/etc/resolv.conf", &conf);
     resolver->conf_changed = conf.st_mtim;
     resolver->conf_inode = conf.st_ino;
+    search_list_read(&resolver->search, "/etc/resolv.conf");
     for (int i = 0; i < CHANNELS; i++) {
         channel_open(resolver, (enum channel)i);
     }
@@ -445,7 +509,8 @@ static void on_tick(uv_timer_t *timer) {
     uint64_t now_ms = clock_ms();
     struct query *query;
     DL_FOREACH(resolver->queries, query) {
-        if (query->name && query->half_ms && now_ms >= query->half_ms + HALF_MS) {
+        query_pass_on(query, now_ms);
+        if (query->name && query_has_address(query) && now_ms >= query->half_ms + HALF_MS) {
             query_settle(query, now_ms);
         } else if (query->name && now_ms >= query->began_ms + LOOKUP_MOST_MS) {
             query_give_up(query, NAME_TIMEOUT, now_ms);

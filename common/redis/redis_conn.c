@@ -15,6 +15,7 @@
 #include "common/base/memory.h"
 #include "common/base/random.h"
 #include "common/db/db_url.h"
+#include "common/net/dead_addresses.h"
 #include "common/net/resolver.h"
 #include "common/net/socket_watch.h"
 #include "common/redis/redis_guard.h"
@@ -78,7 +79,7 @@ struct redis_conn {
     uv_timer_t timer; // waiting: the backoff; until up: the connect timeout; up: silence
     uv_idle_t soon;   // delivers on_down outside of any call
     struct backoff backoff;
-    unsigned attempts;
+    union resolver_address peer; // of the latest try
     unsigned unanswered;
     struct ssl_st *tls; // the context's; NULL: none
     bool sent_wrong;    // the guard rejected a reply on the closing context
@@ -546,8 +547,10 @@ static void on_looked_up(void *arg, const struct resolver_answer *answer, const 
         conn_drop(conn, error);
         return;
     }
-    // Each try takes the next address.
-    const union resolver_address *address = &answer->addresses[conn->attempts++ % answer->count];
+    struct resolver_answer choice = *answer;
+    dead_addresses_put_last(&choice, conn->address.port);
+    conn->peer = choice.addresses[0];
+    const union resolver_address *address = &conn->peer;
     char ip[NI_MAXHOST];
     socklen_t size = address->any.sa_family == AF_INET6 ? sizeof address->v6 : sizeof address->v4;
     if (getnameinfo(&address->any, size, ip, sizeof ip, NULL, 0, NI_NUMERICHOST) == 0) {
@@ -610,6 +613,8 @@ static void conn_drop(struct redis_conn *conn, const struct error *why) {
     }
     if (conn->state == STATE_UP && clock_ms() - conn->up_since_ms >= STEADY_MS) {
         backoff_reset(&conn->backoff);
+    } else if (conn->state != STATE_RESOLVING) {
+        dead_addresses_add(&conn->peer, conn->address.port); // so the next try takes another
     }
     if (error.code != ERROR_USAGE) {
         error_wrap(&error, "%s", conn->state == STATE_UP ? "the connection to Redis was lost" : "connect to Redis");

@@ -18,6 +18,7 @@ test_programs += {'http_client-integration': {
     'http/client/llhttp_major.c',
     'http/client/main.c',
     'http/client/world.c',
+    'http/client/test_addresses.c',
     'http/client/test_answers.c',
     'http/client/test_connections.c',
     'http/client/test_proxy.c',

@@ -1,10 +1,14 @@
 // The resolver against a name server that does everything wrong.
 #include "common/base/clock.h"
+#include "common/db/db_target.h"
 #include "common/net/resolver.h"
+#include "common/net/search_list.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/fixture.h"
 #include <arpa/inet.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static uv_loop_t loop;
 static struct resolver *resolver;
@@ -182,6 +186,82 @@ START_TEST(one_who_waits_for_a_silent_name_may_cancel_while_another_answers) {
 }
 END_TEST
 
+// Makes a file from a template for mkstemp.
+static void file_write(char *path, const char *text) {
+    int fd = mkstemp(path);
+    ck_assert_int_eq(write(fd, text, strlen(text)), (ssize_t)strlen(text));
+    close(fd);
+}
+
+START_TEST(the_first_source_with_an_address_decides_for_both_families) {
+    static const char *const cases[][2] = {{"four.test", "127.0.2.1"}, {"six.test", "::1"},
+                                           {"billing", "2001:db8::1"}, {"shop", "127.0.2.2"},
+                                           {"bare", "127.0.2.3"},      {"failing", ""}};
+    char path[] = "/tmp/rowbell-hosts-XXXXXX";
+    file_write(path, "127.0.2.1 four.test\n::1 six.test\n");
+    resolver_release(resolver);
+    setenv("CARES_HOSTS", path, 1);
+    setenv("LOCALDOMAIN", "none.test first.test second.test", 1);
+    setenv("RES_OPTIONS", "ndots:1", 1);
+    resolver = resolver_get(&loop);
+    dns_server_set(server, "*", DNS_ANSWER, "127.0.0.66 2001:db8::66", 60);
+    dns_server_set(server, "*.none.test", DNS_NXDOMAIN, NULL, 60);
+    dns_server_set(server, "billing.first.test", DNS_ANSWER, "2001:db8::1", 60);
+    dns_server_set(server, "shop.first.test", DNS_ANSWER, "127.0.2.2", 60);
+    dns_server_set(server, "bare.first.test", DNS_NODATA, NULL, 60);
+    dns_server_set(server, "bare.second.test", DNS_ANSWER, "127.0.2.3", 60);
+    dns_server_set(server, "failing.first.test", DNS_SERVFAIL, NULL, 60);
+    struct looked_up result = look_up(cases[_i][0]);
+    while (strstr(result.error, "dns timeout")) { // the machine has stalled
+        result = look_up(cases[_i][0]);
+    }
+    unlink(path);
+    ck_assert_str_eq(result.first, cases[_i][1]);
+    ck_assert_uint_le(result.count, 1);
+    ck_assert_int_eq(dns_server_count(server, "*"), 0);
+}
+END_TEST
+
+START_TEST(the_search_list_follows_resolv_conf) {
+    static const char *const cases[][3] = {
+        {"domain old\nsearch a.test\tb.test. # note\n", "db", "db.a.test. db.b.test. db. "},
+        {"search a\n;search b\n", "db.eu", "db.eu. db.eu.a. "},
+        {"search a\noptions rotate ndots:5", "db.eu", "db.eu.a. db.eu. "},
+        {"search a\noptions ndots:5\n", "db.", "db. "},
+        {"search a\ndomain b\noptions ndots:0\n", "db", "db. db.b. "},
+    };
+    char path[] = "/tmp/rowbell-resolv-XXXXXX", name[SEARCH_NAME_BYTES], names[1000] = "";
+    struct search_list list;
+    unsetenv("LOCALDOMAIN");
+    unsetenv("RES_OPTIONS");
+    file_write(path, cases[_i][0]);
+    search_list_read(&list, path);
+    unlink(path);
+    for (size_t turn = 0; search_list_name(&list, cases[_i][1], turn, name); turn++) {
+        snprintf(names + strlen(names), sizeof names - strlen(names), "%s ", name);
+    }
+    ck_assert_str_eq(names, cases[_i][2]);
+}
+END_TEST
+
+// Nothing is connected to: each round is told that its first address was silent.
+START_TEST(a_silent_address_of_the_database_comes_last) {
+    struct resolver_answer answer = {.count = 2};
+    uv_ip4_addr("127.0.2.1", 0, &answer.addresses[0].v4);
+    uv_ip4_addr("127.0.2.2", 0, &answer.addresses[1].v4);
+    struct db_target *target = db_target_new("postgres://db.test:1/app", DB_TARGET_PROCESS);
+    for (int round = 0; round < 3; round++) {
+        db_target_begin(target);
+        ck_assert_int_eq(db_target_next(target), DB_TARGET_LOOK_UP);
+        db_target_found(target, &answer);
+        ck_assert_int_eq(db_target_next(target), DB_TARGET_TRY);
+        db_target_silent(target, 1);
+        ck_assert_ptr_nonnull(strstr(db_target_error(target)->text, round == 1 ? "127.0.2.2" : "127.0.2.1"));
+    }
+    db_target_free(target);
+}
+END_TEST
+
 START_TEST(servers_are_read) {
     static const char *const good[] = {"192.0.2.53", "192.0.2.53:5353,192.0.2.54", "[2001:db8::53]:53", ""};
     static const char *const bad[] = {"name.example", "192.0.2.53:x"};
@@ -206,6 +286,9 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, one_look_up_serves_all_who_wait);
     tcase_add_test(tcase, silent_names_hold_up_no_other);
     tcase_add_test(tcase, one_who_waits_for_a_silent_name_may_cancel_while_another_answers);
+    tcase_add_loop_test(tcase, the_first_source_with_an_address_decides_for_both_families, 0, 6);
+    tcase_add_loop_test(tcase, the_search_list_follows_resolv_conf, 0, 5);
+    tcase_add_test(tcase, a_silent_address_of_the_database_comes_last);
     tcase_add_test(tcase, servers_are_read);
 }
 

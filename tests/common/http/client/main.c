@@ -5,6 +5,7 @@ static void add_tests(Suite *suite) {
     requests_tests(suite);
     answers_tests(suite);
     connections_tests(suite);
+    addresses_tests(suite);
     proxy_tests(suite);
     tls_tests(suite);
 }

@@ -1,5 +1,7 @@
 // The bytes of a request, invalid requests, and requests that get no answer.
+#include "common/net/resolver.h"
 #include "tests/common/http/client/world.h"
+#include "tests/support/dns_server.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -189,6 +191,9 @@ START_TEST(no_request_is_repeated_behind_our_back) {
 END_TEST
 
 START_TEST(closing_cancels_what_is_in_flight) {
+    struct dns_server *dns = dns_server_start();
+    dns_server_set(dns, "*", DNS_SILENT, NULL, 0);
+    ck_assert(resolver_set_servers(dns_server_address(dns), NULL));
     start_allowing_loopback();
     server.script = (struct script){0};
     struct result results[5] = {0};
@@ -204,6 +209,7 @@ START_TEST(closing_cancels_what_is_in_flight) {
     call.url = "http://no-such-name.example/";
     http_client_send(client, &call, on_done, &results[4]); // still resolving
     stop();
+    dns_server_stop(dns);
     for (int i = 0; i < 5; i++) {
         ck_assert_int_eq(results[i].calls, 1);
         CHECK_FAILURE(results[i], HTTP_CANCELLED);

@@ -47,6 +47,7 @@ const char *url_to(const char *host, const char *path); // of server; until the 
 void requests_tests(Suite *suite);
 void answers_tests(Suite *suite);
 void connections_tests(Suite *suite);
+void addresses_tests(Suite *suite);
 void proxy_tests(Suite *suite);
 void tls_tests(Suite *suite);
 
