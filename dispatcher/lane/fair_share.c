@@ -12,8 +12,20 @@ void slot_use_begin(struct slot_use *use, uint64_t started_ms) {
     use->started_sum2 += started_ms * started_ms;
 }
 
+// Counts slow holds in a row. One stall of a receiver hits all its requests in flight, and is one lapse.
+static void count_lapse(struct slot_use *use, uint64_t started_ms, uint64_t now_ms) {
+    if (now_ms <= started_ms + FAIR_SHARE_SLOW_MS) {
+        use->was_quick = true;
+        use->lapses = 0;
+    } else if (use->lapses == 0 || started_ms >= use->lapsed_ms) {
+        use->lapses++;
+        use->lapsed_ms = now_ms;
+    }
+}
+
 void slot_use_end(struct slot_use *use, uint64_t started_ms, uint64_t now_ms) {
     assert(use->running > 0);
+    count_lapse(use, started_ms, now_ms);
     use->running--;
     use->started_sum -= started_ms;
     use->started_sum2 -= started_ms * started_ms;
@@ -154,11 +166,49 @@ static int rooms_leave(const int rooms[ROOMS], const struct slot_want *want) {
     return left;
 }
 
+// How many slots a slow receiver may hold by borrowing. One whose first answer was slow gets a second chance.
+static int credit_of(const struct slot_use *use, int total) {
+    if (!use->was_quick) {
+        return use->lapses == 1;
+    }
+    return use->lapses == 0 ? 2 + total / 64 : use->lapses <= 2 ? 2 : 0;
+}
+
+// Lends up to `room` slots to slow wants that got none. Half of what can be lent is kept for the first two slots of
+// receivers that were quick before.
+static void lend(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
+    int lent = pool->lent;
+    for (struct slot_want *want = wants; want < wants + count; want++) {
+        if (want->class != SLOT_SLOW || want->granted > 0 || !want->use) {
+            continue;
+        }
+        int slots = least(want->wants, credit_of(want->use, pool->total) - want->holds);
+        for (; want->granted < slots && room > 0; want->granted++, lent++, room--) {
+            bool preferred = want->use->was_quick && want->holds + want->granted < 2;
+            if (lent >= pool->total / (preferred ? 8 : 16)) {
+                break;
+            }
+        }
+        want->borrows = want->granted > 0;
+    }
+}
+
+// What may be lent after the grants. A sixteenth of all slots stays free for quick receivers.
+static int room_to_lend(const struct slot_pool *pool, int room, const struct slot_want *wants, size_t count) {
+    int held = pool->held[SLOT_QUICK] + pool->held[SLOT_UNKNOWN] + pool->held[SLOT_SLOW];
+    room = least(room, pool->total - pool->total / 16 - held);
+    for (size_t i = 0; i < count; i++) {
+        room -= wants[i].granted;
+    }
+    return pool->bytes[SLOT_SLOW] < pool->bytes_most ? room : 0;
+}
+
 void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
     int rooms[ROOMS], levels[SLOT_CLASSES];
     rooms_of(pool, room, rooms);
     for (size_t i = 0; i < count; i++) {
         wants[i].granted = 0;
+        wants[i].borrows = false;
     }
     for (int i = 0; i < SLOT_CLASSES; i++) {
         levels[i] = pool->bytes[i] < pool->bytes_most ? LEVEL_MOST : 0;
@@ -183,4 +233,5 @@ void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants,
             rooms_take(rooms, want->class, 1);
         }
     }
+    lend(pool, room_to_lend(pool, room, wants, count), wants, count);
 }

@@ -11,6 +11,10 @@
 //
 // So slow receivers never fill the process, and a healthy one starts at once. Within these limits the sharing is
 // max-min fair: the subscription with the fewest slots comes first. A slow receiver's slot counts once for each second.
+//
+// One long hold makes a receiver with little traffic slow for minutes, and the slow half may be taken for as long as a
+// request can last. So a slow receiver that gets nothing there may borrow a few slots, until it has been slow several
+// times in a row. At most an eighth of the slots is lent.
 #pragma once
 #include <stdbool.h>
 #include <stddef.h>
@@ -27,7 +31,11 @@ struct slot_use {
     uint64_t started_sum, started_sum2; // of running requests: sums of start times (ms) and their squares, modulo 2^64
     double held_s, held_s2;             // of ended holds: sums of time and of its square, halved every minute
     uint64_t decayed_ms;
-    bool aged; // its running requests made it slow, and no quick one has ended since
+    bool aged;          // its running requests made it slow, and no quick one has ended since
+    bool was_quick;     // some hold was
+    int lapses;         // slow holds since the last quick one; those that overlap count once
+    uint64_t lapsed_ms; // when the last of them ended
+    bool borrows;       // its latest slots were lent
 };
 void slot_use_begin(struct slot_use *use, uint64_t started_ms);
 void slot_use_end(struct slot_use *use, uint64_t started_ms, uint64_t now_ms);
@@ -42,6 +50,7 @@ enum slot_class slot_use_note(struct slot_use *use, uint64_t now_ms, double *ret
 struct slot_pool {
     int total;                  // of the process
     int held[SLOT_CLASSES];     // by the class of their holder
+    int lent;                   // of those, held by slow receivers that borrow
     size_t bytes_most;          // of event data in memory; a class that holds as much gets no slot
     size_t bytes[SLOT_CLASSES]; // held now
 };
@@ -49,8 +58,10 @@ struct slot_pool {
 struct slot_want {
     enum slot_class class;
     double held_ms;
-    int holds, wants; // wants: in addition to those that it holds
-    int granted;      // the answer
+    int holds, wants;           // wants: in addition to those that it holds
+    const struct slot_use *use; // its past; without one it cannot borrow
+    int granted;                // the answer
+    bool borrows;               // the granted slots are lent
 };
 // Grants at most `room` slots. Slots that remain after equal shares go to the first wants.
 void fair_share(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count);

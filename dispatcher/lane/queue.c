@@ -226,13 +226,14 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         }
         double held_ms;
         enum slot_class class = slot_use_note(&queue->use, now_ms, &held_ms);
+        pool->lent += class == SLOT_SLOW && queue->use.borrows ? queue->in_flight : 0;
         pool->held[class] += queue->in_flight;
         pool->bytes[class] += queue->bytes;
         int slots = slots_now(queue, shards, now_ms);
         if (slots > 0 && may_join(queue, &first_ordered)) {
             table->wanting[count] = queue;
-            table->wants[count++] =
-                (struct slot_want){.class = class, .held_ms = held_ms, .holds = queue->in_flight, .wants = slots};
+            table->wants[count++] = (struct slot_want){
+                .class = class, .held_ms = held_ms, .holds = queue->in_flight, .wants = slots, .use = &queue->use};
         }
     }
     return count;
@@ -277,6 +278,7 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
         for (size_t i = 0; i < wanting && count < most; i++) {
             struct queue *queue = table->wanting[i];
             if (table->wants[i].granted > 0 && (table->wants[i].holds > 0) == holding) {
+                queue->use.borrows = table->wants[i].borrows;
                 ret_claims[count++] = next_claim(queue, table->wants[i].granted, now_ms);
             }
         }

@@ -4,6 +4,12 @@ test_programs += {'sim_lane-unit': {
   'suites': ['sim', 'dispatcher'],
 }}
 
+test_programs += {'sim_neighbours-unit': {
+  'sources': files('sim.c', 'lane/test_neighbours.c'),
+  'links': [dispatcher_dependency],
+  'suites': ['sim', 'dispatcher'],
+}}
+
 test_programs += {'sim_relay-unit': {
   'sources': files('sim.c', 'relay/node.c', 'relay/outbox.c', 'relay/test_relay.c'),
   'links': [relay_dependency],

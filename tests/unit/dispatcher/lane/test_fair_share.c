@@ -222,6 +222,33 @@ START_TEST(slowness_is_measured_by_slot_time_not_by_count) {
 }
 END_TEST
 
+// The slow half is taken. A hundred receivers with the same past want more.
+START_TEST(borrowing_is_bounded_and_ends_with_repeated_slow_answers) {
+    static const struct {
+        const char *past; // quick and slow answers
+        int first, all;   // the slots that they get
+    } cases[] = {{"qs", 2, 32}, {"qss", 2, 32}, {"qsss", 0, 0}, {"sssq", 6, 32}, {"s", 1, 16}, {"ss", 0, 0}};
+    struct slot_use use = {0};
+    uint64_t now = 1000;
+    for (const char *answer = cases[_i].past; *answer; answer++) {
+        hold(&use, &now, *answer == 'q' ? 5 : 2000);
+    }
+    struct slot_want wants[100];
+    for (size_t i = 0; i < 100; i++) {
+        wants[i] = (struct slot_want){.class = SLOT_SLOW, .held_ms = 2000, .wants = 16, .use = &use};
+    }
+    struct slot_pool pool = {.total = TOTAL, .held = {[SLOT_SLOW] = TOTAL / 2}, .bytes_most = 1};
+    fair_share(&pool, ROUND, wants, 100);
+    for (size_t i = 0; i < 100; i++) {
+        pool.lent += wants[i].granted;
+    }
+    ck_assert_int_eq(wants[0].granted, cases[_i].first);
+    ck_assert_int_eq(pool.lent, cases[_i].all);
+    fair_share(&pool, ROUND, wants, 1);
+    ck_assert_int_eq(wants[0].granted, 0);
+}
+END_TEST
+
 START_TEST(a_class_that_fills_its_memory_stops_only_itself) {
     struct slot_want wants[] = {{.class = SLOT_SLOW, .held_ms = 2000, .wants = 4},
                                 {.class = SLOT_UNKNOWN, .wants = 4},
@@ -297,6 +324,7 @@ void add_fair_share_tests(Suite *suite) {
     tcase_add_test(tcase, endpoints_that_never_answered_leave_room_for_the_known_and_for_newcomers);
     tcase_add_test(tcase, no_endpoint_holds_more_than_its_share_while_others_want_slots);
     tcase_add_test(tcase, slowness_is_measured_by_slot_time_not_by_count);
+    tcase_add_loop_test(tcase, borrowing_is_bounded_and_ends_with_repeated_slow_answers, 0, 6);
     tcase_add_test(tcase, a_class_that_fills_its_memory_stops_only_itself);
     tcase_add_test(tcase, quick_endpoints_that_turn_slow_together_leave_room_for_others);
     tcase_add_loop_test(tcase, the_room_is_never_passed, 0, 300);
