@@ -3,6 +3,8 @@
 #include "common/broker/broker_driver.h"
 #include <stdlib.h>
 
+enum { TIME_LEAST_MS = 1000 }; // with less, a time-out would say nothing about the broker
+
 static const struct broker_driver *const drivers[] = {
 #ifdef ROWBELL_KAFKA
     [BROKER_KAFKA] = &kafka_driver,
@@ -43,8 +45,8 @@ void broker_publish(struct broker *broker, struct broker_message **messages, siz
             batch.messages[batch.count++] = messages[i];
         }
     }
-    if (batch.count > 0 && broker_left_ms(&batch) > 0 && !publish_batch(broker, &batch)) {
-        for (size_t i = 0; i < count; i++) {
+    if (batch.count > 0 && broker_left_ms(&batch) >= TIME_LEAST_MS && !publish_batch(broker, &batch)) {
+        for (size_t i = 0; i < count && !batch.fault.of_destination; i++) {
             if (messages[i]->result == BROKER_OPEN) {
                 broker_message_end(messages[i], BROKER_FAILED, &batch.fault);
             }

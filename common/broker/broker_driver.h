@@ -3,6 +3,9 @@
 #include "common/broker/broker_message.h"
 #include "common/net/name_cache.h"
 
+// After a batch has timed out, a broker that answers a question within this time is taken to work.
+enum { BROKER_PING_MS = 500 };
+
 struct broker_batch {
     const struct broker_target *target;
     struct broker_message **messages; // all are open; a driver may reorder them
@@ -14,7 +17,8 @@ struct broker_batch {
 struct broker_driver {
     void *(*open)(struct broker_batch *batch); // NULL: it failed
     bool (*is_usable)(void *client);           // false if the connection ended while it was idle
-    // False: the client is broken, and the fault applies to each message that is still open.
+    // False: the client is broken, and the fault applies to each message that is still open. If it is
+    // of_destination, the driver has ended those that it concerns, and the others stay open.
     bool (*publish)(void *client, struct broker_batch *batch);
     void (*close)(void *client);
 };
@@ -32,5 +36,5 @@ bool broker_may_connect(const struct broker_target *target, const struct sockadd
 // Connects to one address within time_ms. Returns the client, or NULL with the batch's fault.
 typedef void *broker_connect(struct broker_batch *batch, const struct broker_host *host,
                              const union resolver_address *address, int time_ms);
-// Tries each allowed address of each host of the URL, until one gives a client.
+// Tries each allowed address of each host of the URL, until one gives a client. Those that were silent come last.
 void *broker_dial(struct broker_batch *batch, broker_connect *connect_to);

@@ -58,8 +58,9 @@ static void write_part(struct buffer *topic, enum broker_kind kind, struct span 
     }
 }
 
-static void write_topic(struct buffer *topic, const struct broker_target *target, const struct webhook_event *event) {
-    const char *subject = event->subject ? event->subject : "", *key = key_of(subject);
+static void write_topic(struct buffer *topic, const struct broker_target *target, const struct webhook_event *event,
+                        bool with_key) {
+    const char *subject = event->subject ? event->subject : "", *key = with_key ? key_of(subject) : "";
     const struct {
         const char *name;
         struct span value;
@@ -107,7 +108,9 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     bool debezium = format && strcmp(format, "debezium") == 0;
     *message = (struct broker_message){.deletes = event->subject && dot && strcmp(dot, ".delete") == 0};
     struct buffer *texts = &message->texts;
-    write_topic(texts, target, event);
+    write_topic(texts, target, event, true);
+    buffer_char(texts, '\0');
+    write_topic(texts, target, event, false);
     buffer_char(texts, '\0');
     buffer_int(texts, version);
     buffer_char(texts, '\0');
@@ -123,6 +126,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
 
     const char *at = texts->bytes; // it no longer moves
     message->topic = next_string(&at);
+    message->destination = next_string(&at);
     const char *version_text = next_string(&at);
     message->id = next_string(&at);
     const char *type = next_string(&at), *traceparent = next_string(&at), *key = next_string(&at);
@@ -155,6 +159,11 @@ void broker_message_end(struct broker_message *message, enum broker_result resul
     message->fault = fault ? memcpy(memory_alloc(sizeof *fault), fault, sizeof *fault) : NULL;
 }
 
+void broker_message_blame_destination(struct broker_message *message, const struct broker_fault *fault) {
+    broker_message_end(message, BROKER_FAILED, fault);
+    message->fault->of_destination = true;
+}
+
 bool broker_fault_set(struct broker_fault *fault, enum attempt_class class, const char *format, ...) {
     va_list arguments;
     va_start(arguments, format);
@@ -162,5 +171,6 @@ bool broker_fault_set(struct broker_fault *fault, enum attempt_class class, cons
     va_end(arguments);
     plain_text_make(fault->text, strlen(fault->text)); // it quotes the broker
     fault->class = class;
+    fault->of_destination = false;
     return false;
 }

@@ -15,12 +15,14 @@ enum broker_result {
 
 struct broker_fault {
     enum attempt_class class;
-    char text[500]; // one line for people, without secrets
+    char text[500];      // one line for people, without secrets
+    bool of_destination; // the broker works, and other topics may too
 };
 
 struct broker_message {
     const char *id, *topic;
-    const char *key; // NULL if the event has no subject
+    const char *destination; // the topic without its {key}: such topics mostly fail together
+    const char *key;         // NULL if the event has no subject
     const char *value;
     size_t value_length;
     struct broker_header {
@@ -41,6 +43,8 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
 void broker_message_close(struct broker_message *message);
 // Sets the result. `fault` is copied, and may be NULL.
 void broker_message_end(struct broker_message *message, enum broker_result result, const struct broker_fault *fault);
+// Sets BROKER_FAILED, with a copy of the fault that is marked of_destination.
+void broker_message_blame_destination(struct broker_message *message, const struct broker_fault *fault);
 
 // Always returns false, like error_set.
 bool broker_fault_set(struct broker_fault *fault, enum attempt_class class, const char *format, ...)

@@ -1,2 +1,2 @@
-sink_sources += files('errand.c', 'sink_broker.c')
+sink_sources += files('destinations.c', 'errand.c', 'sink_broker.c')
 sink_libraries += brokers

@@ -1,12 +1,14 @@
 // sink_broker: sends deliveries to Kafka, NATS and Redis (common/broker/broker.h). The deliveries of a subscription
 // that arrive in one turn of the loop, or while its previous batch runs, become one batch. Each batch runs on a thread,
-// so a slow broker delays neither the loop nor another broker.
+// so a slow broker delays neither the loop nor another broker. Silent destinations have a line of their own
+// (destinations.h), except with a fence, which admits one writer.
 //
 // The lane has at most one job of a subject in flight, so the order within a batch does not matter.
 #include "common/base/clock.h"
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/broker/broker.h"
+#include "dispatcher/broker/destinations.h"
 #include "dispatcher/broker/errand.h"
 #include "dispatcher/sink/sinks.h"
 #include <stdlib.h>
@@ -22,16 +24,28 @@ enum {
 
 struct send {
     struct broker_message message;
+    enum route route;
     sink_done *done;
     void *done_arg;
 };
 
 // Its thread owns `broker` and the messages while it runs.
 struct batch {
-    struct outlet *outlet;
+    struct line *line;
     struct broker broker;
     struct buffer sends;
     uint64_t began_ms; // of its first send
+    uint64_t took_ms;  // on its thread
+};
+
+enum { LINE_MAIN, LINE_ASIDE, LINES };
+
+// A connection, on which one batch runs at a time.
+struct line {
+    struct outlet *outlet;
+    struct broker broker; // its client is with the running batch, if there is one
+    struct batch *gathering, *running;
+    uint64_t used_ms;
 };
 
 // One version of a subscription.
@@ -40,9 +54,8 @@ struct outlet {
     struct brokers *brokers; // NULL after the sink is closed
     int references;          // the lane's, and one for each batch
     struct broker_target target;
-    struct broker broker; // its client is with the running batch, if there is one
-    struct batch *gathering, *running;
-    uint64_t used_ms;
+    struct line lines[LINES];
+    struct destinations destinations;
 };
 
 struct brokers {
@@ -51,7 +64,7 @@ struct brokers {
     struct errands *errands;
     struct outlet *outlets;
     uv_idle_t soon;   // starts the gathered batches
-    uv_timer_t watch; // runs while an outlet has a client or a batch
+    uv_timer_t watch; // runs while a line has a client or a batch
 };
 
 static size_t count_of(const struct batch *batch) {
@@ -69,16 +82,17 @@ static void outlet_release(struct outlet *outlet) {
     if (outlet->brokers) {
         DL_DELETE(outlet->brokers->outlets, outlet);
     }
+    destinations_close(&outlet->destinations);
     broker_target_close(&outlet->target);
     free(outlet);
 }
 
 // ---- batches
 
-static struct batch *batch_new(struct outlet *outlet) {
+static struct batch *batch_new(struct line *line) {
     struct batch *batch = memory_alloc(sizeof *batch);
-    *batch = (struct batch){.outlet = outlet, .began_ms = clock_ms()};
-    outlet->references++;
+    *batch = (struct batch){.line = line, .began_ms = clock_ms()};
+    line->outlet->references++;
     return batch;
 }
 
@@ -88,7 +102,7 @@ static void batch_free(void *arg) {
         broker_message_close(&sends_of(batch)[i].message);
     }
     buffer_free(&batch->sends);
-    outlet_release(batch->outlet);
+    outlet_release(batch->line->outlet);
     free(batch);
 }
 
@@ -98,7 +112,10 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
                                             [BROKER_STORED] = VERDICT_DELIVERED,
                                             [BROKER_FAILED] = VERDICT_RETRY,
                                             [BROKER_REFUSED] = VERDICT_REJECTED};
-    struct attempt_outcome outcome = {.total_ms = (double)(clock_ms() - batch->began_ms)};
+    struct destinations *destinations = &batch->line->outlet->destinations;
+    uint64_t now_ms = clock_ms();
+    destinations_review(destinations, now_ms);
+    struct attempt_outcome outcome = {.total_ms = (double)(now_ms - batch->began_ms)};
     outcome.dns_ms = outcome.connect_ms = outcome.tls_ms = outcome.first_byte_ms = -1;
     for (const struct send *send = sends_of(batch); send && send < sends_of(batch) + count_of(batch); send++) {
         enum broker_result result = fault ? BROKER_FAILED : send->message.result;
@@ -107,6 +124,9 @@ static void batch_answer(const struct batch *batch, const struct broker_fault *f
         outcome.unsent = result == BROKER_OPEN;
         outcome.class = why ? why->class : CLASS_DELIVERED;
         outcome.error = why ? why->text : NULL;
+        outcome.of_destination = why && why->of_destination;
+        outcome.after_ms =
+            fault ? 0 : destinations_learn(destinations, &send->message, send->route, batch->took_ms, now_ms);
         send->done(send->done_arg, &outcome);
     }
 }
@@ -125,8 +145,8 @@ static void batch_retire(struct batch *batch, struct errands *errands) {
 }
 
 static void batch_take_client(struct batch *batch) {
-    batch->broker = batch->outlet->broker;
-    batch->outlet->broker.client = NULL;
+    batch->broker = batch->line->broker;
+    batch->line->broker.client = NULL;
 }
 
 static void batch_publish(void *arg) {
@@ -136,7 +156,9 @@ static void batch_publish(void *arg) {
     for (size_t i = 0; i < count; i++) {
         messages[i] = &sends_of(batch)[i].message;
     }
+    uint64_t started_ms = clock_ms();
     broker_publish(&batch->broker, messages, count, batch->began_ms + BROKER_DEADLINE_MS);
+    batch->took_ms = clock_ms() - started_ms;
     free((void *)messages);
 }
 
@@ -144,12 +166,12 @@ static void on_soon(uv_idle_t *soon);
 
 static void batch_published(void *arg) {
     struct batch *batch = arg;
-    struct outlet *outlet = batch->outlet;
-    struct brokers *brokers = outlet->brokers;
-    if (outlet->running == batch) { // else it was given up
-        outlet->running = NULL;
-        outlet->used_ms = clock_ms();
-        outlet->broker = batch->broker;
+    struct line *line = batch->line;
+    struct brokers *brokers = line->outlet->brokers;
+    if (line->running == batch) { // else it was given up
+        line->running = NULL;
+        line->used_ms = clock_ms();
+        line->broker = batch->broker;
         batch->broker.client = NULL;
         uv_idle_start(&brokers->soon, on_soon);
         batch_answer(batch, NULL);
@@ -157,62 +179,89 @@ static void batch_published(void *arg) {
     batch_retire(batch, brokers->errands);
 }
 
-// ---- outlets
+// ---- lines
 
-static void outlet_disconnect(struct outlet *outlet) {
-    struct batch *last = batch_new(outlet);
+static void line_disconnect(struct line *line) {
+    struct batch *last = batch_new(line);
     batch_take_client(last);
-    batch_retire(last, outlet->brokers->errands);
+    batch_retire(last, line->outlet->brokers->errands);
 }
 
-static void outlet_give_up(struct outlet *outlet, enum attempt_class class, const char *why) {
-    struct batch *batch = outlet->running;
+static void line_give_up(struct line *line, enum attempt_class class, const char *why) {
+    struct batch *batch = line->running;
     struct broker_fault fault;
     broker_fault_set(&fault, class, "%s", why);
-    outlet->running = NULL;
+    line->running = NULL;
     batch_answer(batch, &fault);
 }
 
-static void outlet_start(struct outlet *outlet) {
-    struct batch *batch = outlet->running = outlet->gathering;
-    outlet->gathering = NULL;
+// Starts the gathered batch, unless one runs.
+static void line_start(struct line *line) {
+    if (!line->gathering || line->running) {
+        return;
+    }
+    struct errands *errands = line->outlet->brokers->errands;
+    struct batch *batch = line->running = line->gathering;
+    line->gathering = NULL;
     batch_take_client(batch);
-    if (!errand_start(outlet->brokers->errands, batch_publish, batch_published, batch)) {
-        outlet_give_up(outlet, CLASS_CONNECT, "this dispatcher cannot start another thread");
-        batch_retire(batch, outlet->brokers->errands);
+    if (!errand_start(errands, batch_publish, batch_published, batch)) {
+        line_give_up(line, CLASS_CONNECT, "this dispatcher cannot start another thread");
+        batch_retire(batch, errands);
     }
 }
 
-static void on_watch(uv_timer_t *watch) {
-    struct brokers *brokers = watch->data;
+// Gives up a batch that is overdue, and a connection that is idle.
+static void line_watch(struct line *line) {
+    if (line->running && clock_ms() > line->running->began_ms + BROKER_DEADLINE_MS + GRACE_MS) {
+        uv_idle_start(&line->outlet->brokers->soon, on_soon);
+        line_give_up(line, CLASS_TIMEOUT, "the broker or its name server did not answer in time");
+    } else if (line->broker.client && clock_ms() > line->used_ms + IDLE_MS) {
+        line_disconnect(line);
+    }
+}
+
+// Answers all its sends as lost, and disconnects.
+static void line_stop(struct line *line) {
+    static const struct broker_fault stopped = {.class = CLASS_LOST, .text = "the dispatcher stops"};
+    if (line->running) {
+        line_give_up(line, stopped.class, stopped.text);
+    }
+    if (line->gathering) {
+        batch_answer(line->gathering, &stopped);
+        batch_free(line->gathering);
+        line->gathering = NULL;
+    }
+    line_disconnect(line);
+}
+
+// Runs a step for each line. Returns true if one has a client or a batch afterwards.
+static bool each_line(struct brokers *brokers, void (*step)(struct line *line)) {
     struct outlet *outlet, *next;
     bool busy = false;
     DL_FOREACH_SAFE(brokers->outlets, outlet, next) {
-        busy = busy || outlet->running || outlet->broker.client;
-        if (outlet->running && clock_ms() > outlet->running->began_ms + BROKER_DEADLINE_MS + GRACE_MS) {
-            uv_idle_start(&brokers->soon, on_soon);
-            outlet_give_up(outlet, CLASS_TIMEOUT, "the broker or its name server did not answer in time");
-        } else if (outlet->broker.client && clock_ms() > outlet->used_ms + IDLE_MS) {
-            outlet_disconnect(outlet);
+        outlet->references++; // an answer may make the lane forget it
+        for (struct line *line = outlet->lines; line < outlet->lines + LINES; line++) {
+            step(line);
+            busy = busy || line->running || line->broker.client;
         }
+        outlet_release(outlet);
     }
-    if (!busy) {
+    return busy;
+}
+
+static void on_watch(uv_timer_t *watch) {
+    if (!each_line(watch->data, line_watch)) {
         uv_timer_stop(watch);
     }
 }
 
 static void on_soon(uv_idle_t *soon) {
     struct brokers *brokers = soon->data;
-    struct outlet *outlet, *next;
     uv_idle_stop(soon);
     if (!uv_is_active((uv_handle_t *)&brokers->watch)) {
         uv_timer_start(&brokers->watch, on_watch, WATCH_MS, WATCH_MS);
     }
-    DL_FOREACH_SAFE(brokers->outlets, outlet, next) {
-        if (outlet->gathering && !outlet->running) {
-            outlet_start(outlet);
-        }
-    }
+    each_line(brokers, line_start);
 }
 
 // ---- the port
@@ -220,7 +269,10 @@ static void on_soon(uv_idle_t *soon) {
 static bool brokers_prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
     struct brokers *brokers = arg;
     struct outlet *outlet = memory_alloc(sizeof *outlet);
-    *outlet = (struct outlet){.brokers = brokers, .references = 1, .broker.target = &outlet->target};
+    *outlet = (struct outlet){.brokers = brokers, .references = 1};
+    for (int i = 0; i < LINES; i++) {
+        outlet->lines[i] = (struct line){.outlet = outlet, .broker.target = &outlet->target};
+    }
     DL_APPEND(brokers->outlets, outlet);
     struct broker_stored stored = {.settings = subscription->settings,
                                    .secret = subscription->secret_count > 0 ? subscription->secrets[0] : NULL,
@@ -231,14 +283,15 @@ static bool brokers_prepare(void *arg, struct subscription *subscription, struct
         outlet_release(outlet);
         return false;
     }
+    outlet->destinations.shares_line = outlet->target.values.fence;
     subscription->sink_state = outlet;
     return true;
 }
 
 static void brokers_forget(void *arg, struct subscription *subscription) {
     struct outlet *outlet = subscription->sink_state;
-    if (outlet->brokers) {
-        outlet_disconnect(outlet);
+    for (int i = 0; i < LINES && outlet->brokers; i++) {
+        line_disconnect(&outlet->lines[i]);
     }
     outlet_release(outlet);
     subscription->sink_state = NULL;
@@ -251,8 +304,11 @@ static void brokers_send(void *arg, const struct delivery *delivery, sink_done *
     struct webhook_event event = delivery_as_event(delivery);
     broker_message_init(&send.message, &outlet->target, &event, delivery->event_seq);
     send.message.is_first_try = delivery->is_first_try;
-    outlet->gathering = outlet->gathering ? outlet->gathering : batch_new(outlet);
-    buffer_append(&outlet->gathering->sends, &send, sizeof send);
+    send.route = destinations_route(&outlet->destinations, &send.message, clock_ms());
+    bool aside = (send.route == ROUTE_ASIDE || send.route == ROUTE_PROBE) && !outlet->destinations.shares_line;
+    struct line *line = &outlet->lines[aside ? LINE_ASIDE : LINE_MAIN];
+    line->gathering = line->gathering ? line->gathering : batch_new(line);
+    buffer_append(&line->gathering->sends, &send, sizeof send);
     uv_idle_start(&brokers->soon, on_soon);
 }
 
@@ -266,22 +322,8 @@ static void brokers_free(void *arg) {
 }
 
 static void brokers_close(void *arg, void (*on_closed)(void *closed_arg), void *closed_arg) {
-    static const struct broker_fault stopped = {CLASS_LOST, "the dispatcher stops"};
     struct brokers *brokers = arg;
-    struct outlet *outlet, *next;
-    DL_FOREACH_SAFE(brokers->outlets, outlet, next) {
-        outlet->references++; // an answer may make the lane forget it
-        if (outlet->running) {
-            outlet_give_up(outlet, stopped.class, stopped.text);
-        }
-        if (outlet->gathering) {
-            batch_answer(outlet->gathering, &stopped);
-            batch_free(outlet->gathering);
-            outlet->gathering = NULL;
-        }
-        outlet_disconnect(outlet);
-        outlet_release(outlet);
-    }
+    each_line(brokers, line_stop);
     struct closing *closing = closing_begin(brokers_free, brokers, on_closed, closed_arg);
     closing_handle(closing, &brokers->soon);
     closing_handle(closing, &brokers->watch);

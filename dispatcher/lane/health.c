@@ -74,6 +74,11 @@ static void on_fault(struct health *health, const struct attempt_outcome *outcom
 
 void health_learn(struct health *health, const struct attempt_outcome *outcome, int in_flight, uint64_t now_ms,
                   double unit) {
+    if (outcome->of_destination) { // the broker has answered
+        health->faults = 0;
+        health->state = HEALTH_WELL;
+        return;
+    }
     if (attempt_class_is_fault(outcome->class) || outcome->status == 429 ||
         (health->batches && outcome->verdict == VERDICT_RETRY)) {
         on_fault(health, outcome, now_ms, unit);

@@ -16,7 +16,7 @@ enum { HEALTH_FAULTS = 5, HEALTH_PROBE_FIRST_MS = 500, HEALTH_PROBE_MOST_MS = 30
 struct health {
     enum { HEALTH_WELL, HEALTH_FAILING, HEALTH_PROBING } state;
     int max_in_flight, concurrency_most;
-    bool batches; // set after health_init: each retry is a fault, and the concurrency is always max_in_flight
+    bool batches; // set after health_init: as in struct sink, and the concurrency is always max_in_flight
     double concurrency;
     double latency_ms;  // of the fastest delivery; drifts up slowly
     uint64_t shrink_ms; // the concurrency is not halved again before this: one overload hits all requests in flight

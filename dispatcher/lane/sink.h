@@ -50,6 +50,7 @@ struct attempt_outcome {
     bool unsent;               // no attempt is recorded: the claim is given back, and the queue waits after_ms
     bool disable_subscription; // the receiver said so (410, webhook-delivery: disable)
     bool pause_endpoint;       // 429 or 503 with Retry-After: after_ms holds for the whole endpoint
+    bool of_destination;       // the broker works, and the failure concerns only this topic
     int status;                // HTTP status, 0 when there was no answer
     double dns_ms, connect_ms, tls_ms, first_byte_ms, total_ms; // -1: not reached
     const char *peer;                                           // views, NULL if none
@@ -66,7 +67,7 @@ struct sink {
     // Many jobs share one request, so the lane does not judge the receiver by them. The sink asks for pauses itself.
     bool backs_off_itself;
     // Above 0: the receiver is a broker, and gets so many jobs with one claim. Each failure counts against its health,
-    // and only VERDICT_REJECTED poisons a job.
+    // unless it is of_destination, and only VERDICT_REJECTED poisons a job.
     int batch;
     void *arg;
     // Parses settings and secrets once. On failure the text goes to subscription_state.last_error, and each job of the

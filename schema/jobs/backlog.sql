@@ -99,7 +99,8 @@ begin atomic
   select s.id, s.name, s.kind, v.health, c.ready, c.waiting, c.held, c.poisoned, c.poisoned_by_class,
          extract(epoch from now() - least((select e.occurred_at from rowbell.events e where e.seq = c.first_untried limit 1),
                                           case when c.first_run_at < now() then c.first_run_at end))::bigint,
-         case when v.health <> 'ok' then h.failing_since end,
+         case when v.health = 'failing' then coalesce(h.failing_since, h.last_failure_at)
+              when v.health <> 'ok' then h.failing_since end,
          case when v.health = 'failing' and c.ready + c.waiting > 0 then
            greatest(now(), h.not_before, case when c.ready > 0 then h.last_failure_at + interval '30 seconds' else c.first_run_at end) end,
          case when v.health in ('failing', 'disabled') then h.last_error end
@@ -110,6 +111,9 @@ begin atomic
    cross join lateral (
      select case when s.state <> 'active' then s.state
                  when h.failing_since is not null and c.ready + c.waiting + c.poisoned > 0 then 'failing'
+                 -- One topic can fail while others succeed.
+                 when s.kind = 'broker' and c.waiting > 0 and h.last_failure_at > now() - interval '1 minute'
+                 then 'failing'
                  else 'ok' end as health) v;
 end;
 

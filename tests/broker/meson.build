@@ -6,6 +6,7 @@ if rdkafka.found() and nats.found()
       'servers.c',
       'world.c',
       'test_access.c',
+      'test_destinations.c',
       'test_faults.c',
       'test_messages.c',
       'test_settings.c',

@@ -96,6 +96,7 @@ TCase *broker_case(Suite *suite, const char *name, bool is_long) {
 static void add_tests(Suite *suite) {
     messages_tests(suite);
     faults_tests(suite);
+    destinations_tests(suite);
     access_tests(suite);
     settings_tests(suite);
 }

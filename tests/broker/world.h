@@ -32,5 +32,6 @@ TCase *broker_case(Suite *suite, const char *name,
 
 void messages_tests(Suite *suite);
 void faults_tests(Suite *suite);
+void destinations_tests(Suite *suite);
 void access_tests(Suite *suite);
 void settings_tests(Suite *suite);

@@ -42,6 +42,7 @@ test_programs += {'common-unit': {
 test_programs += {'dispatcher-unit': {
   'sources': files(
     'dispatcher/dispatcher_main.c',
+    'dispatcher/broker/test_destinations.c',
     'dispatcher/lane/test_lane.c',
     'dispatcher/lane/test_queue.c',
     'dispatcher/lane/test_fair_share.c',

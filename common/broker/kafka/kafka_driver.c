@@ -19,6 +19,14 @@ static bool is_about_content(rd_kafka_resp_err_t code) {
            code == RD_KAFKA_RESP_ERR_TOPIC_EXCEPTION;
 }
 
+// Kafka's own codes are above 0, and come with a partition. Few of them are about the producer.
+static bool is_about_topic(rd_kafka_resp_err_t code) {
+    return code == RD_KAFKA_RESP_ERR__UNKNOWN_PARTITION ||
+           (code > 0 && code != RD_KAFKA_RESP_ERR_CLUSTER_AUTHORIZATION_FAILED &&
+            code != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED &&
+            code != RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH && code != RD_KAFKA_RESP_ERR_PRODUCER_FENCED);
+}
+
 // It leaves the message open if the answer says nothing about it.
 static void judge(struct kafka_producer *producer, struct broker_message *message, rd_kafka_resp_err_t code,
                   bool alone) {
@@ -33,12 +41,13 @@ static void judge(struct kafka_producer *producer, struct broker_message *messag
         broker_message_end(message, BROKER_REFUSED, &fault);
     } else if (code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART || code == RD_KAFKA_RESP_ERR__UNKNOWN_TOPIC) {
         broker_fault_set(&fault, CLASS_REJECTED, "Kafka has no topic %s: create it", message->topic);
-        broker_message_end(message, BROKER_FAILED, &fault);
+        broker_message_blame_destination(message, &fault);
     } else if (!is_about_content(code) && code != RD_KAFKA_RESP_ERR__PURGE_QUEUE &&
                code != RD_KAFKA_RESP_ERR__PURGE_INFLIGHT && code != RD_KAFKA_RESP_ERR__QUEUE_FULL &&
                code != RD_KAFKA_RESP_ERR__STATE) {
         broker_fault_set(&fault, code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ? CLASS_TIMEOUT : CLASS_REJECTED,
                          "Kafka, topic %s: %s", message->topic, rd_kafka_err2str(code));
+        fault.of_destination = is_about_topic(code);
         broker_message_end(message, BROKER_FAILED, &fault);
     }
 }
@@ -61,6 +70,29 @@ static void produce(struct kafka_producer *producer, struct broker_message *mess
     if (code) {
         rd_kafka_headers_destroy(headers);
         judge(producer, message, code, true);
+    }
+}
+
+// After the deadline. If the cluster still answers, the topics of the open messages are at fault.
+static void blame_silent_topics(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+    const struct rd_kafka_metadata *metadata = NULL;
+    if (broker_left_ms(batch) > 0 || rd_kafka_metadata(producer->handle, 0, NULL, &metadata, BROKER_PING_MS)) {
+        return;
+    }
+    rd_kafka_metadata_destroy(metadata);
+    batch->fault.of_destination = true;
+    for (size_t i = 0; i < messages.count; i++) {
+        struct broker_message *message = messages.list[i];
+        struct broker_fault fault = batch->fault;
+        if (fault.class == CLASS_TIMEOUT) { // else it names the node that cannot be reached
+            broker_fault_set(
+                &fault, CLASS_TIMEOUT,
+                "Kafka did not acknowledge it for the topic %s in time: has each partition a leader and enough replicas?",
+                message->topic);
+        }
+        if (message->result == BROKER_OPEN) {
+            broker_message_blame_destination(message, &fault);
+        }
     }
 }
 
@@ -124,6 +156,9 @@ static bool attempt(struct kafka_producer *producer, struct broker_batch *batch,
         produce(producer, messages.list[i], messages.tombstones);
     }
     bool ok = await_reports(producer, batch);
+    if (!ok) {
+        blame_silent_topics(producer, batch, messages);
+    }
     return fence ? transaction_end(producer, batch, messages, ok) : ok;
 }
 

@@ -197,6 +197,7 @@ static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *a
         const char *why = json_member_text(error, "description");
         broker_fault_set(&fault, CLASS_REJECTED, "the NATS stream of %s refuses a message of %zu bytes: %s",
                          message->topic, message->value_length, why ? why : "no reason");
+        fault.of_destination = true;
         bool never = code == JSStreamMessageExceedsMaximumErr || code == HEADER_TOO_LARGE;
         broker_message_end(message, never ? BROKER_REFUSED : BROKER_FAILED, &fault);
     } else if (!json_member_text(root, "stream")) {
@@ -210,13 +211,28 @@ static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *a
     return change;
 }
 
-static const char *open_subject(const struct broker_batch *batch) {
+// Ends each open message with a fault of its subject, whose name stands between the two texts.
+static void blame_subjects(struct broker_batch *batch, enum attempt_class class, const char *before,
+                           const char *after) {
     for (size_t i = 0; i < batch->count; i++) {
-        if (batch->messages[i]->result == BROKER_OPEN) {
-            return batch->messages[i]->topic;
+        struct broker_message *message = batch->messages[i];
+        if (message->result == BROKER_OPEN) {
+            struct broker_fault fault;
+            broker_fault_set(&fault, class, "%s%s%s", before, message->topic, after);
+            broker_message_blame_destination(message, &fault);
         }
     }
-    return NULL;
+}
+
+// The library keeps only the last refusal, and for good. So each open message gets it, and the connection is given up.
+static bool not_permitted(struct broker_batch *batch, const char *text) {
+    broker_fault_set(&batch->fault, CLASS_REJECTED, "NATS: %s", text);
+    for (size_t i = 0; i < batch->count && strstr(text, "for Publish"); i++) {
+        if (batch->messages[i]->result == BROKER_OPEN) {
+            broker_message_blame_destination(batch->messages[i], &batch->fault);
+        }
+    }
+    return false;
 }
 
 static bool await_answers(struct nats *nats, struct broker_batch *batch, int due) {
@@ -229,17 +245,20 @@ static bool await_answers(struct nats *nats, struct broker_batch *batch, int due
             due += answer ? read_answer(nats, batch, answer) : -1;
             natsMsg_Destroy(answer);
         } else if (natsConnection_GetLastError(nats->connection, &text) == NATS_NOT_PERMITTED) {
-            return broker_fault_set(&batch->fault, CLASS_REJECTED, "NATS: %s", text);
+            return not_permitted(batch, text);
         } else if (status != NATS_TIMEOUT) {
             return broker_fault_set(&batch->fault, CLASS_CONNECT, "the connection to NATS was lost: %s",
                                     text && *text ? text : natsStatus_GetText(status));
         }
     }
-    const char *subject = open_subject(batch);
-    return !subject || broker_fault_set(&batch->fault, due > 0 ? CLASS_TIMEOUT : CLASS_REJECTED,
-                                        due > 0 ? "no NATS stream acknowledged the subject %s in time"
-                                                : "no NATS stream takes the subject %s: add one with JetStream",
-                                        subject);
+    if (due <= 0) {
+        blame_subjects(batch, CLASS_REJECTED, "no NATS stream takes the subject ", ": add one with JetStream");
+        return true;
+    }
+    if (natsConnection_FlushTimeout(nats->connection, BROKER_PING_MS) == NATS_OK) {
+        blame_subjects(batch, CLASS_TIMEOUT, "no NATS stream acknowledged the subject ", " in time");
+    }
+    return broker_fault_set(&batch->fault, CLASS_TIMEOUT, "NATS did not answer in time");
 }
 
 static bool nats_publish(void *client, struct broker_batch *batch) {

@@ -67,6 +67,17 @@ static void queue_entry(struct redis_link *link, const struct settings *values, 
     redis_link_queue(link, count, words);
 }
 
+// True for an error that another stream need not get.
+static bool is_about_key(const char *error) {
+    static const char *const beginnings[] = {"WRONGTYPE", "MOVED", "ASK ", "ERR The stream has exhausted"};
+    for (size_t i = 0; i < sizeof beginnings / sizeof *beginnings; i++) {
+        if (strncmp(error, beginnings[i], strlen(beginnings[i])) == 0) {
+            return true;
+        }
+    }
+    return strncmp(error, "NOPERM", 6) == 0 && strstr(error, " key");
+}
+
 // False if the link should be made anew: the name may lead to another server by then, such as a new primary.
 static bool judge(struct broker_batch *batch, struct broker_message *message, const redisReply *reply) {
     char what[300];
@@ -76,6 +87,10 @@ static bool judge(struct broker_batch *batch, struct broker_message *message, co
     }
     snprintf(what, sizeof what, "an entry of %zu bytes for %s", message->value_length, message->topic);
     refused(&batch->fault, what, reply);
+    if (reply->type == REDIS_REPLY_ERROR && is_about_key(reply->str)) {
+        broker_message_blame_destination(message, &batch->fault);
+        return strncmp(reply->str, "MOVED", 5) != 0;
+    }
     bool too_large = reply->type == REDIS_REPLY_ERROR && strstr(reply->str, "invalid bulk length");
     broker_message_end(message, too_large ? BROKER_REFUSED : BROKER_FAILED, &batch->fault);
     return false;
@@ -108,6 +123,19 @@ static bool await_queued(struct redis_link *link, struct broker_batch *batch) {
     return ok;
 }
 
+// Leaves only the open messages in the batch. False if all were open.
+static bool drop_ended(struct broker_batch *batch) {
+    size_t before = batch->count;
+    batch->count = 0;
+    for (size_t i = 0; i < before; i++) {
+        if (batch->messages[i]->result == BROKER_OPEN) {
+            batch->messages[batch->count++] = batch->messages[i];
+        }
+    }
+    return batch->count < before;
+}
+
+// If Redis refuses to queue some messages for their keys, it drops the transaction, and the others stay open.
 static bool publish_fenced(struct redis_link *link, struct broker_batch *batch) {
     char fence[BROKER_FENCE_BYTES];
     broker_fence_name(batch->target, fence);
@@ -133,14 +161,22 @@ static bool publish_fenced(struct redis_link *link, struct broker_batch *batch) 
         broker_fault_set(&batch->fault, CLASS_REJECTED,
                          "Redis dropped the batch: another dispatcher has written since");
     } else if (reply && !ran) {
-        refused(&batch->fault, "the transaction", reply);
+        ok = drop_ended(batch) || refused(&batch->fault, "the transaction", reply);
     }
     freeReplyObject(reply);
     return ok;
 }
 
 static bool redis_publish(void *client, struct broker_batch *batch) {
-    return batch->target->values.fence ? publish_fenced(client, batch) : publish_plainly(client, batch);
+    if (!batch->target->values.fence) {
+        return publish_plainly(client, batch);
+    }
+    bool ok = true;
+    while (ok && batch->count > 0 && broker_left_ms(batch) > 0) {
+        ok = publish_fenced(client, batch);
+        drop_ended(batch);
+    }
+    return ok;
 }
 
 const struct broker_driver redis_driver = {redis_open, redis_link_is_quiet, redis_publish, redis_link_close};

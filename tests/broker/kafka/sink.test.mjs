@@ -111,6 +111,19 @@ test('a missing topic holds the jobs and is named; they flow in order once it ex
   assert.deepEqual(await idsIn('late'), idsOf(events));
 });
 
+test('a missing topic with a backlog holds up no other, with or without a fence', async t => {
+  const site = await Site.open(t);
+  for (const [name, ...flags] of [['open'], ['fenced', '--fence']]) {
+    await kafka.create(`${name}.order`);
+    await site.subscribe(name, PLAIN, '--topic', `${name}.{aggregate}`, ...flags);
+  }
+  await site.record(...Array.from({ length: 1800 }, (_, i) => [`${i >= 1200 && i % 2 ? 'order' : 'audit'}/${i}`]));
+  for (const name of ['open', 'fenced']) {
+    await eventually(async () => assert.equal(new Set(await idsIn(`${name}.order`)).size, 300));
+    assert.ok((await site.health(name)).last_error);
+  }
+});
+
 async function oversizedStory(t, topic, ...flags) {
   const site = await Site.open(t);
   await kafka.create(topic, 1, { 'max.message.bytes': 100_000 });

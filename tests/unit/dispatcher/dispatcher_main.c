@@ -2,6 +2,7 @@
 
 static void add_tests(Suite *suite) {
     add_retry_schedule_tests(suite);
+    add_destinations_tests(suite);
     add_shard_tests(suite);
     add_lanes_tests(suite);
     add_rate_limit_tests(suite);

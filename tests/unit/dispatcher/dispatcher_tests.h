@@ -3,6 +3,7 @@
 #include "tests/support/fixture.h"
 
 void add_retry_schedule_tests(Suite *suite);
+void add_destinations_tests(Suite *suite);
 void add_shard_tests(Suite *suite);
 void add_lanes_tests(Suite *suite);
 void add_rate_limit_tests(Suite *suite);
