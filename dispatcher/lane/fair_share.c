@@ -166,16 +166,16 @@ static int rooms_leave(const int rooms[ROOMS], const struct slot_want *want) {
     return left;
 }
 
-// How many slots a slow receiver may hold by borrowing. One whose first answer was slow gets a second chance.
+// How many slots a slow receiver may hold by borrowing.
 static int credit_of(const struct slot_use *use, int total) {
     if (!use->was_quick) {
-        return use->lapses == 1;
+        return 0;
     }
     return use->lapses == 0 ? 2 + total / 64 : use->lapses <= 2 ? 2 : 0;
 }
 
 // Lends up to `room` slots to slow wants that got none. Half of what can be lent is kept for the first two slots of
-// receivers that were quick before.
+// each.
 static void lend(const struct slot_pool *pool, int room, struct slot_want *wants, size_t count) {
     int lent = pool->lent;
     for (struct slot_want *want = wants; want < wants + count; want++) {
@@ -184,7 +184,7 @@ static void lend(const struct slot_pool *pool, int room, struct slot_want *wants
         }
         int slots = least(want->wants, credit_of(want->use, pool->total) - want->holds);
         for (; want->granted < slots && room > 0; want->granted++, lent++, room--) {
-            bool preferred = want->use->was_quick && want->holds + want->granted < 2;
+            bool preferred = want->holds + want->granted < 2;
             if (lent >= pool->total / (preferred ? 8 : 16)) {
                 break;
             }

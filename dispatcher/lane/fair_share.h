@@ -13,7 +13,7 @@
 // max-min fair: the subscription with the fewest slots comes first. A slow receiver's slot counts once for each second.
 //
 // One long hold makes a receiver with little traffic slow for minutes, and the slow half may be taken for as long as a
-// request can last. So a slow receiver that gets nothing there may borrow a few slots, until it has been slow several
+// request can last. So a receiver that has been quick before may borrow a few slots, until it has been slow several
 // times in a row. At most an eighth of the slots is lent.
 #pragma once
 #include <stdbool.h>

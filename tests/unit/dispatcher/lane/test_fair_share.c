@@ -227,7 +227,7 @@ START_TEST(borrowing_is_bounded_and_ends_with_repeated_slow_answers) {
     static const struct {
         const char *past; // quick and slow answers
         int first, all;   // the slots that they get
-    } cases[] = {{"qs", 2, 32}, {"qss", 2, 32}, {"qsss", 0, 0}, {"sssq", 6, 32}, {"s", 1, 16}, {"ss", 0, 0}};
+    } cases[] = {{"qs", 2, 32}, {"qss", 2, 32}, {"qsss", 0, 0}, {"sssq", 6, 32}, {"s", 0, 0}, {"ss", 0, 0}};
     struct slot_use use = {0};
     uint64_t now = 1000;
     for (const char *answer = cases[_i].past; *answer; answer++) {
