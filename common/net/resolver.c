@@ -333,9 +333,9 @@ static void on_half(void *arg, int status, int timeouts, struct ares_addrinfo *f
         query_pass_on(query, now_ms);
         if (!query->passed) {
             query_settle(query, now_ms);
+            waits_settle(resolver, now_ms);
         }
         query_free(query);
-        waits_settle(resolver, now_ms);
     } else {
         query->half_ms = now_ms;
     }
