@@ -23,6 +23,7 @@ create table rowbell.join_steps (
   event_seq       bigint not null,
   subscription_id int not null,
   links           jsonb[],
+  parents         text[],
   primary key (event_seq, subscription_id)
 );
 

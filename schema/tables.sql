@@ -531,6 +531,7 @@ create table rowbell.join_steps (
   subscription_id int not null,                         -- The index.
   links           jsonb[],                              -- The links whose parents a continuation must find. NULL: the job's parents are
                                                         -- queued.
+  parents         text[],                               -- The keys of the last search, while some of them are not queued yet.
   primary key (event_seq, subscription_id)
 );
 

@@ -279,6 +279,7 @@ begin
       ('join_steps', 'event_seq', 'See events.'),
       ('join_steps', 'subscription_id', 'The index.'),
       ('join_steps', 'links', 'The links whose parents a continuation must find. NULL: the job''s parents are queued.'),
+      ('join_steps', 'parents', 'The keys of the last search, while some of them are not queued yet.'),
 
       ('index_walks', null,
        'The progress of an index or a backfill through a table. '
