@@ -116,7 +116,8 @@ begin
 end $$;
 
 -- Returns the `most` times of a cron expression that are nearest to `start`, the nearest first. They are after `start`
--- if `way` is 1, and before it if `way` is -1.
+-- if `way` is 1, and before it if `way` is -1. The search ends after 50 years without a time: the rarest day, February
+-- 29 on one day of the week, comes every 40 years at least.
 create or replace function rowbell.cron_search(cron text, zone text, start timestamptz, way int, most int)
 returns timestamptz[]
 language plpgsql set search_path = pg_catalog, pg_temp set plan_cache_mode = force_generic_plan as $$
@@ -147,7 +148,7 @@ begin
     perform rowbell.cron_refuse(cron, format('it would never fire, because none of its months has %s days', days[1]));
   end if;
   <<search>>
-  loop
+  while (day - coalesce(times[cardinality(times)], origin)) * way < interval '50 years' loop
     if date_part('month', day)::int <> all (months) then
       day := date_trunc('month', day) + case when way = 1 then interval '1 month' else interval '-1 day' end;
       continue;
@@ -184,6 +185,9 @@ begin
     day := day + way * interval '1 day';
     exit when (day - times[most]) * way > interval '2 days';
   end loop;
+  if way = 1 and cardinality(times) = 0 then
+    perform rowbell.cron_refuse(cron, format('it would never fire, because the clocks of %s skip its times', zone));
+  end if;
   return array(select t.at at time zone 'UTC' from unnest(times) with ordinality as t (at, place) order by t.place);
 end $$;
 

@@ -111,3 +111,12 @@ test('cron: untidy input is read, and wrong input is explained', HANG, async t =
     await assert.rejects(app(`select rowbell.cron_times(${call})`), { code: '22023' }, call);
   }
 });
+
+test('cron: a time that its zone always skips is refused, and the rarest day is found', HANG, async t => {
+  const { app } = await shop(t);
+  for (const [cron, zone] of [['30 */24 8-14 3 */7', 'America/Havana'], ['* */24 25-31 3 */7', 'Atlantic/Azores']]) {
+    await assert.rejects(ours(app, cron, zone, '2024-01-01Z', 1000), /would never fire, because the clocks of/);
+  }
+  assert.deepEqual(await ours(app, '0 0 29 2 */7', 'UTC', '2060-03-01Z', 3),
+    [2088, 2128, 2156].map(year => `${year}-02-29T00:00Z`));
+});
