@@ -30,8 +30,8 @@ return case
   when rowbell.type_is_built_in(coalesce(rowbell.type_element(type), type)) then reference
   when rowbell.type_element(type) is not null
     then format('case when num_nonnulls(%1$s) = 1 then ('
-                'select coalesce(jsonb_agg(case when num_nonnulls(e) = 1 then concat(e) end), ''[]'') '
-                'from unnest(%1$s) as e) end', reference)
+                'select coalesce(jsonb_agg(case when num_nonnulls(e.value) = 1 then concat(e.value) end), ''[]'') '
+                'from (select unnest(%1$s)) as e (value)) end', reference)
   else format('case when num_nonnulls(%1$s) = 1 then concat(%1$s) end', reference) end;
 
 -- Writes the size of a column of varying length. Where possible, it does not fetch the value.
