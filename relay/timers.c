@@ -14,13 +14,15 @@ enum {
     STEP_MS = 5,
     STEP_LEAST = 12,
     STEP_MOST = 100,
-    DEADLINE_MS = 30000,
+    DEADLINE_MS = 0, // outlasts the statement's timeout, after which a step still sets its timer aside
     IDLE_REST_MS = 100,
     FAILED_REST_MS = 2000,
     // In a backlog, the rest is a multiple of the step's duration. Delivering an event costs more than firing it.
     BUSY_REST_FACTOR = 5,
     BUSY_REST_LEAST_MS = 25,
     BUSY_REST_MOST_MS = 250,
+    // Thorough rounds take a twentieth of the time.
+    THOROUGH_FACTOR = 20,
     // Rounds cover these last seconds again, because their timers may not be committed yet.
     COMMIT_S = 2,
     SWEEP_STEP_MOST_S = 1800,
@@ -122,6 +124,11 @@ static void plan_next_step(struct timers *timers, const PGresult *row) {
 static void on_step(void *arg, const struct db_reply *reply, const struct error *error) {
     struct timers *timers = arg;
     timers->in_flight = false;
+    if (timers->thorough) {
+        uint64_t rest_ms = THOROUGH_FACTOR * (clock_ms() - timers->began_ms);
+        uint64_t at_ms = MAX(timers->thorough_at_ms, timers->began_ms) + rest_ms;
+        timers->thorough_at_ms = MIN(at_ms, clock_ms() + SCAN_REST_MOST_MS);
+    }
     if (error) {
         on_failed(timers, error);
         return;
@@ -143,11 +150,14 @@ static void step(struct timers *timers) {
     timers->began_ms = clock_ms();
     if (timers->resume == 0) {
         queue_scan_next(&timers->scan, timers->began_ms);
+        // A sweep limits its own time, and does not come back soon.
+        timers->thorough =
+            timers->on_drained || timers->scan.kind == SCAN_STEP || timers->began_ms >= timers->thorough_at_ms;
     }
     struct scan_range range = timers->on_drained ? (struct scan_range){0, INT64_MAX} : timers->scan.range;
     db_query(timers->conn, &sql_timers_fire,
              DB_VALUES(DB_INT(range.lowest), DB_INT(range.highest), timers->resume ? DB_INT(timers->resume) : NULL,
-                       DB_INT(timers->step_size)),
+                       DB_INT(timers->step_size), timers->thorough ? "t" : "f"),
              DEADLINE_MS, on_step, timers);
 }
 

@@ -29,6 +29,8 @@ struct timers {
     struct queue_scan scan;
     struct scan_result round; // so far. more: it has found timers
     int64_t resume;           // the second at which the round goes on; 0 between rounds
+    bool thorough;            // this round looks behind any number of locked timers
+    uint64_t thorough_at_ms;  // the next such round begins no earlier
     int64_t gauges_from;      // no timer is known before this second
 };
 

@@ -96,6 +96,7 @@ function_files = files(
 
   'timers/cron.sql',
   'timers/team_keys.sql',
+  'timers/timer_lock.sql',
   'timers/timers.sql',
   'timers/schedules.sql',
   'timers/fire.sql',

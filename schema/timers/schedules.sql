@@ -86,6 +86,8 @@ begin
     raise exception 'rowbell.add_schedule: % is the key of a timer', quote_literal(name)
       using errcode = 'duplicate_object', hint = 'Choose another name.';
   elsif stored.id = wanted.id and not rowbell.is_operator(wanted.owner)
+        -- An entry has 6 bytes at least. A needless count would make SERIALIZABLE transactions conflict.
+        and pg_relation_size('rowbell.timers_schedules') / 6 > most
         and (select count(*)
                from (select from rowbell.timers t
                       where t.cron is not null and t.owner = wanted.owner limit most + 1::bigint) few) > most then

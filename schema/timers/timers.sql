@@ -122,18 +122,13 @@ end $$;
 create or replace function rowbell.cancel_timer(
   id uuid default null, key text default null, scope text default null, ticket text default rowbell.caller_ticket())
 returns boolean
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_tidscan = on set jit = off as $$
 declare
-  caller constant name := rowbell.caller_of(ticket);
-  named  uuid;
+  place constant tid := rowbell.timer_lock('rowbell.cancel_timer', rowbell.caller_of(ticket), id, key, scope);
 begin
-  -- While this waits for a timer that fires, its key may be set again.
-  loop
-    named := rowbell.timer_named('rowbell.cancel_timer', caller, id, key, scope);
-    delete from rowbell.timers t where t.id = named;
-    exit when found or named is null;
-  end loop;
-  return named is not null;
+  delete from rowbell.timers t where t.ctid = place;
+  return found;
 end $$;
 
 -- PUBLIC
@@ -159,17 +154,18 @@ create or replace function rowbell.run_timer(
   id uuid default null, key text default null, scope text default null, ticket text default rowbell.caller_ticket(),
   kept bigint default rowbell.lastval_kept())
 returns uuid
-language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_tidscan = on set jit = off as $$
 declare
-  named    constant uuid := rowbell.timer_named('rowbell.run_timer', rowbell.caller_of(ticket), id, key, scope);
+  place    constant tid := rowbell.timer_lock('rowbell.run_timer', rowbell.caller_of(ticket), id, key, scope);
   timer    rowbell.timers;
   recorded uuid;
 begin
-  select * into timer from rowbell.timers t where t.id = named for update;
+  select * into timer from rowbell.timers t where t.ctid = place;
   if not found then
     return null;
   elsif timer.cron is null then
-    delete from rowbell.timers t where t.id = named;
+    delete from rowbell.timers t where t.ctid = place;
   else
     timer.data := rowbell.schedule_data(timer.data, now(), null);
   end if;

@@ -86,10 +86,10 @@ test('relays: a sweep finds timers among many that vacuum cannot remove', { ...H
   // Only the steps of a sweep have an upper bound. An ordinary round must not do their work.
   await admin(`create table swept (fired int);
     alter function rowbell.timers_step rename to real_step;
-    create function rowbell.timers_step(lowest bigint, highest bigint, resume bigint, most int)
+    create function rowbell.timers_step(lowest bigint, highest bigint, resume bigint, most int, thorough boolean)
     returns table (fired int, failed int, error text, resume_at bigint, first_second bigint, seek_ms float8, entries bigint)
     language sql security definer as $$
-      with step as (select * from rowbell.real_step(lowest, highest, resume, most)),
+      with step as (select * from rowbell.real_step(lowest, highest, resume, most, thorough)),
            noted as (insert into public.swept select fired from step where highest < 1e11 and fired > 0)
       table step $$;
     alter table swept owner to rowbell_owner;
@@ -136,4 +136,18 @@ test('relays: the gauges show overdue and failing timers, and events flow while 
   await until('a step that fails', async () => /^rowbell_timer_errors_total ([2-9]|\d\d)/m.test(await metrics()));
   await app(`select rowbell.record('due', 'flows')`);
   await until('the event', () => admin.one(`select fanned_out_at is not null from rowbell.events where subject = 'flows'`));
+});
+
+test('relays: a timer fires behind a crowd that is locked', { ...HANG, ...LONG }, async t => {
+  const { admin, session, start, subjects } = await fleet(t);
+  const fill = (/** @type {number} */ count, /** @type {string} */ seconds) => admin(`
+    insert into rowbell.timers (planned_at, due_at, owner, type, data)
+    select now(), '2020-01-01 00:00:${seconds}Z', 'shop', 'due', '{}' from generate_series(1, ${count})`);
+  await fill(1500, '00.1');
+  await (await session())('begin; delete from rowbell.timers');
+  await start();
+  for (const count of [1, 2]) {
+    await fill(1, '00.9');
+    await until('the timer', async () => (await subjects()).length === count, 5);
+  }
 });
