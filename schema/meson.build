@@ -76,8 +76,10 @@ function_files = files(
   'jobs/attempts.sql',
 
   'backfill/backfills.sql',
+  'backfill/backfill_turns.sql',
   'backfill/backfill_step.sql',
 
+  'index/index_turn.sql',
   'index/index_read.sql',
   'index/join_read.sql',
   'index/index_faults.sql',

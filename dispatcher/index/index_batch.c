@@ -99,7 +99,7 @@ static struct attempt_outcome outcome_of_problem(const char *state, const char *
     if (strcmp(state, "done") == 0) {
         return index_outcome_delivered();
     }
-    if (strcmp(state, "later") == 0) { // the statement reached its byte limit
+    if (strcmp(state, "later") == 0) { // the statement reached its byte limit, or the end of its turn
         return (struct attempt_outcome){.verdict = VERDICT_RETRY, .class = CLASS_LOST, .unsent = true};
     }
     // The SQL functions isolate bad rows and report permanent problems as 55000. Other problems can be repaired or
@@ -172,7 +172,8 @@ void index_batch_start(struct index_queue *queue, struct index_item *items) {
     for (const struct index_item *item = items; item; item = item->next) {
         db_array_int(&seqs, item->delivery->event_seq);
     }
-    db_query(queue->io->conn, batch->target->engine->in_database ? &sql_index_write : &sql_index_read,
-             DB_VALUES(DB_INT(queue->subscription_id), db_array_end(&seqs)), INDEX_DEADLINE_MS, on_read, batch);
+    index_turns_query(&queue->io->turns, items->delivery->subscription->owner,
+                      batch->target->engine->in_database ? &sql_index_write : &sql_index_read,
+                      DB_VALUES(DB_INT(queue->subscription_id), db_array_end(&seqs)), on_read, batch);
     buffer_free(&seqs);
 }

@@ -4,6 +4,7 @@
 #include "common/db/db_conn.h"
 #include "common/http/http_client.h"
 #include "dispatcher/index/index_target.h"
+#include "dispatcher/index/index_turns.h"
 #include <uv.h>
 
 enum { INDEX_DEADLINE_MS = 20000 }; // of one request, and of one statement
@@ -25,6 +26,7 @@ struct index_reading {
 // sink_index.c opens and closes the clients and closes the timers.
 struct index_io {
     struct db_conn *conn;
+    struct index_turns turns; // for the statements that read documents
     struct http_client *http;
     const struct database_clock *clock; // borrows
     struct index_wait *waits;

@@ -118,6 +118,16 @@ static void query(struct index_walk *walk, const struct db_statement *statement,
     db_query(walk->io->conn, statement, value_count, values, INDEX_DEADLINE_MS, on_reply, walk);
 }
 
+// The same for a statement that reads documents.
+static void query_in_turn(struct index_walk *walk, const struct db_statement *statement, int value_count,
+                          const char *const *values,
+                          void (*on_result)(struct index_walk *walk, const PGresult *result)) {
+    walk->on_result = on_result;
+    walk->reading = index_io_begin_reading(walk->io);
+    index_turns_query(&walk->io->turns, walk->item->delivery->subscription->owner, statement, value_count, values,
+                      on_reply, walk);
+}
+
 static void on_saved(struct index_walk *walk, const PGresult *result) {
     step_end(walk);
 }
@@ -336,10 +346,10 @@ static void on_opened(struct index_walk *walk, const PGresult *result) {
     if (engine->in_database || walk->phase == PHASE_WAITING || walk->phase == PHASE_DONE) {
         step_end(walk);
     } else if (walk->phase == PHASE_ROWS) {
-        query(walk, &sql_index_walk_rows,
-              DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, db_text(result, 0, AFTER_KEY),
-                        DB_INT(STEP_ROWS)),
-              on_rows);
+        query_in_turn(walk, &sql_index_walk_rows,
+                      DB_VALUES(DB_INT(walk->queue->subscription_id), walk->table, db_text(result, 0, AFTER_KEY),
+                                DB_INT(STEP_ROWS)),
+                      on_rows);
     } else if (engine->build_sweep) {
         engine->build_refresh(walk->target, walk->table, &request);
         request_send(walk, &request, on_refreshed);
@@ -380,7 +390,7 @@ static void step_begin(void *arg) {
         walk->write_lock = WRITE_LOCK_WANTED;
         walk->io->queues_changed = true;
     } else if (engine->in_database) { // the whole step is one transaction
-        query(walk, &sql_index_walk_step, DB_VALUES(id, seq, walk->table, DB_INT(STEP_ROWS)), on_opened);
+        query_in_turn(walk, &sql_index_walk_step, DB_VALUES(id, seq, walk->table, DB_INT(STEP_ROWS)), on_opened);
     } else {
         query(walk, &sql_index_walk_open, DB_VALUES(id, seq, walk->table), on_opened);
     }

@@ -9,6 +9,7 @@ sink_sources += files(
   'index_outcome.c',
   'index_queue.c',
   'index_target.c',
+  'index_turns.c',
   'index_walk.c',
   'index_write.c',
   'sink_index.c',

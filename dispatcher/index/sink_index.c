@@ -50,6 +50,7 @@ static void on_flush(uv_prepare_t *prepare) {
     if (sink->io.state == INDEX_RUNNING && db_conn_is_starting(sink->io.conn)) {
         return;
     }
+    sink->io.turns.shared = HASH_COUNT(sink->queues) > 1;
     while (sink->io.queues_changed) {
         sink->io.queues_changed = false;
         struct index_queue *queue, *next;
@@ -121,6 +122,7 @@ static void sink_free(void *arg) {
             free(queue);
         }
     }
+    index_turns_free(&sink->io.turns);
     seal_keys_close(&sink->keys);
     free(sink);
 }
@@ -139,6 +141,7 @@ static void on_conn_closed(void *arg) {
 
 static void on_http_closed(void *arg) {
     struct index_sink *sink = arg;
+    index_turns_stop(&sink->io.turns);
     db_conn_close(sink->io.conn, on_conn_closed, sink);
 }
 
@@ -173,6 +176,7 @@ bool sink_index_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_o
                                                                 .application_name = "rowbell-dispatcher index",
                                                                 .writes = true,
                                                                 .keepalive_ms = KEEPALIVE_MS});
+    sink->io.turns = (struct index_turns){.conn = sink->io.conn, .deadline_ms = INDEX_DEADLINE_MS};
     *ret_sink = (struct sink){.deadline_ms = INDEX_DEADLINE_MS,
                               .backs_off_itself = true,
                               .arg = sink,

@@ -126,7 +126,7 @@ struct subscription_change {
     bool ordered;
     const char *settings; // a JSON object
     const char *secrets;  // a JSON array
-    const char *seal_id, *source;
+    const char *seal_id, *source, *owner;
     const char *version;
     uint64_t pause_ms;  // what is left of the pause that its receiver asked for
     int64_t failing_ms; // how long it has failed; -1 if it does not fail

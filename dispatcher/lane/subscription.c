@@ -46,6 +46,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .state = memory_copy_text(change->state),
                                                   .ordered = change->ordered,
                                                   .settings = memory_copy_text(change->settings),
+                                                  .owner = memory_copy_text(change->owner),
                                                   .seal_id = memory_copy_text(change->seal_id),
                                                   .source = memory_copy_text(change->source)};
     read_secrets(&version->subscription, change->secrets);
@@ -92,6 +93,7 @@ void subscription_version_unref(struct subscription_version *version) {
     free(subscription->kind);
     free(subscription->state);
     free(subscription->settings);
+    free(subscription->owner);
     free(subscription->seal_id);
     free(subscription->source);
     free(version->row_version);

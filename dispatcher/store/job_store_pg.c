@@ -57,7 +57,8 @@ static void read_change(const PGresult *result, int row, struct store_answer *an
                                          .failing_ms = db_int64(result, row, 9),
                                          .idle_ms = db_int64(result, row, 10),
                                          .seal_id = db_text(result, row, 11),
-                                         .source = db_text(result, row, 12)};
+                                         .source = db_text(result, row, 12),
+                                         .owner = db_text(result, row, 13)};
     buffer_append(rows, &change, sizeof change);
     answer->change_count++;
 }

@@ -53,7 +53,10 @@ grant execute on function rowbell.cluster_id, rowbell.table_columns, rowbell.col
 grant execute on function rowbell.index_covers, rowbell.type_matches, rowbell.index_documents_sql, rowbell.index_fields,
   rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.published_named, rowbell.join_sources, rowbell.join_follow to public;
 grant execute on function rowbell.table_lock, rowbell.table_open, rowbell.walk_open, rowbell.walk_save, rowbell.index_batch_tables,
-  rowbell.join_links_sql, rowbell.join_parents_sql to public;
+  rowbell.join_links_sql, rowbell.join_parents_sql, rowbell.join_search_rows, rowbell.index_distinct_keys to public;
+-- These keep a dispatcher's turns in settings of the caller's session, and read with the caller's rights.
+grant execute on function rowbell.backfill_leads, rowbell.backfill_turn_take, rowbell.backfill_turn_end,
+  rowbell.index_turn_begin, rowbell.index_turn_length, rowbell.index_turn_is_over to public;
 -- One passes a step on with the caller's rights, and the other reads the catalog.
 grant execute on function rowbell.apply_step, rowbell.publish_warn_foreign to public;
 -- These run with the caller's rights, so they work only for those who may publish.

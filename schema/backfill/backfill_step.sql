@@ -303,22 +303,22 @@ begin
   return sent;
 end $$;
 
--- Runs a step of the backfill that has been due longest. Returns the number of new jobs, and the time until the next
--- call (NULL if no backfill is running). Backfills take at most half of the session's time. A backfill that fails or is
--- slow is postponed, so that the others go on.
+-- Runs a step of the backfill whose turn it is. Returns the number of new jobs, and the time until the next call (NULL
+-- if no backfill is running). Backfills take at most half of the session's time. A backfill that fails or is slow is
+-- postponed, so that the others go on.
 create or replace function rowbell.backfill_step(out queued bigint, out wait_ms bigint)
 language plpgsql set search_path = pg_catalog, pg_temp set lock_timeout = '100ms' as $$
 declare
   subscription int;
+  party   text;
   step    record;
   page    record;
   failure text;
   took    interval;
 begin
   queued := 0;
-  select b.subscription_id into subscription from rowbell.backfills b
-   where not b.paused and b.due_at <= now() order by b.due_at limit 1 for update skip locked;
-  if found then
+  select * into subscription, party from rowbell.backfill_turn_take();
+  if subscription is not null then
     begin
       step := rowbell.backfill_prepare(subscription);
       if step.most > 0 then
@@ -340,6 +340,7 @@ begin
     end;
   end if;
   took := clock_timestamp() - now();
+  perform rowbell.backfill_turn_end(party, took);
   if took > interval '3 s' then
     update rowbell.backfills b set due_at = greatest(b.due_at, now() + 10 * took)
      where b.subscription_id = subscription;

@@ -24,7 +24,8 @@ create or replace function rowbell.index_reading_max_bytes() returns int languag
 -- Builds the query for the current state of some rows. $1 text[] keys, $2 text the subscription's scope (NULL: all).
 -- Rows: position of the key, key, scope, document, problem. document is NULL if the row is deleted, outside the scope, or too large (a
 -- problem). Where possible, the size is checked before the values are fetched. The key must also be spelt as the row's: 1.50 equals
--- 1.5, but is another document.
+-- 1.5, but is another document. Keys that come after the end of the turn (index_turn.sql) have no row. Here the turn
+-- counts from the second key, so that slow planning cannot use it up.
 create or replace function rowbell.index_rows_sql(p rowbell.published, columns text[], source text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -50,12 +51,14 @@ begin
       left join lateral (
         select {scope} as scope, stored.bytes,
                case when stored.bytes <= {most bytes}
-                    then (select to_jsonb("rowbell$c") from (select {members}) as "rowbell$c") end as document
+                    then (select to_jsonb("rowbell$c".*) from (select {members}) as "rowbell$c") end as document
           from {table} as "rowbell$r"
          cross join lateral (select {bytes} as bytes offset 0) as stored
          where ({key columns}) = ({key values}) and {key} = asked.key and {alive}
          limit 1) as found on $2::text is null or found.scope = $2::text
-     cross join lateral (select greatest(found.bytes, octet_length(found.document::text)) as bytes offset 0) as size$sql$,
+     cross join lateral (select greatest(found.bytes, octet_length(found.document::text)) as bytes offset 0) as size
+     where asked.i = 1
+        or ((select clock_timestamp() + rowbell.index_turn_length()) <= clock_timestamp()) is not true$sql$,
     'most bytes', rowbell.index_document_max_bytes()::text,
     'scope', rowbell.row_scope_sql(p),
     'members', members,
@@ -67,6 +70,11 @@ begin
     'alive', rowbell.row_alive_sql(p));
 end $$;
 
+-- Returns each key once, in the order in which they first appear. So the oldest jobs are the last to be postponed.
+create or replace function rowbell.index_distinct_keys(keys text[]) returns text[]
+language sql immutable
+return array(select k.key from unnest(keys) with ordinality as k (key, place) group by k.key order by min(k.place));
+
 -- The message for a table that cannot be read, with a remedy if one is known.
 create or replace function rowbell.index_problem(state text, message text, p rowbell.published) returns text
 language sql stable
@@ -74,8 +82,9 @@ return case when state = '42501' and message like 'permission denied for %' then
             when state = '42703' then format('%s: the index names a column that table %s does not have', message, p.relation::regclass)
             else message end;
 
--- Reads the current state of some rows of one table. A row that fails is isolated by bisection and returned with a problem. Errors that
--- no single row causes are raised. postponed: the row has a document, but the byte limit was reached. The first key is never postponed.
+-- Reads the current state of some rows of one table. After an error it goes on with one row, then two, four and so on.
+-- A row that fails alone is returned with a problem. Errors that no single row causes are raised.
+-- postponed: the turn is over, or the row has a document beyond the byte limit. The first key is never postponed.
 -- checked: see join_lock.
 create or replace function rowbell.index_read_rows(s rowbell.subscriptions, p rowbell.published, keys text[], checked oid[] default null)
 returns table (key text, scope text, document text, problem text, postponed boolean)
@@ -84,31 +93,35 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   source constant text := rowbell.index_lock(s, p);
   -- The sort computes all rows before it returns one. Rows returned before an error would stay in the result.
+  -- `+ 0` keeps the planner from leaving it out.
   query  constant text := format(
-    'select r.key, r.scope, case when r.before < %1$s then r.document end, r.problem, r.before >= %1$s and r.document is not null '
+    'select a.key, r.scope, case when r.before < %1$s then r.document end, r.problem, '
+    '       r.i is null or r.before >= %1$s and r.document is not null '
     'from (select d.*, coalesce(sum(octet_length(d.document)) over (order by d.i rows between unbounded preceding and 1 preceding), 0) as before '
-    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%2$s) as r offset 0) as d) as r order by r.i',
+    'from (select r.i, r.key, r.scope, r.document::text, r.problem from (%2$s) as r offset 0) as d) as r '
+    'right join unnest($1) with ordinality as a (key, i) on a.i = r.i order by a.i + 0',
     rowbell.index_reading_max_bytes(), rowbell.index_documents_sql(s, p, source, checked));
-  ranges int[] := array[1, cardinality(keys)];
-  first  int;
+  first  int := 1;
   last   int;
+  width  int := cardinality(keys);
 begin
-  while cardinality(ranges) > 0 loop
-    first := ranges[1];
-    last := ranges[2];
-    ranges := ranges[3:];
+  while first <= cardinality(keys) and (first = 1 or not rowbell.index_turn_is_over()) loop
+    last := least(first + width - 1, cardinality(keys));
     begin
       return query execute query using keys[first:last], s.scope;
+      first := last + 1;
+      width := 2 * width;
     exception when others then
       if rowbell.error_spares_no_row(sqlstate) then
         raise;
       elsif first = last then
         return query select keys[first], null, null, sqlerrm, false;
-      else
-        ranges := array[first, (first + last) / 2, (first + last) / 2 + 1, last] || ranges;
+        first := last + 1;
       end if;
+      width := 1;
     end;
   end loop;
+  return query select k, null, null, null, true from unnest(keys[first:]) as k;
 end $$;
 
 -- Groups the events of a batch by their table. Writers lock documents in this order.
@@ -134,7 +147,11 @@ declare
   g record;
 begin
   select * into s from rowbell.subscriptions o where o.id = subscription;
-  for g in select * from rowbell.index_batch_tables(seqs) loop
+  for g in select * from rowbell.index_batch_tables(seqs) with ordinality loop
+    if g.ordinality > 1 and rowbell.index_turn_is_over() then
+      return query select u, g.name, null, null, null, 'later', null from unnest(g.seqs) as u;
+      continue;
+    end if;
     begin
       select * into p from rowbell.published_tables() o where o.id = g.published_id;
       if not found or cardinality(p.key) = 0 then
@@ -143,7 +160,8 @@ begin
         continue;
       end if;
       return query select u.seq, p.name, u.key, r.scope, r.document, case when r.problem is not null then '55000' when r.postponed then 'later' end, r.problem
-                     from unnest(g.seqs, g.keys) as u(seq, key) join rowbell.index_read_rows(s, p, array(select distinct unnest(g.keys))) as r on r.key = u.key;
+                     from unnest(g.seqs, g.keys) as u(seq, key)
+                     join rowbell.index_read_rows(s, p, rowbell.index_distinct_keys(g.keys)) as r on r.key = u.key;
     exception when others then
       if rowbell.error_spares_no_table(sqlstate) then
         raise;

@@ -21,9 +21,9 @@ begin
   return vector;
 end $$;
 
--- Updates the documents of some keys of one table. An advisory lock serializes the writers of each document. The rows are read in a
+-- Updates the documents of some distinct keys of one table. An advisory lock serializes the writers of each document. The rows are read in a
 -- later statement, so the last writer has read the newest state.
--- Rows: the keys of existing rows that got no document, and the reason.
+-- Rows: the keys of existing rows that got no document, and the reason; and the keys that are postponed, without one.
 create or replace function rowbell.index_write_keys(s rowbell.subscriptions, p rowbell.published, keys text[], seqs bigint[])
 returns table (key text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -35,54 +35,60 @@ declare
 begin
   perform pg_advisory_xact_lock(l.id)
     from (select distinct hashtextextended(p.name || '/' || k, s.id) as id from unnest(keys) as k order by 1) as l;
+  -- The words are found row by row, so that their time counts for the turn.
   return query execute format(
-    'with found as materialized (%s), '
+    'with found as materialized ('
+    '  select r.*, rowbell.search_vector($5, r.document, $6) as content from (%s offset 0) as r), '
     'gone as (delete from rowbell.search d where d.ctid = any (array('
     '           select (select o.ctid from rowbell.search o where o.subscription_id = $3 and o.name = $4 and o.key = f.key) '
     '             from found f where f.document is null))), '
     'written as (insert into rowbell.search as d (subscription_id, name, key, scope, document, content, event_seq) '
-    'select $3, $4, f.key, f.scope, f.document, rowbell.search_vector($5, f.document, $6), q.seq '
-    '  from found f join (select u.key, max(u.seq) as seq from unnest($8, $7) as u(key, seq) group by u.key) q on q.key = f.key '
+    'select $3, $4, f.key, f.scope, f.document, f.content, $7[f.i] from found f '
     ' where f.document is not null '
     'on conflict (subscription_id, name, key) do update '
     '   set scope = excluded.scope, document = excluded.document, content = excluded.content, '
     '       event_seq = greatest(d.event_seq, excluded.event_seq), indexed_at = now()) '
-    'select f.key, f.problem from found f where f.problem is not null',
+    'select f.key, f.problem from found f where f.problem is not null '
+    'union all (select unnest($1), null::text except select f.key, null from found f)',
     rowbell.index_documents_sql(s, p, source, null))
-    using array(select distinct k from unnest(keys) as k), s.scope, s.id, p.name, language, columns, seqs, keys;
+    using keys, s.scope, s.id, p.name, language, columns, seqs;
 end $$;
 
--- The same, but a row that fails is isolated by bisection, and its old document is deleted. Errors that no single row causes are
--- raised.
+-- The same for any keys, but a row that fails is isolated as in index_read_rows, and its old document is deleted.
+-- Errors that no single row causes are raised.
 create or replace function rowbell.index_write_rows(s rowbell.subscriptions, p rowbell.published, keys text[], seqs bigint[])
 returns table (key text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
-  ranges int[] := array[1, cardinality(keys)];
-  first  int;
+  first  int := 1;
   last   int;
+  width  int := cardinality(keys);
 begin
-  while cardinality(ranges) > 0 loop
-    first := ranges[1];
-    last := ranges[2];
-    ranges := ranges[3:];
+  select array_agg(d.key order by d.place), array_agg(d.seq order by d.place) into keys, seqs
+    from (select u.key, max(u.seq) as seq, min(u.place) as place
+            from unnest(keys, seqs) with ordinality as u (key, seq, place) group by u.key) d;
+  while first <= cardinality(keys) and (first = 1 or not rowbell.index_turn_is_over()) loop
+    last := least(first + width - 1, cardinality(keys));
     begin
       return query select w.key, w.problem from rowbell.index_write_keys(s, p, keys[first:last], seqs[first:last]) as w;
+      first := last + 1;
+      width := 2 * width;
     exception when others then
       if rowbell.error_spares_no_row(sqlstate) then
         raise;
       elsif first = last then
         delete from rowbell.search d where d.subscription_id = s.id and d.name = p.name and d.key = keys[first];
         return query select keys[first], sqlerrm;
-      else
-        ranges := array[first, (first + last) / 2, (first + last) / 2 + 1, last] || ranges;
+        first := last + 1;
       end if;
+      width := 1;
     end;
   end loop;
+  return query select k, null from unnest(keys[first:]) as k;
 end $$;
 
--- Updates rowbell.search for some events. Rows, one for each event that failed: seq, SQLSTATE (as in index_read), problem.
+-- Updates rowbell.search for some events. Rows, one for each event that is not done: seq, state (as in index_read), problem.
 create or replace function rowbell.index_write(subscription int, seqs bigint[])
 returns table (seq bigint, state text, problem text)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
@@ -101,14 +107,18 @@ begin
       return query select g.seq, g.state, g.problem where g.state <> 'done';
     end loop;
   end if;
-  for g in select * from rowbell.index_batch_tables(seqs) loop
+  for g in select * from rowbell.index_batch_tables(seqs) with ordinality loop
+    if g.ordinality > 1 and rowbell.index_turn_is_over() then
+      return query select u, 'later', null from unnest(g.seqs) as u;
+      continue;
+    end if;
     begin
       select * into p from rowbell.published_tables() o where o.id = g.published_id;
       if not found or cardinality(p.key) = 0 then
         return query select u, '55000', format('table %s is not published with a key', g.name) from unnest(g.seqs) as u;
         continue;
       end if;
-      return query select u.seq, '55000', w.problem
+      return query select u.seq, case when w.problem is null then 'later' else '55000' end, w.problem
                      from rowbell.index_write_rows(s, p, g.keys, g.seqs) as w join unnest(g.seqs, g.keys) as u(seq, key) on u.key = w.key;
     exception when others then
       if rowbell.error_spares_no_table(sqlstate) then
@@ -138,6 +148,7 @@ declare
   usable  text[];
   refused text[];
   more    boolean;
+  stop    int;       -- the place in `examined` of the first key that was postponed
   examined text[];   -- a sweep also passes over documents that are current
 begin
   w := rowbell.index_walk_open(subscription, event, name);
@@ -159,14 +170,17 @@ begin
   end if;
   usable := array(select k from unnest(keys) as k where octet_length(k) <= 1024);
   if cardinality(usable) > 0 then
-    refused := array(select left(r.key || ': ' || r.problem, 500)
-                       from rowbell.index_write_rows(s, p, usable, array_fill(w.mark, array[cardinality(usable)])) as r);
+    select array_agg(left(r.key || ': ' || r.problem, 500)) filter (where r.problem is not null),
+           min(array_position(examined, r.key)) filter (where r.problem is null)
+      into refused, stop
+      from rowbell.index_write_rows(s, p, usable, array_fill(w.mark, array[cardinality(usable)])) as r;
   end if;
-  more := cardinality(examined) = "limit";
+  more := cardinality(examined) = "limit" or stop is not null;
+  examined := examined[:coalesce(stop - 1, "limit")];
   return rowbell.walk_save(subscription, name, w.mark,
                                  case when more then w.phase when w.phase = 'rows' then 'sweep' else 'done' end,
                                  case when more then examined[cardinality(examined)] end,
-                                 case w.phase when 'rows' then cardinality(keys) else 0 end,
+                                 case w.phase when 'rows' then cardinality(examined) else 0 end,
                                  case w.phase when 'rows' then coalesce(refused, '{}') else '{}' end);
 exception when insufficient_privilege or undefined_column then
   raise exception using errcode = sqlstate, message = rowbell.index_problem(sqlstate, sqlerrm, p);

@@ -8,9 +8,15 @@
 -- One step queues at most 1,000 parents. If there are more, it queues a continuation behind them: an event whose key is
 -- the last parent, with its links in rowbell.join_steps. So the queue stays short, other changes go in between, and a
 -- crash repeats one step.
+--
+-- A search may have to read all parents, however few it returns. So it returns up to 100,000, and the continuations
+-- hand them on. Rows that become parents later have their own events.
 
 -- Returns the largest number of parents that one step queues.
 create or replace function rowbell.join_step_rows() returns int language sql immutable return 1000;
+
+-- Returns the largest number of parents that one search finds.
+create or replace function rowbell.join_search_rows() returns int language sql immutable return 100000;
 
 -- Returns the links of an event: the values of these columns before and after the change, each link as a JSON array of
 -- texts. A create or a delete has only one link. A link is NULL if the event lacks one of the columns.
@@ -56,6 +62,7 @@ begin atomic
 end;
 
 -- Takes the work that some jobs of an index have for its joins. Of an event's values, it returns only the links.
+-- Parents that are known already are queued at once.
 --   node       the node whose table has changed
 --   links      the links of the changed rows; NULL if they are unknown, so that any row may be a parent
 --   after_key  the parent's key to begin after
@@ -66,30 +73,38 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   settings constant jsonb := (select s.settings from rowbell.subscriptions s where s.id = subscription);
   untaken  rowbell.events[];
+  event    rowbell.events;
+  known    boolean;
 begin
   -- The lock makes a second taker wait, and then find the continuation taken.
+  perform (select 1 from rowbell.join_steps s where s.event_seq = job and s.subscription_id = subscription for update)
+     from unnest(seqs) as job;
   untaken := array(
     select x.e from unnest(seqs) as job
      -- `offset 0` keeps this one lookup for each job (docs/decisions/0006-plans.md).
      cross join lateral (select e from rowbell.events e where e.seq = job and subscription = any (e.fanout) offset 0) x
      where (select s.links is null from rowbell.join_steps s
-             where s.event_seq = job and s.subscription_id = subscription for update) is not true);
+             where s.event_seq = job and s.subscription_id = subscription) is not true);
   return query select * from rowbell.join_work_of_changes(settings, untaken);
   -- Continuations of another tree are dropped: the change of the joins has queued a walk, which replaces them.
-  return query
-  select (e.data -> 'join')::int,
-         (select s.links from rowbell.join_steps s where s.event_seq = e.seq and s.subscription_id = subscription),
-         e.key, e.data -> 'causes'
-    from unnest(untaken) e
-   where rowbell.event_kind(e) = 'continuation'
-     and (e.data -> 'tree')::bigint = hashtextextended(settings ->> 'joined', 0);
+  foreach event in array untaken loop
+    continue when (rowbell.event_kind(event) = 'continuation'
+                   and (event.data -> 'tree')::bigint = hashtextextended(settings ->> 'joined', 0)) is not true;
+    select s.links, s.parents is not null into links, known
+      from rowbell.join_steps s where s.event_seq = event.seq and s.subscription_id = subscription;
+    if known then
+      perform rowbell.join_queue_known(subscription, event);
+    else
+      return query select (event.data -> 'join')::int, links, event.key, event.data -> 'causes';
+    end if;
+  end loop;
   -- Events with the root's types must be taken only once. A continuation that is repeated would start a second chain.
   -- The job for a row of a table that is joined to itself is repeated for as long as the search engine is down.
   insert into rowbell.join_steps (event_seq, subscription_id)
     select e.seq, subscription from unnest(untaken) e
      where (select rowbell.event_table(t.type, e.op) from rowbell.event_types t where t.id = e.type_id)
            = rowbell.join_root(settings)
-    on conflict on constraint join_steps_pkey do update set links = null;
+    on conflict on constraint join_steps_pkey do update set links = null, parents = null;
 end $$;
 
 -- Writes some links to these columns as a VALUES list. Constants tell the planner whether the links are frequent.
@@ -160,32 +175,74 @@ begin
     'fence', fence,
     'key names', rowbell.join_list_sql('k{place}', root.key),
     'order', case when sorted then format('order by %s ', rowbell.join_list_sql('root.k{place}', root.key)) end,
-    'most', rowbell.join_step_rows()::text);
+    'most', rowbell.join_search_rows()::text);
 end $$;
 
--- Returns the keys of the root's rows that some links of a node lead to. `more` is true if the step is full, so that
--- other keys may follow the last one. `keys` is NULL if a link does not fit the type of its column.
+-- Returns the keys of the root's rows that some links of a node lead to. `more` is true if the search is full, so
+-- that others may follow the last one. `keys` is NULL if a link does not fit the type of its column.
 create or replace function rowbell.join_parents(
   target rowbell.subscriptions, sources rowbell.published[], node int, links jsonb[], after_key text,
   out keys text[], out more boolean)
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  -- Most changes have few parents. Only those that fill a step are sorted, so that the next step can continue.
+  -- Most changes have few parents. Only those that fill a search are sorted, so that the next can continue.
   if after_key is null then
     execute rowbell.join_parents_sql(target.settings, sources, node, links, sorted => false)
       into keys using target.scope, after_key;
   end if;
-  if after_key is not null or cardinality(keys) = rowbell.join_step_rows() then
+  if after_key is not null or cardinality(keys) = rowbell.join_search_rows() then
     execute rowbell.join_parents_sql(target.settings, sources, node, links, sorted => true)
       into keys using target.scope, after_key;
   end if;
-  more := cardinality(keys) = rowbell.join_step_rows();
+  more := cardinality(keys) = rowbell.join_search_rows();
 exception when data_exception then   -- the column had another type when the link was captured
   keys := null;
 end $$;
 
--- Queues the jobs of some parents. With `links`, it also queues a continuation for that node after the last key. If
--- `keys` is NULL, or a key cannot be part of a URL (see key_fits), it queues a walk instead.
+-- Queues one step of these parents. If some are left, or if `more` must be searched, it also queues a continuation for
+-- the node, and returns its seq. Otherwise it returns NULL.
+create or replace function rowbell.join_queue_step(
+  target rowbell.subscriptions, keys text[], noted jsonb, node int, more boolean)
+returns bigint
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  root constant text := rowbell.join_root(target.settings);
+  step constant text[] := keys[:rowbell.join_step_rows()];
+  seqs bigint[];
+begin
+  perform rowbell.queue_repairs(target, root, step, noted);
+  if more or cardinality(keys) > cardinality(step) then
+    seqs := rowbell.direct_events(
+      target, root || '.update', array[(target.settings -> 'joined' -> (node - 1) ->> 'name') || '/*'],
+      array[noted || jsonb_build_object('repair', target.name, 'join', node,
+                                        'tree', hashtextextended(target.settings ->> 'joined', 0))],
+      array[step[cardinality(step)]], op => 'update');
+    perform rowbell.queue_direct(target, seqs);
+  end if;
+  return seqs[1];
+end $$;
+
+-- Queues the next step of the parents that a continuation holds. Its row of join_steps moves to the next continuation,
+-- so that the keys are written only once.
+create or replace function rowbell.join_queue_known(subscription int, event rowbell.events) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  target   constant rowbell.subscriptions := (select o from rowbell.subscriptions o where o.id = subscription);
+  keys     text[];
+  more     boolean;
+  next_seq bigint;
+begin
+  select s.parents[array_position(s.parents, event.key) + 1:], s.links <> '{}' into keys, more
+    from rowbell.join_steps s where s.event_seq = event.seq and s.subscription_id = subscription;
+  next_seq := rowbell.join_queue_step(target, keys, jsonb_build_object('causes', event.data -> 'causes'),
+                                      (event.data -> 'join')::int, more);
+  update rowbell.join_steps s
+     set event_seq = next_seq, parents = case when cardinality(keys) > rowbell.join_step_rows() then s.parents end
+   where s.event_seq = event.seq and s.subscription_id = subscription and next_seq is not null;
+end $$;
+
+-- Begins to queue the parents that a search of a node has found. With `links`, another search follows after the last
+-- key. If `keys` is NULL, or a key cannot be part of a URL (see key_fits), it queues a walk instead.
 create or replace function rowbell.join_queue(subscription int, keys text[], causes jsonb, node int, links jsonb[])
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
@@ -195,7 +252,7 @@ declare
     (select o from rowbell.published o where o.name = rowbell.join_root(target.settings) and o.tenant is null);
   noted  constant jsonb :=
     jsonb_build_object('causes', jsonb_build_array((causes -> 0)::bigint, (causes -> 1)::bigint));
-  seqs   bigint[];
+  next_seq bigint;
 begin
   if root.id is null then
     return;
@@ -203,15 +260,12 @@ begin
     perform rowbell.queue_walk(target, root.name, noted);
     return;
   end if;
-  perform rowbell.queue_repairs(target, root.name, array(select distinct k from unnest(keys) as k), noted);
-  if links is not null then
-    seqs := rowbell.direct_events(
-      target, root.name || '.update', array[(target.settings -> 'joined' -> (node - 1) ->> 'name') || '/*'],
-      array[noted || jsonb_build_object('repair', target.name, 'join', node,
-                                        'tree', hashtextextended(target.settings ->> 'joined', 0))],
-      array[keys[cardinality(keys)]], op => 'update');
-    insert into rowbell.join_steps (event_seq, subscription_id, links) values (seqs[1], target.id, links);
-    perform rowbell.queue_direct(target, seqs);
+  keys := rowbell.index_distinct_keys(keys);
+  next_seq := rowbell.join_queue_step(target, keys, noted, node, links is not null);
+  if next_seq is not null then
+    insert into rowbell.join_steps (event_seq, subscription_id, links, parents)
+      values (next_seq, target.id, coalesce(links, '{}'),
+              case when cardinality(keys) > rowbell.join_step_rows() then keys end);
   end if;
 end $$;
 

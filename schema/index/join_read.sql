@@ -161,7 +161,7 @@ begin
     end if;
     members := members || format('%s as %I', value, child.field);
   end loop;
-  value := format('(select to_jsonb("rowbell$c") from (select %s) as "rowbell$c")', array_to_string(members, ', '));
+  value := format('(select to_jsonb("rowbell$c".*) from (select %s) as "rowbell$c")', array_to_string(members, ', '));
   return case when bytes is null then value
               else format('case when rowbell.join_fits(%s) then %s end', bytes, value) end;
 end $$;

@@ -3,6 +3,7 @@
 static void add_tests(Suite *suite) {
     backfill_tests(suite);
     backfill_mirror_tests(suite);
+    backfill_neighbour_tests(suite);
 }
 
 int main(void) {

@@ -6,6 +6,7 @@ test_programs += {'backfill-e2e': {
     'world.c',
     'test_backfill.c',
     'test_mirror.c',
+    'test_neighbours.c',
     '../values/world.c',
     '../worker/world.c',
   ),

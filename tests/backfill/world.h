@@ -19,3 +19,4 @@ const char *backfilled(const char *name);
 
 void backfill_tests(Suite *suite);
 void backfill_mirror_tests(Suite *suite);
+void backfill_neighbour_tests(Suite *suite);

@@ -6,6 +6,7 @@ static void add_tests(Suite *suite) {
     faults_tests(suite);
     mappings_tests(suite);
     versions_tests(suite);
+    statements_tests(suite);
     turns_tests(suite);
     postgres_tests(suite);
     random_tests(suite);

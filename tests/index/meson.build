@@ -15,6 +15,7 @@ test_programs += {'index-e2e': {
     'test_mappings.c',
     'test_postgres.c',
     'test_random.c',
+    'test_statements.c',
     'test_targets.c',
     'test_turns.c',
     'test_versions.c',

@@ -23,6 +23,7 @@ START_TEST(a_job_waits_for_the_first_try_to_connect) {
     struct subscription subscription = {
         .id = (int)sql_int(conn, "select rowbell.add_index('i', '{posts.*}', null, '{\"target\": \"postgres\"}')"),
         .name = "i",
+        .owner = "app",
         .settings = "{\"target\": \"postgres\"}"};
     sql_run(conn, "insert into posts values (1)");
     struct delivery delivery = {.subscription = &subscription,
@@ -56,7 +57,48 @@ START_TEST(a_job_waits_for_the_first_try_to_connect) {
 }
 END_TEST
 
+static void note_place(void *place, const struct attempt_outcome *outcome) {
+    *(int *)place = ++outcomes;
+}
+
+// The last index has another owner. The sink closes while turns of the first still wait.
+START_TEST(an_owner_with_many_indexes_goes_before_another_only_once) {
+    enum { COUNT = 8 };
+    fixture_connect();
+    static const struct egress_policy egress;
+    uv_loop_t loop;
+    uv_loop_init(&loop);
+    struct sink sink;
+    struct error error = {0};
+    ck_assert(sink_index_init(&sink, &loop, &(struct sink_options){.url = support_database_url(), .egress = &egress},
+                              &error));
+    struct subscription subscriptions[COUNT];
+    struct delivery deliveries[COUNT];
+    int places[COUNT] = {0}, closed = 0;
+    outcomes = 0;
+    for (int i = 0; i < COUNT; i++) {
+        subscriptions[i] = (struct subscription){.id = 100 + i,
+                                                 .name = "i",
+                                                 .owner = i < COUNT - 1 ? "many" : "one",
+                                                 .settings = "{\"target\": \"postgres\"}"};
+        deliveries[i] = (struct delivery){.subscription = &subscriptions[i], .event_seq = 1, .data = "{}"};
+        ck_assert(sink.prepare(sink.arg, &subscriptions[i], &error));
+        sink.send(sink.arg, &deliveries[i], note_place, &places[i]);
+    }
+    loop_turn_until(&loop, &outcomes, 2, HANG_MS, "two outcomes");
+    ck_assert_int_eq(places[COUNT - 1], 2);
+    sink.close(sink.arg, on_closed, &closed);
+    uv_run(&loop, UV_RUN_DEFAULT);
+    ck_assert_int_eq(outcomes, COUNT);
+    for (int i = 0; i < COUNT; i++) {
+        sink.forget(sink.arg, &subscriptions[i]);
+    }
+    ck_assert_int_eq(uv_loop_close(&loop), 0);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
+    tcase_add_test(suite_case(suite, "owners", 120), an_owner_with_many_indexes_goes_before_another_only_once);
     tcase_add_loop_test(suite_case(suite, "sink_index", 120), a_job_waits_for_the_first_try_to_connect, 0, 2);
 }
 

@@ -46,6 +46,7 @@ void engines_tests(Suite *suite);
 void faults_tests(Suite *suite);
 void mappings_tests(Suite *suite);
 void versions_tests(Suite *suite);
+void statements_tests(Suite *suite);
 void turns_tests(Suite *suite);
 void postgres_tests(Suite *suite);
 void random_tests(Suite *suite);

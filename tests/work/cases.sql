@@ -40,8 +40,8 @@ create view cases (statement, work, reads, arguments) as values
   ('relay_start', 1, 10, ''),
   ('relay_time_limit', 1, 0, $$'60000'$$),
   ('relay_timers_backlog', 1, 10100 + dead(), '0'),
-  ('relay_timers_fire', 40, 300 + dead(), '0, 9223372036854775807, null, 20'),
-  ('relay_timers_fire', 1, 10, '978307200, 9223372036854775807, null, 20'),   -- none is due
+  ('relay_timers_fire', 40, 300 + dead(), '0, 9223372036854775807, null, 20, true'),
+  ('relay_timers_fire', 1, 10, '978307200, 9223372036854775807, null, 20, true'),   -- none is due
   ('relay_waiting', 1, 10, 'above_dead()'),
   ('relay_cost', 1, 1, ''),
 
@@ -87,13 +87,13 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_index_mapping_save', 1, 50, $$7, 'posts', 'warning'$$),
   ('dispatcher_index_outrun', 1, 50, '7, 1'),
-  ('dispatcher_index_read', 20, 300, '7, seqs(2)'),
+  ('dispatcher_index_read', 20, 300, '7, seqs(2), null'),
   ('dispatcher_index_read_keys', 20, 300, $$7, 'posts', seqs(2)$$),
   ('dispatcher_index_walk_open', 1, 50, $$7, 1, 'posts'$$),
-  ('dispatcher_index_walk_rows', 20, 300, $$7, 'posts', unit(2), 20$$),
+  ('dispatcher_index_walk_rows', 20, 300, $$7, 'posts', unit(2), 20, null$$),
   ('dispatcher_index_walk_save', 2, 50, $$7, 'posts', unit(10), 'rows', '1', 1, '{}'$$),
-  ('dispatcher_index_walk_step', 20, 300, $$7, 1, 'posts', 20$$),
-  ('dispatcher_index_write', 20, 300, '7, seqs(2)'),
+  ('dispatcher_index_walk_step', 20, 300, $$7, 1, 'posts', 20, null$$),
+  ('dispatcher_index_write', 20, 300, '7, seqs(2), null'),
 
   ('dispatcher_alert_backlog', 100, 20 * subscriptions() + 8 * dead(), ''),
   ('dispatcher_alert_pending', 1, 50, ''),

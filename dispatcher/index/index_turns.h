@@ -1,0 +1,25 @@
+// index_turns: shares the time of the indexes' session equally between the owners of the subscriptions.
+//
+// One statement that reads documents runs at a time. The next is the oldest of the owner that has had the least time.
+// An owner saves no time while it has no work. The database ends each turn (schema/index/index_turn.sql).
+#pragma once
+#include "common/db/db_conn.h"
+
+// Zeroed memory with a conn and a deadline is a valid start.
+struct index_turns {
+    struct db_conn *conn; // borrows
+    unsigned deadline_ms; // of a statement, from the start of its turn
+    bool shared;          // there are several indexes, so turns are short
+    bool stopped;
+    struct index_owner *owners;
+    struct index_turn *waiting, *running;
+    uint64_t level_ms; // the time that the owner of the latest turn had had before it
+};
+
+// Runs the statement like db_query, in a turn of this owner. The turn's length is added as the last parameter.
+void index_turns_query(struct index_turns *turns, const char *owner, const struct db_statement *statement,
+                       int value_count, const char *const *values, db_done *done, void *arg);
+// Passes all statements to the conn, which is about to close and will cancel them.
+void index_turns_stop(struct index_turns *turns);
+// Call it after the conn has closed.
+void index_turns_free(struct index_turns *turns);
