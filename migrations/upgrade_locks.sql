@@ -28,7 +28,7 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
-      ('subscriptions',      'access exclusive',    37,   1),   -- ends the calls of functions that 37 removes
+      ('subscriptions',      'access exclusive',    38,   1),   -- also ends the calls of functions that 37 removes
       ('index_walks',        'access exclusive',    33,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
