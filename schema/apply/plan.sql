@@ -82,13 +82,13 @@ begin
 
   for item in
       -- A table that was made again has no triggers, so it is only a candidate.
-      select 'table' as object, null as name, c.relation
+      select 'table' as object, null as name, c.relation, '{}'::jsonb as options
         from rowbell.published p cross join rowbell.published_candidates(p) c
        where prune is not null and p.id in (select m.published_id from rowbell.managed m where m.file = manager)
          and case when c.relation = any (chosen) then false else (rowbell.published_of(c.relation)).id = p.id end
          and (rowbell.is_operator(caller) or rowbell.owns(caller, c.relation))
       union all
-      select 'subscription', s.name, null from rowbell.subscriptions s
+      select 'subscription', s.name, null, '{}' from rowbell.subscriptions s
        where prune is not null and s.id in (select m.subscription_id from rowbell.managed m where m.file = manager)
          and rowbell.may_manage(caller, s.owner)
          and s.name not in (select n
@@ -96,12 +96,13 @@ begin
                                    unnest(array[d.key, d.value ->> 'renamed_from']) n
                              where n is not null)
       union all
-      select 'schedule', t.key, null from rowbell.timers t
+      select 'schedule', t.key, null, jsonb_build_object('owner', t.owner) from rowbell.timers t
        where prune is not null and t.cron is not null and t.file = manager and rowbell.may_manage(caller, t.owner)
          and (document -> 'schedules' ? t.key) is not true
        order by 1, 2, 3 loop
     steps := steps || rowbell.plan_pruned(
-      rowbell.plan_one(caller, manager, item.object, item.name, item.relation, '{"remove": true}', prune, adopt),
+      rowbell.plan_one(caller, manager, item.object, item.name, item.relation, item.options || '{"remove": true}',
+                       prune, adopt),
       prune);
   end loop;
 

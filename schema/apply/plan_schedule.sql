@@ -26,6 +26,21 @@ begin
                    order by t.key, t.file is null, t.owner <> caller, t.owner) s);
 end $$;
 
+-- True if an entry without an owner may stand for this schedule. Any role can give its file and its schedule any name.
+-- So the right to manage a schedule is not enough: a stranger would come to own what an administrator applies.
+create or replace function rowbell.schedule_is_meant(caller name, stored rowbell.timers, wanted rowbell.timers)
+returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if to_regrole(quote_ident(stored.owner)) is null then
+    return true;
+  end if;
+  return rowbell.is_operator(stored.owner)
+      or rowbell.schedule_declared(stored) = rowbell.schedule_declared(wanted)
+      or exists (select from rowbell.event_types t where t.type = wanted.type and t.owner = stored.owner)
+      or rowbell.acts_as(caller, stored.owner) and not (select r.rolsuper from pg_roles r where r.rolname = caller);
+end $$;
+
 -- Returns the step for a schedule, or NULL if there is nothing to do. The step has missing_type if its only problem is
 -- that the schedule's type is not declared yet.
 create or replace function rowbell.plan_schedule(caller name, file text, name text, options jsonb, adopt boolean)
@@ -42,25 +57,28 @@ begin
                                            '"data": "object", "scope": "string",
                                             "subject": "string", "catch_up": "number", "owner": "string", '
                                            '"remove": "boolean"}');
-  wanted.scope := rowbell.scope_named(options ->> 'scope');
+  if options -> 'remove' = 'true' then
+    wanted.scope := rowbell.scope_named(options ->> 'scope');
+  else
+    perform rowbell.plan_refuse('a schedule needs the keys cron and type') where not options ?& '{cron,type}'::text[];
+    wanted := rowbell.schedule_read(
+      name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
+      options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
+  end if;
   select * into stored from rowbell.timers t
-   where t.key = name
-     and (t.file = file or t.scope is not distinct from wanted.scope and rowbell.may_manage(caller, t.owner)
+   where t.key = name and rowbell.may_manage(caller, t.owner)
+     and (t.file = file or t.scope is not distinct from wanted.scope
                            and (t.owner = coalesce(options ->> 'owner', caller)
                                 or not options ? 'owner' and t.file is not null))
-   order by t.file = file desc nulls last, t.owner <> caller limit 1;
-  perform rowbell.plan_refuse(case
-    when stored.id is not null and stored.cron is null then 'a timer has this key: choose another name'
-    when stored.id is not null and not rowbell.may_manage(caller, stored.owner) then 'another role owns it' end);
+     and (options ? 'owner' or options -> 'remove' = 'true' or rowbell.schedule_is_meant(caller, t, wanted))
+   order by t.file = file desc nulls last, t.owner <> coalesce(options ->> 'owner', caller), t.owner <> caller limit 1;
+  perform rowbell.plan_refuse('a timer has this key: choose another name')
+    where stored.id is not null and stored.cron is null;
   perform rowbell.plan_check_manager(stored.file, file, adopt);
   if options -> 'remove' = 'true' then
     return case when stored.id is not null then jsonb_build_object('action', 'remove', 'timer', stored.id) end;
   end if;
 
-  perform rowbell.plan_refuse('a schedule needs the keys cron and type') where not options ?& '{cron,type}'::text[];
-  wanted := rowbell.schedule_read(
-    name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
-    options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
   wanted.owner := coalesce(options ->> 'owner', stored.owner, caller);
   changes := rowbell.plan_changes(
     case when stored.id is not null
