@@ -97,3 +97,12 @@ begin
         from rowbell.event_types t where t.type = 'rowbell.subscription.disabled';
   end loop;
 end $$;
+
+-- Documents from before version 38 have no note of their sources, so the present options of their index stand in.
+insert into rowbell.document_sources (subscription_id, name, mark, reader, catalog, tables)
+  select s.id, w.name, w.mark, case when rowbell.documents_denied(s.owner, p, s.settings) is null then s.owner end,
+         rowbell.catalog_id(), rowbell.document_tables(p, s.settings)
+    from rowbell.subscriptions s join rowbell.index_walks w on w.subscription_id = s.id
+   cross join rowbell.published_named(w.name) p
+   where current_setting('rowbell.upgraded_from')::int between 1 and 37
+     and s.kind = 'index' and s.settings ->> 'target' = 'postgres';

@@ -53,6 +53,7 @@ function_files = files(
   'subscriptions/join_routes.sql',
   'subscriptions/conditions.sql',
   'subscriptions/value_sources.sql',
+  'subscriptions/value_heirs.sql',
   'subscriptions/row_values.sql',
   'subscriptions/condition_types.sql',
   'subscriptions/flaws.sql',
@@ -83,6 +84,7 @@ function_files = files(
   'index/index_read.sql',
   'index/join_read.sql',
   'index/index_faults.sql',
+  'index/document_sources.sql',
   'index/index_write.sql',
   'index/indexes.sql',
   'index/join_declare.sql',
@@ -115,6 +117,7 @@ function_files = files(
   'publish/many_tables.sql',
   'publish/structure.sql',
 
+  'subscribe/borrowed_rights.sql',
   'subscribe/subscriptions.sql',
   'subscribe/reassign.sql',
   'subscribe/webhooks.sql',

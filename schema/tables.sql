@@ -135,7 +135,8 @@ create table rowbell.subscriptions (
   seal_id         uuid not null default gen_random_uuid() unique,
                                                         -- Sealed secrets open only with this id. It never changes.
   owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
-  chosen_by       name                                  -- The role that chose a worker's types and scope; NULL for an operator.
+  chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
+  steered_by      name[]                                -- Operators who chose its condition. It reads only values that they may read.
 );
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
@@ -534,6 +535,19 @@ create table rowbell.join_steps (
   parents         text[],                               -- The keys of the last search, while some of them are not queued yet.
   primary key (event_seq, subscription_id)
 );
+
+-- What the documents in search were read from. Their readers need the rights to that.
+create table rowbell.document_sources (
+  subscription_id int not null references rowbell.subscriptions(id) on delete cascade,
+                                                        -- The index.
+  name            text not null,                        -- The published name of the table whose rows are the documents.
+  mark            bigint not null,                      -- The mark of its latest walk then. The note holds until a later walk is done.
+  reader          name,                                 -- The owner of the index then; NULL if it is not known.
+  catalog         int not null,                         -- Where the numbers in tables are valid: see rowbell.catalog_id.
+  tables          jsonb not null                        -- The number and the name of each table and column that was read.
+);
+create index document_sources_index on rowbell.document_sources (subscription_id, name);
+alter table rowbell.document_sources replica identity full;
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

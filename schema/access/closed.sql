@@ -54,6 +54,7 @@ grant execute on function rowbell.index_covers, rowbell.type_matches, rowbell.in
   rowbell.index_read_batch, rowbell.join_nodes, rowbell.join_root, rowbell.published_named, rowbell.join_sources, rowbell.join_follow to public;
 grant execute on function rowbell.table_lock, rowbell.table_open, rowbell.walk_open, rowbell.walk_save, rowbell.index_batch_tables,
   rowbell.join_links_sql, rowbell.join_parents_sql, rowbell.join_search_rows, rowbell.index_distinct_keys to public;
+grant execute on function rowbell.document_sources_note, rowbell.document_tables, rowbell.catalog_id, rowbell.table_numbering to public;
 -- These keep a dispatcher's turns in settings of the caller's session, and read with the caller's rights.
 grant execute on function rowbell.backfill_leads, rowbell.backfill_turn_take, rowbell.backfill_turn_end,
   rowbell.index_turn_begin, rowbell.index_turn_length, rowbell.index_turn_is_over to public;

@@ -125,7 +125,7 @@ grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbe
 
 -- Index subscriptions. The tables that are indexed are the application's: grant select on them to rowbell_dispatcher.
 grant select on rowbell.published to rowbell_dispatcher;
-grant select, insert, update, delete on rowbell.search, rowbell.index_walks to rowbell_dispatcher;
+grant select, insert, update, delete on rowbell.search, rowbell.index_walks, rowbell.document_sources to rowbell_dispatcher;
 grant select on sequence rowbell.events_seq_seq to rowbell_dispatcher;
 grant execute on function rowbell.index_outrun(int, bigint) to rowbell_dispatcher;
 grant execute on function rowbell.index_read(int, bigint[]), rowbell.index_read_keys(int, text, text[]), rowbell.index_walk_rows(int, text, text, int),

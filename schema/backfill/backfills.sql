@@ -34,6 +34,11 @@ return wanted is null
     or wanted in ((publication).name, (publication).relation::text,
                   (publication).relation_schema || '.' || (publication).relation_name);
 
+-- True if a role may read what the events of a table show to operators: keys and scopes.
+create or replace function rowbell.may_read_keys(reader name, publication rowbell.published) returns boolean
+language sql stable
+return rowbell.table_denied(reader, publication, coalesce((publication).subscope::text[], '{}')) is null;
+
 -- Raises an error unless this table may be read for the subscription. Each step checks the owners again.
 create or replace function rowbell.backfill_check(
   caller name, target rowbell.subscriptions, publication rowbell.published)
@@ -46,8 +51,7 @@ declare
   code  record;
 begin
   -- Operators see the keys of all events. They must not use another role's rights to learn the keys of a table.
-  if fault is null and not rowbell.acts_as(caller, target.owner)
-     and rowbell.table_denied(caller, publication, '{}') is not null then
+  if fault is null and not rowbell.acts_as(caller, target.owner) and not rowbell.may_read_keys(caller, publication) then
     fault := format('must be a member of role %I, or be allowed to read the keys of table %s',
                     target.owner, publication.relation);
   end if;

@@ -146,6 +146,7 @@ begin
       ('subscriptions', 'seal_id', 'Sealed secrets open only with this id. It never changes.'),
       ('subscriptions', 'owner', 'Members of this role may change it. A name, because a restore changes OIDs.'),
       ('subscriptions', 'chosen_by', 'The role that chose a worker''s types and scope; NULL for an operator.'),
+      ('subscriptions', 'steered_by', 'Operators who chose its condition. It reads only values that they may read.'),
 
       ('routes', null,
        'Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.'),
@@ -280,6 +281,14 @@ begin
       ('join_steps', 'subscription_id', 'The index.'),
       ('join_steps', 'links', 'The links whose parents a continuation must find. NULL: the job''s parents are queued.'),
       ('join_steps', 'parents', 'The keys of the last search, while some of them are not queued yet.'),
+
+      ('document_sources', null, 'What the documents in search were read from. Their readers need the rights to that.'),
+      ('document_sources', 'subscription_id', 'The index.'),
+      ('document_sources', 'name', 'The published name of the table whose rows are the documents.'),
+      ('document_sources', 'mark', 'The mark of its latest walk then. The note holds until a later walk is done.'),
+      ('document_sources', 'reader', 'The owner of the index then; NULL if it is not known.'),
+      ('document_sources', 'catalog', 'Where the numbers in tables are valid: see rowbell.catalog_id.'),
+      ('document_sources', 'tables', 'The number and the name of each table and column that was read.'),
 
       ('index_walks', null,
        'The progress of an index or a backfill through a table. '

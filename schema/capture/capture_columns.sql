@@ -67,14 +67,24 @@ create or replace function rowbell.table_numbering(relation oid) returns int
 language sql immutable
 return hashint8(coalesce(rowbell.cluster_id(), 0) # relation::bigint);
 
--- Returns event_values.columns for some values: their names, and then their origin, as in {status,total,"{-7141,3,5}"}.
--- The origin is the table's numbering, followed by the number of each value's column.
+-- Identifies a role by its name, which a restore keeps. The result is negative, so it is no column's number.
+create or replace function rowbell.role_tag(role name) returns int
+language sql immutable
+return hashname(role) | (-2147483648)::int;
+
+-- Returns event_values.columns for some values: their names, then their origin, as in {status,total,"{7141,3,5,-86}"}.
+-- The origin is the table's numbering, the number of each value's column, and last the role_tag of the table's owner.
 create or replace function rowbell.values_label(relation oid, columns name[], names name[], sources name[])
 returns text[]
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  -- An old snapshot can show a former owner, but privileges are always the present ones.
+  owner constant name := (select pg_get_userbyid(c.relowner) from pg_class c
+                           where c.oid = relation and has_table_privilege(c.relowner, relation, 'select'));
 begin
   return names::text[]
-      || (rowbell.table_numbering(relation) || array(select array_position(columns, c) from unnest(sources) c))::text;
+      || (rowbell.table_numbering(relation) || array(select array_position(columns, c) from unnest(sources) c)
+          || rowbell.role_tag(owner))::text;
 end $$;
 
 -- Returns the table of a publication if it has this name, else NULL. It is declared immutable for capture_check.

@@ -136,8 +136,9 @@ begin
   if not exists (
        select from rowbell.subscriptions s cross join rowbell.published_tables() p
         where s.id = subscription and p.name = table_name
-          and rowbell.documents_denied(caller, p, s.settings) is null) then
-    raise exception 'permission denied for function rowbell.verify_digests_of' using errcode = 'insufficient_privilege';
+          and rowbell.stored_documents_denied(caller, s, p) is null) then
+    raise exception 'permission denied for function rowbell.verify_digests_of' using errcode = 'insufficient_privilege',
+      hint = 'Until a rebuild is done, you also need SELECT on what the earlier documents were read from.';
   end if;
   -- `offset 0` keeps this one lookup for each key, whatever the statistics say (docs/decisions/0006-plans.md).
   return query

@@ -52,6 +52,7 @@ begin
     'union all (select unnest($1), null::text except select f.key, null from found f)',
     rowbell.index_documents_sql(s, p, source, null))
     using keys, s.scope, s.id, p.name, language, columns, seqs;
+  perform rowbell.document_sources_note(s, p);
 end $$;
 
 -- The same for any keys, but a row that fails is isolated as in index_read_rows, and its old document is deleted.

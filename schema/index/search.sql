@@ -64,7 +64,7 @@ begin
   select array_agg(i.id) filter (where i.denied is null), array_agg(i.name) filter (where i.denied is null), min(i.denied),
          bool_or(i.denied is not null and exists (select from rowbell.search d where d.subscription_id = i.id and d.name = i.name))
     into ids, names, denied, hides
-    from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.documents_denied(s.owner, p, s.settings) as denied
+    from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.stored_documents_denied(s.owner, s, p) as denied
             from rowbell.subscriptions s cross join rowbell.published_tables() p
            where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and p.relation is not null
              and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))

@@ -181,6 +181,7 @@ begin
         perform rowbell.capture_create(publication);
         room := room - 1;
       end if;
+      perform rowbell.values_disinherit(publication);
       -- A change since the look above must not be noted before it is reported.
       perform rowbell.published_note(publication) where publication.shape = rowbell.published_shape(publication);
     exception when others then

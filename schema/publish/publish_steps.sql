@@ -94,7 +94,7 @@ begin
   end if;
 
   subscribers := rowbell.published_subscribers(earlier);
-  perform rowbell.publish_keep_values(caller, was);
+  perform rowbell.values_disinherit(was);
   -- Stored values must not get the rights of a column to which the owner now gives their name.
   update rowbell.published p set reused_seq = (select q.last_value from rowbell.events_seq_seq q)
    where p.id = was.id

@@ -115,18 +115,6 @@ begin
   end if;
 end $$;
 
--- Detaches the stored values from a publication if another role has made its table again, so that nobody gets them. A
--- table that is made again continues its publication, and the rights on the new table would decide who gets the values.
-create or replace function rowbell.publish_keep_values(caller name, was rowbell.published) returns void
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  if was.id is not null and rowbell.values_relation(was.id) is null
-     and not exists (select from rowbell.event_types t
-                      where t.type = was.name || '.update' and rowbell.acts_as(caller, t.owner)) then
-    update rowbell.event_values v set published_id = null where v.published_id = was.id;
-  end if;
-end $$;
-
 -- True if indexes must walk the table, because no event would tell them of its rows: the table is new to them, its rows
 -- have other addresses now, or columns are watched whose updates were ignored.
 create or replace function rowbell.publish_needs_walk(was rowbell.published, publication rowbell.published)

@@ -45,6 +45,7 @@ begin
     perform rowbell.index_follow_change(was, wanted, indexed);
   else
     perform rowbell.values_check(caller, was, wanted.id);
+    perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.worker_slots_add(wanted) where wanted.kind = 'worker';
   end if;
   perform rowbell.flaws_warn(caller, was, wanted);
@@ -122,6 +123,7 @@ begin
   if was.kind is distinct from kind then
     return false;
   end if;
+  perform rowbell.condition_adopt(caller, was) where changes ? 'condition';
   perform rowbell.subscription_store(caller, was, rowbell.subscription_checked(caller, was, changes));
   perform rowbell.lastval_put(kept);
   return true;

@@ -130,6 +130,7 @@ begin
     perform rowbell.owner_limit_check(new_owner);
     update rowbell.subscriptions s set owner = new_owner where s.id = found_row.id;
     perform rowbell.values_check(caller, found_row, found_row.id);
+    perform rowbell.borrowed_rights_check(caller, found_row);
   end if;
   return true;
 end $$;

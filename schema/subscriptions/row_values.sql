@@ -239,6 +239,17 @@ begin
   end if;
 end $$;
 
+-- Returns why a subscription that operators have steered may not read the values of a table, or NULL if it may.
+-- Operators see which events a condition matches, so they must be allowed to read the table themselves.
+create or replace function rowbell.steering_denied(target rowbell.subscriptions, relation oid) returns text
+language sql stable set search_path = pg_catalog, pg_temp
+return (select format('the condition was chosen by role %I, who may not read table %s: '
+                      'a member of role %I must set it again', chooser, relation::regclass, (target).owner)
+          from unnest((target).steered_by) as chooser
+         where not rowbell.acts_as(chooser, (target).owner)
+           and rowbell.columns_denied(chooser, relation, null) is not null
+         limit 1);
+
 -- Returns the data of an event for a subscription, with the values of `columns`.
 --   unknown   see values_members
 --   denied    why the subscription's owner may not have the values; data is NULL then
@@ -266,7 +277,7 @@ begin
   end if;
 
   if stored.columns is not null then
-    relation := rowbell.values_relation(stored.published_id);
+    relation := rowbell.values_guardian(stored);
     share := rowbell.values_share(target.owner, relation, columns, stored);
     relation := case when share.needed is not null then relation end;
   end if;
@@ -274,6 +285,9 @@ begin
     denied := case when target.scope is not null and target.scope is distinct from split_part(event.scope, chr(31), 1)
                    then 'the event is from before the subscription''s scope was changed'
                    else rowbell.columns_denied(target.owner, relation, share.needed) end;
+    if denied is null and target.steered_by is not null then
+      denied := rowbell.steering_denied(target, relation);
+    end if;
     if denied is not null then
       data := null;
       return;
