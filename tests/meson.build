@@ -15,7 +15,7 @@
 test_programs = {}
 test_scripts = {}
 foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'deploys', 'dispatcher',
-                  'docs', 'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'migrate', 'package', 'reconcile', 'relay', 'restore',
+                  'docs', 'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'markers', 'migrate', 'package', 'reconcile', 'relay', 'restore',
                   'sim', 'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach

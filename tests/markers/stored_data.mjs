@@ -1,0 +1,124 @@
+// The rule for stored data (docs/security.md), case by case. Each starts from the setup of site.mjs.
+import assert from 'node:assert/strict';
+import { conditionOf } from './calls.mjs';
+import { call, create, publish } from './site.mjs';
+
+const SEARCH = "select document from rowbell.search_documents('-nothing')";
+const NARROW = call('set_index', 'people', { columns: ['title'], join: null });
+const FAN_OUT = 'select value from harness.fan_out()', INDEX = 'select harness.index()';
+const EARLIER = { code: '42501', message: /earlier documents/ }, UNDER_WAY = { code: '42501', message: /under way/ };
+const give = (name, owner) => call('set_subscription_owner', name, owner);
+const write = (table, id, secret) => `insert into ${table} values ('${id}', 'a', '', '${secret}');`;
+const nightly = (note, type = 'report.due') => call('apply', { schedules: { nightly: { cron: '@daily', type, data: { note } } } });
+const column = async rows => (await rows).map(row => Object.values(row)[0]);
+const SCHEDULES = "select owner || ' ' || (data ->> 'note') from rowbell.timers where key = 'nightly' order by 1";
+
+// hr has written row 1 of pay. Then rival owns the table, writes row 2, and drops it.
+async function dropUnderRival(as) {
+  await as('hr', "update pay set title = '' where false; insert into pay select * from pay where false"); // plans the triggers
+  await as('admin', 'alter table pay owner to rival');
+  await as('rival', `${write('pay', 2, 'of rival')} drop table pay`);
+  await as('admin', FAN_OUT);
+}
+const PAYROLL = "select data #>> '{new,secret}' from rowbell.worker_fetch('payroll', 10) order by subject";
+
+export const CASES = {
+  async 'a new owner reads a narrowed index only after its rebuild'(as) {
+    await as('op', give('people', 'op') + NARROW);
+    await assert.rejects(as('op', SEARCH), EARLIER);
+    await as('dispatcher', INDEX);
+    assert.deepEqual(await column(as('op', SEARCH)), [{ title: 'Ann' }]);
+  },
+
+  async 'a narrowed index stays online for its owner, and gives an operator no digests'(as) {
+    await as('hr', `${NARROW} drop table reviews; alter table staff drop secret`);
+    assert.equal((await as('hr', SEARCH)).length, 1);
+    await assert.rejects(as('op', `select rowbell.verify_digests_of(rowbell.caller_ticket(), id, 'staff', '{1}')
+      from rowbell.subscriptions where name = 'people'`), { code: '42501' });
+  },
+
+  async 'documents keep the rights of a column whose name another has taken'(as) {
+    await as('hr', `grant select on reviews to op; alter table staff rename secret to former;
+      alter table staff add secret text; grant select (secret) on staff to op`);
+    await as('op', give('people', 'op'));
+    await assert.rejects(as('op', SEARCH), EARLIER);
+    await as('hr', 'grant select (former) on staff to op');
+    assert.equal((await as('op', SEARCH)).length, 1);
+  },
+
+  async 'a table that is made again opens no documents'(as) {
+    await as('hr', 'grant select on reviews to op; drop table staff cascade');
+    await as('op', create('staff') + publish('staff') + give('people', 'op'));
+    await assert.rejects(as('op', SEARCH), EARLIER);
+  },
+
+  async 'after a restore, the sources of documents are found by name'(as) {
+    await as('admin', `update rowbell.document_sources
+      set catalog = ~catalog, tables = regexp_replace(tables::text, '[0-9]+', '1', 'g')::jsonb`);
+    await as('op', give('people', 'op') + NARROW);
+    await assert.rejects(as('op', SEARCH), EARLIER);
+    await as('hr', 'grant select on staff, reviews to op');
+    assert.equal((await as('op', SEARCH)).length, 1);
+  },
+
+  async 'the condition of an operator reads values only after the owner has set it'(as) {
+    const condition = conditionOf('op');
+    await as('op', call('add_worker', 'given', '{later.*}', 'a', { condition }) + give('given', 'hr'));
+    await as('op', call('set_worker', 'early', { condition }).repeat(2));
+    await as('hr', call('set_worker', 'early', { max_in_flight: 2 }) + create('later') + publish('later') + write('later', 1, 'z1'));
+    assert.deepEqual(await column(as('admin', FAN_OUT)), []);
+    await as('hr', call('set_worker', 'early', { condition }) + write('later', 2, 'z2'));
+    assert.deepEqual(await column(as('admin', FAN_OUT)), ['z2']);
+  },
+
+  async 'an operator widens a backfill only with the right to its keys'(as) {
+    const widen = call('set_worker', 'copy', { all_scopes: true });
+    await assert.rejects(as('op', widen), UNDER_WAY);
+    await assert.rejects(as('op', call('set_worker', 'copy', { scope: 'b', types: ['later.*'] })), UNDER_WAY);
+    await assert.rejects(as('op', give('copy', 'op') + widen + give('copy', 'hr')), UNDER_WAY);
+    await as('op', call('set_worker', 'copy', { condition: '$.key == "1"', max_in_flight: 2 }));
+    await assert.rejects(as('op', call('set_worker', 'copy', { condition: null })), UNDER_WAY);
+    await as('hr', 'grant select (id, tenant) on users to op');
+    await as('op', widen);
+  },
+
+  async 'an operator cannot make a worker keep its error texts'(as) {
+    await assert.rejects(as('op', call('set_worker', 'payroll', { include: null })), { code: '42501' });
+    await as('hr', call('set_worker', 'payroll', { include: null }));
+  },
+
+  async 'a table that is made again inherits the values of its own owner'(as) {
+    await dropUnderRival(as);
+    await as('hr', create('pay'));
+    await as('admin', publish('pay'));
+    assert.deepEqual(await column(as('hr', PAYROLL)), ['zqpayqz', null]);
+  },
+
+  async 'a table inherits no more if its owner makes the triggers'(as) {
+    const [id] = await column(as('admin', "select id from rowbell.published where name = 'pay'"));
+    const triggers = await column(as('hr', "select pg_get_triggerdef(oid) from pg_trigger where tgrelid = 'pay'::regclass"));
+    await dropUnderRival(as);
+    await as('hr', create('pay') + call('publish_lend_as', id, true) + triggers.join(';'));
+    for (const look of ['', 'select rowbell.published_follow();', publish('pay')]) {
+      await as('admin', `${look} update rowbell.jobs set lease_until = null`);
+      assert.deepEqual(await column(as('hr', PAYROLL)), ['zqpayqz', null]);
+    }
+  },
+
+  async 'each role applies and prunes its own schedule of a name'(as) {
+    for (const login of ['app', 'recorder', 'admin']) await as(login, nightly('first of ' + login) + nightly(login));
+    assert.deepEqual(await column(as('admin', SCHEDULES)), ['admin admin', 'app app', 'recorder recorder']);
+    await as('app', call('apply', {}, true));
+    assert.deepEqual(await column(as('admin', SCHEDULES)), ['admin admin', 'recorder recorder']);
+    await as('admin', call('apply', {}, true));
+    assert.deepEqual(await column(as('admin', SCHEDULES)), []);
+  },
+
+  async 'an administrator who applies the file of an application doubles no schedule'(as) {
+    await as('app', nightly('same'));
+    assert.deepEqual(await as('admin', nightly('same')), []);
+    await as('app', call('declare_type', 'own.due'));
+    await as('admin', nightly('changed', 'own.due'));
+    assert.deepEqual(await column(as('admin', SCHEDULES)), ['app changed']);
+  },
+};

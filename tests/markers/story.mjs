@@ -1,0 +1,142 @@
+// A few logins call random functions and change their tables. Every result, error and warning is searched for markers.
+// A leak takes several steps that fit together, so a story keeps to one scene: a subscription or schedule, and a table.
+import { Dice } from '../support/dice.mjs';
+import { chooserOf, documentOf, randomCall } from './calls.mjs';
+import { Ledger } from './ledger.mjs';
+import { call, create, LOGINS, publish } from './site.mjs';
+
+const STEPS = 16;
+const NEW_TABLE_STEP = 12; // publishing costs as much as the rest of a story, so it happens at most once
+// The last element is the chance that the table is made again.
+const SCENES = [
+  ['people', 'index', 'staff', 0.3], ['people', 'index', 'reviews', 0.2], ['payroll', 'worker', 'pay', 0.5], ['early', 'worker', 'later', 1],
+  ['copy', 'worker', 'users', 0.1], ['hook', 'webhook', 'pay', 0.3], ['queue', 'broker', 'pay', 0.1], ['engine', 'index', 'pay', 0],
+  ['nightly', 'schedule', 'pay', 0],
+].map(([name, kind, table, renewal]) => ({ name, kind, table, renewal }));
+
+export class Story {
+  trace = [];
+  leases = [];
+  succeeded = new Set(); // names of functions
+  #accepted = new Set(); // URLs to which the owner of their subscription has agreed
+
+  constructor(site, catalog, seed) {
+    Object.assign(this, { site, catalog, dice: new Dice(seed), ledger: new Ledger(site), scene: SCENES[seed % SCENES.length] });
+    this.cast = ['hr', 'op', this.dice.chance(0.4) ? 'rival' : this.dice.pick(LOGINS)];
+    this.callers = this.dice.chance(0.5) ? this.cast : ['op', ...this.cast.slice(1)];
+    // If every story made every kind of change, most would break their subscription early.
+    this.habits = [this.dice.number(), this.dice.number()];
+    this.givesAway = this.scene.kind === 'index' || this.dice.chance(0.4);
+    this.migrates = this.scene.table === 'pay' || this.dice.chance(0.4);
+  }
+
+  async play() {
+    const { dice, scene } = this;
+    await this.ledger.open();
+    await this.#lookAround();
+    const changes = new RegExp(scene.kind === 'schedule' ? '^apply$|_timer$' : `^set_${scene.kind}$${this.givesAway ? '|_owner$' : ''}`);
+    const moves = [
+      [9, login => this.#call(login, /./)],
+      [6, login => this.#call(login, changes)],
+      [this.migrates ? 2 : 0, () => scene.kind === 'schedule' ? this.#run('admin', call('apply', documentOf(this, 'admin'))) : this.#changeTable()],
+      [2, () => this.#read(dice.pick(this.cast))],
+      [1, () => this.#work()],
+    ].flatMap(([weight, move]) => Array(weight).fill(move));
+    for (let step = 0; step < STEPS; step++) {
+      if (step === NEW_TABLE_STEP && dice.chance(scene.renewal)) await this.#makeTable();
+      await dice.pick(moves)(dice.pick(this.callers));
+    }
+    if (scene.kind !== 'index') await this.#work(); // a rebuild would replace the earlier documents
+    for (const login of new Set(this.cast)) {
+      await this.#read(login);
+      this.trace.push(`${login}: reads all tables and views`);
+      this.ledger.check(login, JSON.stringify(await this.site.as(login, this.catalog[login].everything)));
+    }
+  }
+
+  async #run(login, sql) {
+    const outcome = await this.site.attempt(login, sql);
+    this.trace.push(`${login}: ${sql}${outcome.error ? ` -- ${outcome.error.message}` : ''}`);
+    this.ledger.check(login, outcome.text);
+    return outcome;
+  }
+
+  async #lookAround() {
+    [{ seqs: this.seqs, id: this.subscriptionId }] = await this.site.as('admin', `select
+      array(select seq from rowbell.events order by 1) as seqs, (select id from rowbell.subscriptions where name = '${this.scene.name}')`);
+  }
+
+  async #call(login, pattern) {
+    const { functions } = this.catalog[login], fitting = functions.filter(({ name }) => pattern.test(name));
+    const chosen = this.dice.pick(fitting.length > 0 ? fitting : functions), sql = randomCall(this, login, chosen);
+    if ((await this.#run(login, sql)).error) return;
+    this.succeeded.add(chosen.name);
+    this.ledger.called(login, sql);
+    if (chosen.name === 'set_index') await this.#read(login); // before the rebuild
+    if (sql.includes('"include":[')) {
+      const owned = await this.site.as('admin', `select settings ->> 'url' as url from rowbell.subscriptions where owner = '${login}'`);
+      for (const { url } of owned) this.#accepted.add(url);
+    }
+  }
+
+  async #changeTable() {
+    const { dice, scene: { table } } = this, owner = this.ledger.ownerOf(table);
+    if (!owner) return;
+    const alter = `alter table ${table}`, other = dice.pick(this.cast.filter(login => login !== owner));
+    await this.#migrate([dice.chance(0.4) ? ['admin', `${alter} owner to ${other}`] : [owner, dice.pick([
+      `grant select ${dice.pick(['', '(id, tenant, title)', '(secret)'])} on ${table} to ${other}`,
+      `revoke select on ${table} from ${other}`,
+      `${alter} ${dice.pick(['enable', 'disable'])} row level security`,
+      `${alter} rename secret to x; ${alter} rename title to secret; ${alter} rename x to title`,
+      `${alter} drop secret; ${alter} add secret text; grant select (secret) on ${table} to ${other}`,
+    ])]]);
+  }
+
+  async #makeTable() {
+    const { dice, scene: { table } } = this, owner = this.ledger.ownerOf(table), maker = dice.pick(['hr', 'hr', ...this.cast]);
+    const removal = dice.chance(0.7) ? `drop table ${table} cascade` : `${call('unpublish', table)} alter table ${table} rename to former`;
+    await this.#migrate([...owner ? [[owner, removal]] : [], [maker, create(table) + publish(table)]]);
+  }
+
+  // After these statements, the table's owner writes new markers.
+  async #migrate(steps) {
+    const { ledger, scene: { table } } = this;
+    for (const [login, sql] of steps) await this.#run(login, sql);
+    await ledger.look();
+    if (!ledger.ownerOf(table)) return;
+    await this.#run(ledger.ownerOf(table), `insert into ${table} (id, tenant, title, secret)
+      values ('1', 'a', '${ledger.cell(`${table}.title`)}', '${ledger.cell(`${table}.secret`)}')
+      on conflict (id) do update set title = excluded.title, secret = excluded.secret`);
+  }
+
+  // The usual way to the data of the scene.
+  async #read(login) {
+    const { name, kind } = this.scene;
+    if (kind === 'index') {
+      await this.#run(login, call('search_documents', '-nothing'));
+    } else if (kind === 'schedule') {
+      await this.#run(login, call('find_timer', null, name));
+    } else {
+      await this.#run(login, `select rowbell.replay('${name}', '2000-01-01', again => true)`);
+      const { rows } = await this.#run(login, call('worker_fetch', name, 10, '1 day'));
+      this.leases.push(...rows.map(job => ({ ...job, login })));
+    }
+  }
+
+  // The processes do their work, and each worker fails with a message that quotes its job.
+  async #work() {
+    const { site, ledger } = this;
+    this.trace.push('the processes work');
+    for (const { condition, value } of await site.as('admin', 'select * from harness.fan_out()')) {
+      if (chooserOf(condition) === 'op') ledger.check('op', `the verdict on ${value}`);
+    }
+    await site.as('dispatcher', `select harness.index(), harness.backfill('${this.scene.name}')`);
+    for (const { owner, url, data, headers } of await site.as('dispatcher', 'select * from harness.send()')) {
+      ledger.check(owner, data);
+      ledger.check(chooserOf(url), headers);
+      if (chooserOf(url) === 'op' && !this.#accepted.has(url)) ledger.check('op', data);
+    }
+    for (const { login, token, data } of this.leases.splice(0)) await this.#run(login, call('worker_fail', token, data));
+    await this.#lookAround();
+  }
+}
