@@ -2,13 +2,13 @@
 import assert from 'node:assert/strict';
 import { LOGINS } from './site.mjs';
 
-// The readers of each column. A dropped column has those of its table. No table has a policy.
+// The readers of each column. ctid and a dropped column have those of the table. No table has a policy.
 const COLUMNS = `select c.relname || '.' || a.attname as name, c.oid || '.' || a.attnum as id, a.attisdropped as dropped,
     c.relowner::regrole::text as owner,
     array(select login from unnest('{${LOGINS}}'::text[]) login
            where coalesce(has_column_privilege(login, c.oid, a.attnum, 'select'), has_table_privilege(login, c.oid, 'select'))
              and (not c.relrowsecurity or pg_has_role(login, c.relowner, 'usage'))) as readers
-  from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attnum > 0
+  from pg_class c join pg_attribute a on a.attrelid = c.oid and a.attnum >= -1
   where c.relnamespace = 'public'::regnamespace and c.relkind = 'r'`;
 const CELLS = { zqstaffqz: 'staff.secret', zqreviewsqz: 'reviews.secret', zqusersqz: 'users.secret', zqpayqz: 'pay.secret', zqkeyqz: 'users.id' };
 const SECRETS = {
@@ -39,11 +39,18 @@ export class Ledger {
   }
 
   #judge(entry) {
-    const column = this.#columns.find(({ id }) => id === entry.id);
+    const column = this.#columns.find(({ id }) => id === entry.id) ?? this.#heirOf(entry);
+    entry.orphaned ||= column?.id !== entry.id || column.dropped;
+    if (column) Object.assign(entry, { id: column.id, name: column.name.replace(/\.\..*/, '.ctid') });
     entry.ever.push(...column?.readers ?? []);
     // A dispatcher may SELECT the documents, and reads what it sends.
-    entry.readers = ['dispatcher', ...column && !column.dropped ? column.readers : entry.ever];
+    entry.readers = ['dispatcher', ...entry.orphaned ? entry.ever : column.readers];
     return entry;
+  }
+
+  // The owner under whom a value was written can make the table again, and grant it to others.
+  #heirOf(entry) {
+    return this.#columns.find(({ name, owner }) => name === entry.name && owner === entry.owner);
   }
 
   ownerOf(table) {
@@ -52,7 +59,8 @@ export class Ledger {
 
   // A marker for a value of this column.
   cell(column, marker = `zq${this.#markers.size}qz`) {
-    this.#markers.set(marker, this.#judge({ id: this.#columns.find(({ name }) => name === column).id, ever: [] }));
+    const { id, owner } = this.#columns.find(({ name }) => name === column);
+    this.#markers.set(marker, this.#judge({ id, owner, ever: [] }));
     return marker;
   }
 
