@@ -119,6 +119,14 @@ test('an upgrade follows the columns that were renamed before it, and after it',
   assert.deepEqual(await shop.values('postgres', `select scope from rowbell.events where key = 'moved'`), ['acme']);
 });
 
+test('an upgrade takes note of the sources of existing documents', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['with roles']);
+  await shop.rowbell('admin', migrateLine(shop));
+  assert.deepEqual(await shop.values('postgres', `select distinct n.tables <> '[]' and n.reader is not null
+    from rowbell.search d left join rowbell.document_sources n using (subscription_id, name)`), [true]);
+  assert.notDeepEqual(await shop.values('app', `select key from rowbell.search_documents('-nothing')`), []);
+});
+
 test('old capture functions work until their table has its turn, and the next migrate continues', async t => {
   for (const release of RELEASES.slice(1)) {
     await t.test(release.commit, release.schema < PREVIOUS.schema ? LONG : {}, async t => {
