@@ -58,6 +58,10 @@ grant execute on function rowbell.document_sources_note, rowbell.document_tables
 -- These keep a dispatcher's turns in settings of the caller's session, and read with the caller's rights.
 grant execute on function rowbell.backfill_leads, rowbell.backfill_turn_take, rowbell.backfill_turn_end,
   rowbell.index_turn_begin, rowbell.index_turn_length, rowbell.index_turn_is_over to public;
+-- These measure and render the values that their caller passes.
+grant execute on function rowbell.value_is_small, rowbell.value_is_simple, rowbell.json_is_deep, rowbell.json_digits,
+  rowbell.type_contains, rowbell.type_has_numbers, rowbell.value_least_bytes, rowbell.money_locale,
+  rowbell.money_spelling, rowbell.value_with_money, rowbell.value_of_array to public;
 -- One passes a step on with the caller's rights, and the other reads the catalog.
 grant execute on function rowbell.apply_step, rowbell.publish_warn_foreign to public;
 -- These run with the caller's rights, so they work only for those who may publish.

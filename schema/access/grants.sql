@@ -158,8 +158,8 @@ grant execute on function rowbell.verify_lock, rowbell.verify_joined, rowbell.jo
 grant select, update (due_at, waits_for, error) on rowbell.backfills to rowbell_dispatcher;
 grant select on rowbell.backfills to rowbell_operator;
 grant execute on function rowbell.backfill_step, rowbell.backfill_prepare, rowbell.backfill_read, rowbell.backfill_queue,
-  rowbell.capture_scope_sql, rowbell.published_whole_scope, rowbell.capture_values_sql, rowbell.value_way, rowbell.value_of,
-  rowbell.value_of_array to rowbell_dispatcher;
+  rowbell.capture_scope_sql, rowbell.published_whole_scope, rowbell.capture_values_sql, rowbell.value_way, rowbell.value_of
+  to rowbell_dispatcher;
 
 -- Timers. Operators cannot set one, because they may not record events, and they do not see its context.
 grant execute on function rowbell.record_at, rowbell.add_schedule to rowbell_record;

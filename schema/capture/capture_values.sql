@@ -21,28 +21,55 @@ begin
               when (select t.typtype = 'e' from pg_type t where t.oid = type) then 'enum' end;
 end $$;
 
--- Returns a value of any type as JSON, whatever the session's settings. Returns NULL if the JSON is longer than 64 KiB,
--- or if jsonb cannot hold it. to_jsonb looks up casts for types whose OID is 16384 or higher, so values of such types
--- become text.
+-- True for the built-in types that hold no JSON, no money and no list of long numbers. Call it like rowbell.value_way.
+create or replace function rowbell.value_is_simple(value anyelement) returns boolean
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+begin
+  return pg_typeof(value)::oid < 16384 and pg_typeof(value) <> all (
+    '{json,json[],jsonb,jsonb[],money,money[],numeric[],numrange[],nummultirange,nummultirange[]}'::regtype[]);
+end $$;
+
+-- Returns a value of any type as JSON, whatever the session's settings. Returns NULL if the JSON is longer than 64 KiB
+-- or too deep, or if jsonb cannot hold it. to_jsonb looks up casts for types whose OID is 16384 or higher, so values of
+-- such types become text.
 create or replace function rowbell.value_of(value anyelement) returns jsonb
 language plpgsql stable strict
 set datestyle = 'ISO, YMD' set timezone = 'UTC' set intervalstyle = 'iso_8601' set bytea_output = 'hex'
 set extra_float_digits = 1 set lc_monetary = 'C' set quote_all_identifiers = off
 set search_path = pg_catalog, pg_temp as $$
+-- @plpgsql_check_options: anyelementtype = jsonb
 declare
   most_bytes constant int := 65536;
   result jsonb;
 begin
   if pg_column_size(value) > 2 * most_bytes then   -- reads nothing from disk
     return null;
-  elsif pg_typeof(value)::oid < 16384 then
+  elsif rowbell.value_is_simple(case when false then value end) then
     result := to_jsonb(value);
-  elsif right(format_type(pg_typeof(value), null), 2) = '[]' then
-    result := rowbell.value_of_array(value);
+  elsif rowbell.type_is(case when false then value end, 'jsonb'::regtype) then
+    result := value #> '{}';   -- only decompresses it, where to_jsonb would build it anew
+    if pg_column_size(result) > 1024 then
+      if pg_column_size(result) > 2 * most_bytes or rowbell.json_is_deep(result)
+         or rowbell.json_digits(result, most_bytes) > most_bytes then
+        return null;
+      end if;
+    end if;
   else
-    result := to_jsonb(concat(value));
+    if not rowbell.value_is_small(value) and rowbell.value_least_bytes(value) > most_bytes then
+      return null;
+    elsif pg_typeof(value)::oid < 16384 then
+      result := to_jsonb(value);
+    elsif right(format_type(pg_typeof(value), null), 2) = '[]' then
+      result := rowbell.value_of_array(value);
+    else
+      result := to_jsonb(concat(value));
+    end if;
+    if rowbell.json_is_deep(result) then
+      return null;
+    elsif strpos(result #>> '{}', '$') > 0 and rowbell.type_contains(pg_typeof(value), '{money}') then
+      result := rowbell.value_with_money(value);
+    end if;
   end if;
-  -- The binary size comes first, because the text of a short number such as 1e100000 is long.
   return case when pg_column_size(result) > 2 * most_bytes then null
               when octet_length(result::text) <= most_bytes then result end;
 exception when data_exception or program_limit_exceeded then

@@ -64,26 +64,39 @@ begin
   return declared.id;
 end $$;
 
+-- Raises an error if the data of an event is too large, and warns if it is too deep.
+create or replace function rowbell.record_check_data(called text, type text, data jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  most  constant int := (select i.event_bytes from rowbell.installation i);
+  bytes constant int := case when rowbell.json_digits(data, most) <= most then octet_length(data::text) end;
+begin
+  if data is not null and (bytes <= most) is not true then
+    raise exception '%: the data of % has % bytes, more than %',
+      called, quote_literal(type), coalesce(bytes::text, 'too many'), most
+      using errcode = 'program_limit_exceeded',
+            hint = 'Record what happened and to what, and let receivers fetch the rest; '
+                   'or raise rowbell.installation.event_bytes.';
+  elsif rowbell.json_is_deep(data) then
+    raise warning '%: the data of % has more than 1000 levels: a subscription with context cannot get it',
+      called, quote_literal(type);
+  end if;
+end $$;
+
 -- Raises an error unless this event may be recorded. Returns the id of its type. called: the function that messages name.
 create or replace function rowbell.record_check(called text, type text, subject text, data jsonb) returns int
 language plpgsql stable as $$
 #variable_conflict use_variable
 declare
   declared int;
-  most     int;
 begin
   if octet_length(subject) > 1024 then
     raise exception '%: the subject has % bytes, more than 1024', called, octet_length(subject)
       using errcode = 'string_data_right_truncation';
   end if;
   -- Small events skip the lookup of the limit.
-  if octet_length(data::text) > 1024 then
-    select i.event_bytes into most from rowbell.installation i;
-    if octet_length(data::text) > most then
-      raise exception '%: the data of % has % bytes, more than %', called, quote_literal(type), octet_length(data::text), most
-        using errcode = 'program_limit_exceeded',
-              hint = 'Record what happened and to what, and let receivers fetch the rest; or raise rowbell.installation.event_bytes.';
-    end if;
+  if not rowbell.value_is_small(data) or octet_length(data::text) > 1024 then
+    perform rowbell.record_check_data(called, type, data);
   end if;
   if starts_with(type, 'rowbell.') then
     raise exception '%: events whose type begins with rowbell. are Rowbell''s own', called using errcode = 'reserved_name';

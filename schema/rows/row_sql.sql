@@ -27,6 +27,7 @@ return (select t.typelem from pg_type t
 create or replace function rowbell.column_json_sql(type oid, reference text) returns text
 language sql stable
 return case
+  when rowbell.type_contains(type, '{money}') then format('rowbell.value_with_money(coalesce(%s, null))', reference)
   when rowbell.type_is_built_in(coalesce(rowbell.type_element(type), type)) then reference
   when rowbell.type_element(type) is not null
     then format('case when num_nonnulls(%1$s) = 1 then ('
@@ -34,12 +35,17 @@ return case
                 'from (select unnest(%1$s)) as e (value)) end', reference)
   else format('case when num_nonnulls(%1$s) = 1 then concat(%1$s) end', reference) end;
 
--- Writes the size of a column of varying length. Where possible, it does not fetch the value.
+-- Writes the size of a column of varying length. Where possible, it does not fetch the value. Numbers count with
+-- their digits.
 create or replace function rowbell.column_bytes_sql(type oid, reference text) returns text
 language sql stable
 return format(case when rowbell.type_base(type) in ('text'::regtype, 'varchar'::regtype, 'bytea'::regtype)
                      then 'coalesce(octet_length(%s), 0)::bigint'
-                   when rowbell.type_base(type) = 'json'::regtype then 'coalesce(octet_length(%s::text), 0)::bigint'
+                   when rowbell.type_has_numbers(type)
+                     then 'greatest(0, ' || case rowbell.type_base(type) when 'json'::regtype
+                                              then 'octet_length(%1$s::text)' else 'pg_column_size(%1$s)' end
+                          || ', case when not rowbell.value_is_small(%1$s) '
+                             'then rowbell.value_least_bytes(coalesce(%1$s, null)) end)::bigint'
                    else 'coalesce(pg_column_size(%s), 0)::bigint' end, reference);
 
 -- Writes the list of a row's key columns. Types that are not built in are compared as text.

@@ -82,6 +82,7 @@ declare
 begin
   return case
     when sign = 'starts with' then (select bool_or(label ^@ value) from unnest(labels) as label)
+    when type = 'money'::regtype and rowbell.money_spelling() <> 'C' then true
     when sign not in ('==', '!=') then type <> 'money'::regtype or value ~ '^-?[$]'
     when labels is not null then value = any (labels)
     when type = 'bpchar'::regtype then length(value) = characters

@@ -172,14 +172,15 @@ exception when data_exception or program_limit_exceeded or feature_not_supported
 end $$;
 
 -- Returns an event's context and traceparent, as members of its data. The context is null unless it is a small JSON
--- object. The second pattern refuses large exponents, because jsonb would print such a short number as a long one.
+-- object. Only an exponent can make its text long, so the digits are counted where there may be one.
 create or replace function rowbell.values_context(stored rowbell.event_values) returns jsonb
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return case when stored.context is null then '{}'
               else jsonb_build_object(
                 'context', case when stored.context ~ '^[[:space:]]*[{]'
-                                 and stored.context !~ '[:,[][[:space:]]*-?[0-9.]+[eE][-+]?[0-9]{4}'
+                                 and (stored.context !~ '[0-9][eE][-+]?[0-9]{3}'
+                                      or rowbell.json_digits(rowbell.json_or_null(stored.context), 65536) <= 65536)
                                 then rowbell.json_or_null(stored.context) end) end
       || case when stored.traceparent collate "C" ~ '^00-(?!0{32})[0-9a-f]{32}-(?!0{16})[0-9a-f]{16}-[0-9a-f]{2}$'
               then jsonb_build_object('traceparent', stored.traceparent) else '{}' end;
@@ -270,7 +271,8 @@ begin
    where x.event_seq = seq and x.subscription_id = any (array[0, target.id]) order by x.subscription_id desc limit 1;
   data := rowbell.condition_data(event);
   if target.settings -> 'context' = 'true' and jsonb_typeof(data) = 'object' then
-    data := rowbell.values_context(stored) || data;
+    denied := case when rowbell.json_is_deep(data) then 'the data has more than 1000 levels' end;
+    data := case when denied is null then rowbell.values_context(stored) || data end;
   end if;
   if rowbell.event_kind(event) = 'domain' or columns = '{}' then
     return;
@@ -453,6 +455,9 @@ begin
   data := got.data;
   denied := got.denied;
   relation := got.relation;
+  if relation is not null and target.settings ->> 'shapes' = 'postgres' then
+    data := rowbell.values_shaped(data, relation);
+  end if;
   if relation is not null and target.settings ->> 'numbers' = 'strings' then
     data := rowbell.numbers_as_strings(data - '{context}'::text[]) || (data - '{table,key,op,old,new}'::text[]);
   end if;
