@@ -4,6 +4,7 @@
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "common/base/buffer.h"
 #include <ctype.h>
@@ -98,12 +99,22 @@ static void append_keys(struct buffer *out, const char *table, json_object *key)
     buffer_text(out, ", \"row\", key]]),\n");
 }
 
-static void append_each(struct buffer *out, const PGresult *tables,
+// Adds the key of each table to `tables`, under the table's name.
+static bool read_keys(const PGresult *rows, json_object *tables, struct error *ret_error) {
+    for (int row = 0; row < PQntuples(rows); row++) {
+        json_object *key = result_json_parse(PQgetvalue(rows, row, 1), json_type_array, ret_error);
+        if (!key) {
+            return false;
+        }
+        json_object_object_add(tables, PQgetvalue(rows, row, 0), key);
+    }
+    return true;
+}
+
+static void append_each(struct buffer *out, json_object *tables,
                         void (*append)(struct buffer *out, const char *table, json_object *key)) {
-    for (int row = 0; row < PQntuples(tables); row++) {
-        json_object *key = json_tokener_parse(PQgetvalue(tables, row, 1));
-        append(out, PQgetvalue(tables, row, 0), key);
-        json_object_put(key);
+    json_object_object_foreach(tables, table, key) {
+        append(out, table, key);
     }
 }
 
@@ -113,7 +124,7 @@ static void append_name(struct buffer *out, const char *table, json_object *key)
     buffer_text(out, ",\n");
 }
 
-static void write_typescript(const PGresult *tables, const char *module) {
+static void write_typescript(json_object *tables, const char *module) {
     struct buffer out = {0};
     buffer_format(&out, "%simport { rowKey, type KeysByTable } from ", head);
     append_string(&out, module);
@@ -136,11 +147,14 @@ bool run_generate_client(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_generate_client, 0, NULL, &tables, ret_error)) {
         return false;
     }
+    json_object *keys = json_object_new_object();
+    bool ok = cli->json || read_keys(tables, keys, ret_error);
     if (cli->json) {
         output_rows(tables, true);
-    } else {
-        write_typescript(tables, module ? module : "rowbell");
+    } else if (ok) {
+        write_typescript(keys, module ? module : "rowbell");
     }
+    json_object_put(keys);
     PQclear(tables);
-    return true;
+    return ok;
 }

@@ -188,6 +188,7 @@ cli_dependency = declare_dependency(
     'line/output.c',
     'line/parameters.c',
     'line/progress.c',
+    'line/result_json.c',
     'line/patterns.c',
     'publish.c',
     'event/prune.c',

@@ -3,6 +3,7 @@
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
@@ -224,12 +225,14 @@ static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult
     const char *id = PQgetvalue(rows, row, 0), *name = PQgetvalue(rows, row, 1);
     const char *secrets_text = PQgetvalue(rows, row, 2);
     const char *client_key = db_text(rows, row, 3);
-    json_object *secrets = json_tokener_parse(secrets_text), *after = json_object_new_array();
+    json_object *secrets = result_json_parse(secrets_text, json_type_array, ret_error);
+    json_object *after = json_object_new_array();
     struct secret_place place = {.secret = secret_of(PQgetvalue(rows, row, 5))};
     snprintf(place.seal_id, sizeof place.seal_id, "%s", PQgetvalue(rows, row, 4));
     struct buffer key_after = {0};
     bool changed = false;
-    bool ok = reseal_array(&rekeying->keys, secret_place_main(&place), secrets, after, &changed, ret_error) &&
+    bool ok = secrets &&
+              reseal_array(&rekeying->keys, secret_place_main(&place), secrets, after, &changed, ret_error) &&
               (!client_key || reseal(&rekeying->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY}, client_key,
                                      &key_after, &changed, ret_error));
     if (!ok) {

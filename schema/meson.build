@@ -152,6 +152,8 @@ function_files = files(
   'status/file_remedies.sql',
   'status/doctor.sql',
 
+  'apply/references.sql',
+  'apply/export_omissions.sql',
   'apply/declared.sql',
   'apply/plan_step.sql',
   'apply/plan_table.sql',

@@ -7,6 +7,7 @@
 #include "cli/line/databases.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "common/base/clock.h"
 #include "common/db/db_row.h"
@@ -50,9 +51,9 @@ static bool ask(struct cli *cli, const struct db_statement *statement, json_obje
                    &result, ret_error)) {
         return false;
     }
-    *ret_steps = json_tokener_parse(PQgetvalue(result, 0, 0));
+    *ret_steps = result_json_parse(PQgetvalue(result, 0, 0), json_type_array, ret_error);
     PQclear(result);
-    return true;
+    return *ret_steps != NULL;
 }
 
 static void show_lines(json_object *lines, const char *prefix) {

@@ -5,6 +5,7 @@
 #include "cli/line/connect.h"
 #include "cli/line/expansion.h"
 #include "cli/line/output.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "common/base/config_parse.h"
 #include <stdio.h>
@@ -12,11 +13,16 @@
 
 // ---- export
 
-// Returns a stored value as the file has it (owned). `in_ms`: its numbers are durations.
+// Returns a stored value as the file has it (owned): no text in it is a reference. `in_ms`: its numbers are durations.
 static json_object *written(json_object *value, bool in_ms) {
     struct buffer text = {0};
     json_object *copy;
-    if (json_object_is_type(value, json_type_array)) {
+    if (json_object_is_type(value, json_type_object)) {
+        copy = json_object_new_object();
+        json_object_object_foreach(value, name, member) {
+            json_object_object_add(copy, name, written(member, in_ms));
+        }
+    } else if (json_object_is_type(value, json_type_array)) {
         copy = json_object_new_array();
         for (size_t i = 0; i < json_object_array_length(value); i++) {
             json_object_array_add(copy, written(json_object_array_get_idx(value, i), in_ms));
@@ -31,25 +37,6 @@ static json_object *written(json_object *value, bool in_ms) {
         copy = json_object_get(value);
     }
     buffer_free(&text);
-    return copy;
-}
-
-// The same for the data of events, which may have texts at any depth.
-static json_object *written_data(json_object *value) {
-    json_object *copy;
-    if (json_object_is_type(value, json_type_object)) {
-        copy = json_object_new_object();
-        json_object_object_foreach(value, name, member) {
-            json_object_object_add(copy, name, written_data(member));
-        }
-    } else if (json_object_is_type(value, json_type_array)) {
-        copy = json_object_new_array();
-        for (size_t i = 0; i < json_object_array_length(value); i++) {
-            json_object_array_add(copy, written_data(json_object_array_get_idx(value, i)));
-        }
-    } else {
-        copy = written(value, false);
-    }
     return copy;
 }
 
@@ -69,7 +56,9 @@ static json_object *export_entry(const char *section, json_object *options) {
     struct file_keys keys;
     file_keys_init(&keys, kind ? kind : section);
     for (const struct file_key *key = keys.keys; key < keys.keys + keys.count; key++) {
-        json_object *value = json_object_object_get(options, key->rule.key);
+        bool in_ms = key->rule.type == VALUE_DURATION || key->rule.type == VALUE_DELAYS;
+        json_object *stored = json_object_object_get(options, key->rule.key);
+        json_object *value = stored ? written(stored, in_ms) : NULL;
         json_object *reference = json_object_object_get(json_object_object_get(references, key->rule.key), key->name);
         if (json_object_is_type(value, json_type_object) && json_object_is_type(reference, json_type_object)) {
             json_object_object_foreach(reference, name, text) {
@@ -77,13 +66,12 @@ static json_object *export_entry(const char *section, json_object *options) {
                     json_object_object_add(value, name, json_object_get(text));
                 }
             }
-            reference = value;
+        } else if (reference) {
+            json_object_put(value);
+            value = json_object_get(reference);
         }
-        bool in_ms = key->rule.type == VALUE_DURATION || key->rule.type == VALUE_DELAYS;
-        if (value && key->rule.type == VALUE_JSON) {
-            json_object_object_add(entry, key->name, written_data(value));
-        } else if (reference || value) {
-            json_object_object_add(entry, key->name, reference ? json_object_get(reference) : written(value, in_ms));
+        if (value) {
+            json_object_object_add(entry, key->name, value);
         }
     }
     return entry;
@@ -124,7 +112,7 @@ static json_object *export_document(json_object *document) {
 }
 
 // json-c would cut an integer of the data to 64 bits. It keeps the text of a number that has an exponent.
-static json_object *parse_exactly(const char *json) {
+static json_object *parse_exactly(const char *json, struct error *ret_error) {
     struct buffer text = {0};
     for (bool quoted = false; *json != '\0';) {
         size_t number = quoted ? 0 : strspn(json, "0123456789.");
@@ -134,9 +122,22 @@ static json_object *parse_exactly(const char *json) {
         buffer_text(&text, number > 18 && !memchr(json, '.', number) ? "e0" : "");
         json += length;
     }
-    json_object *parsed = json_tokener_parse(buffer_cstr(&text));
+    json_object *parsed = result_json_parse(buffer_cstr(&text), json_type_object, ret_error);
     buffer_free(&text);
     return parsed;
+}
+
+// The database can hold more than one file may.
+static void warn_if_unreadable(const struct buffer *text) {
+    struct error problem = {0};
+    json_object *tree = NULL;
+    if (text->length > YAML_BYTES_MOST) {
+        fprintf(stderr, "rowbell: apply cannot read this export: it has more than %d MiB: split it\n",
+                YAML_BYTES_MOST >> 20);
+    } else if (!(tree = yaml_tree_read(text->bytes, text->length, &problem))) {
+        fprintf(stderr, "rowbell: apply cannot read this export: line %s\n", problem.text);
+    }
+    json_object_put(tree);
 }
 
 bool run_export(struct cli *cli, struct error *ret_error) {
@@ -145,13 +146,18 @@ bool run_export(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_export, DB_VALUES(option_value(cli, "name")), &result, ret_error)) {
         return false;
     }
-    json_object *document = parse_exactly(PQgetvalue(result, 0, 0)), *file = export_document(document);
+    json_object *document = parse_exactly(PQgetvalue(result, 0, 0), ret_error);
     PQclear(result);
+    if (!document) {
+        return false;
+    }
+    json_object *file = export_document(document);
     struct buffer text = {0};
+    yaml_tree_write(file, &text);
+    warn_if_unreadable(&text);
     if (cli->json) {
         output_json(json_object_get(file));
     } else {
-        yaml_tree_write(file, &text);
         fputs(text.bytes, stdout);
     }
     buffer_free(&text);

@@ -37,6 +37,15 @@ static bool add_item(void *list, const char *item) {
     return true;
 }
 
+// A text can become many values, which the YAML reader has counted as one.
+static bool count_items(struct reading *reading, const char *text) {
+    for (const char *comma = text; comma; comma = strchr(comma + 1, ',')) {
+        reading->items++;
+    }
+    return reading->items <= YAML_NODES_MOST ||
+           error_set(reading->error, ERROR_USAGE, "the lists have more than %d items: split the file", YAML_NODES_MOST);
+}
+
 // A single text is split at commas, as the value of a flag is. The items of a YAML list of texts are whole.
 static bool read_list(struct reading *reading, const struct file_key *key, json_object *node, json_object *json) {
     json_object *list = json_object_new_array();
@@ -45,7 +54,7 @@ static bool read_list(struct reading *reading, const struct file_key *key, json_
     bool is_list = json_object_is_type(node, json_type_array), ok = true;
     for (size_t i = 0; ok && i < (is_list ? json_object_array_length(node) : 1); i++) {
         char *text = text_of(reading, key, is_list ? json_object_array_get_idx(node, i) : node);
-        ok = text && (*text != '\0' || refuse(reading, "an item is empty")) &&
+        ok = text && (*text != '\0' || refuse(reading, "an item is empty")) && count_items(reading, text) &&
              (of_texts ? option_each_part(text, is_list ? 0 : ',', add_item, list)
                        : option_values_add(&key->rule, "", text, json, reading->error));
         free(text);
@@ -89,7 +98,7 @@ static bool read_other_file(struct reading *reading, const struct file_key *key,
                   : text_file_read_line(buffer_cstr(&path), SEAL_TEXT_MAX_BYTES, ret_text, reading->error);
     buffer_free(&path);
     reading->used_file = true;
-    return ok;
+    return ok && expansion_count(reading->expansion, ret_text->length, reading->error);
 }
 
 // A secret, a private key or certificates.

@@ -9,6 +9,7 @@ struct reading {
     struct expansion *expansion;
     json_object *lines;    // where the line of each entry is noted
     int line;              // where an error is
+    size_t items;          // of all lists so far
     bool keeps_references; // the key belongs to a subscription
     bool used_file;        // the value came from another file
     struct error *error;

@@ -206,10 +206,20 @@ static bool read_member(struct reader *reader, json_object *map, int depth) {
     return value != NULL;
 }
 
+// In quotes, << is a key like any other.
+static bool is_merge_key(const yaml_event_t *event) {
+    return event->type == YAML_SCALAR_EVENT && event->data.scalar.plain_implicit &&
+           strcmp((const char *)event->data.scalar.value, "<<") == 0;
+}
+
 static bool read_members(struct reader *reader, json_object *map, int depth) {
-    bool ok = advance(reader);
+    bool ok = advance(reader), merges = false;
     while (ok && reader->event.type != YAML_MAPPING_END_EVENT) {
+        merges |= is_merge_key(&reader->event);
         ok = read_member(reader, map, depth) && advance(reader);
+    }
+    if (!merges) {
+        return ok;
     }
     json_object *from = json_object_get(json_object_object_get(map, "<<"));
     json_object_object_del(map, "<<");

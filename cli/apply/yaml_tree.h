@@ -7,7 +7,7 @@
 #include <json-c/json.h>
 
 // An alias counts as all the nodes, bytes and levels that it stands for.
-enum { YAML_BYTES_MOST = 4 << 20, YAML_NODES_MOST = 200000, YAML_DEPTH_MOST = 16 };
+enum { YAML_BYTES_MOST = 4 << 20, YAML_NODES_MOST = 200000, YAML_DEPTH_MOST = 100 };
 
 // Returns an owned tree, or NULL. The error (ERROR_USAGE) starts with "LINE: ", and quotes no value.
 json_object *yaml_tree_read(const char *bytes, size_t length, struct error *ret_error);

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
-enum { VALUE_MOST_BYTES = 4 << 20 };
+enum { VALUE_MOST_BYTES = 4 << 20, TOTAL_MOST_BYTES = 16 << 20 };
 
 // Shorter values are no secrets, and would match parts of other words.
 enum { NAME_SIZE = 100, HIDDEN_FROM_BYTES = 8 };
@@ -33,6 +33,23 @@ static bool is_missing(const char *name, struct error *ret_error) {
                      getenv(name) ? "empty" : "not set", name);
 }
 
+bool expansion_count(struct expansion *expansion, size_t bytes, struct error *ret_error) {
+    expansion->bytes += bytes;
+    return expansion->bytes <= TOTAL_MOST_BYTES ||
+           error_set(ret_error, ERROR_USAGE,
+                     "variables and named files add more than %d MiB, counting each use: split the file",
+                     TOTAL_MOST_BYTES >> 20);
+}
+
+static void note_name(struct buffer *names, const char *name) {
+    for (size_t at = 0; at < names->length; at += strlen(names->bytes + at) + 1) {
+        if (strcmp(names->bytes + at, name) == 0) {
+            return;
+        }
+    }
+    buffer_append(names, name, strlen(name) + 1);
+}
+
 // `text` is after the ${. Returns what follows the }, or NULL.
 static const char *expand_one(struct expansion *expansion, const char *text, struct buffer *out,
                               struct error *ret_error) {
@@ -49,7 +66,7 @@ static const char *expand_one(struct expansion *expansion, const char *text, str
     const char *value = value_of(name, &value_length);
     if (value_length > 0) {
         buffer_append(out, value, value_length);
-        buffer_append(&expansion->names, name, length + 1);
+        note_name(&expansion->names, name);
     } else if (has_default) {
         buffer_append(out, rest + 2, (size_t)(end - rest - 2));
     } else {
@@ -57,7 +74,7 @@ static const char *expand_one(struct expansion *expansion, const char *text, str
         return NULL;
     }
     expansion->uses++;
-    return end + 1;
+    return expansion_count(expansion, value_length, ret_error) ? end + 1 : NULL;
 }
 
 bool expansion_run(struct expansion *expansion, const char *text, struct buffer *out, struct error *ret_error) {

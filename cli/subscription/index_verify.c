@@ -12,6 +12,7 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/line/progress.h"
+#include "cli/line/result_json.h"
 #include "cli/secrets.h"
 #include "cli/sql.h"
 #include "cli/subscription/engine_reader.h"
@@ -331,11 +332,12 @@ bool run_index_verify(struct cli *cli, struct error *ret_error) {
     }
     struct buffer trusted = {0}, authorization = {0};
     struct verify verify = {.cli = cli, .trusted = parameter_array(cli, "trust", ',', &trusted)};
-    json_object *tables = json_tokener_parse(db_text(index, 0, TABLES));
-    bool ok = json_object_array_length(tables) > 0 ||
-              error_set(ret_error, ERROR_SQL,
-                        "%s covers no published table with a key: publish one, or see rowbell subscription show",
-                        cli->arguments[0]);
+    json_object *tables = result_json_parse(db_text(index, 0, TABLES), json_type_array, ret_error);
+    bool ok =
+        tables && (json_object_array_length(tables) > 0 ||
+                   error_set(ret_error, ERROR_SQL,
+                             "%s covers no published table with a key: publish one, or see rowbell subscription show",
+                             cli->arguments[0]));
     ok = ok &&
          (strcmp(PQgetvalue(index, 0, TARGET), "postgres") == 0 ||
           open_engine(&verify, index, &authorization, ret_error)) &&

@@ -19,8 +19,9 @@ declare
                                   union
                                   select t.file from rowbell.timers t where t.cron is not null and t.file is not null);
   wanted constant text := coalesce(name, case when cardinality(files) = 1 then files[1] end, 'default');
+  result jsonb;
 begin
-  return jsonb_build_object(
+  result := jsonb_build_object(
     'name', wanted,
     'tables', (select coalesce(jsonb_object_agg(p.relation::text, rowbell.published_options(p)), '{}')
                  from rowbell.published_tables() p
@@ -34,7 +35,7 @@ begin
     'schedules', rowbell.export_schedules(caller, wanted),
     'subscriptions', (
       select coalesce(jsonb_object_agg(s.name, rowbell.subscription_declared(s) || jsonb_strip_nulls(jsonb_build_object(
-               'references', m.sources,
+               'references', case when rowbell.references_doubt(caller, s, m) is null then m.sources end,
                'kind', case when s.kind = 'broker' then rowbell.broker_of(s.settings ->> 'url') end,
                'owner', (select r.rolname from pg_roles r
                           where r.rolname = s.owner and s.owner <> caller and not rowbell.is_operator(r.rolname))))
@@ -45,12 +46,14 @@ begin
         from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
        where s.kind <> 'sse' and rowbell.may_manage(caller, s.owner) and coalesce(m.file, wanted) = wanted
          and not rowbell.subscription_is_customers(caller, s)));
+  perform rowbell.export_warn(caller, result);
+  return result;
 end $$;
 
 -- PUBLIC
 -- Returns what the caller may manage, as a document for which rowbell.plan is empty. It leaves out secrets, the values
--- of headers, customers' endpoints, and what files other than `name` manage. The default is the only file, or else
--- `default`.
+-- of headers, customers' endpoints, and what files other than `name` manage, and warns of each omission. The default
+-- is the only file, or else `default`.
 create or replace function rowbell.export(name text default null) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin

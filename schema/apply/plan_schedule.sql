@@ -10,20 +10,30 @@ begin
          || case when timer.data = '{}' then '{}' else jsonb_build_object('data', timer.data) end;
 end $$;
 
--- Returns the section `schedules` of an export. A schedule that has a scope and that no file manages belongs to a
--- tenant, and is left out.
+-- Returns the caller's schedules. If the export of a file leaves one out, `omission` says as what. A file has at most
+-- 100 levels (cli/apply/yaml_tree.h), and the data is at the fourth.
+create or replace function rowbell.export_schedule_choice(caller name, file text)
+returns table (timer rowbell.timers, omission text)
+language sql stable
+begin atomic
+  select s.timer, coalesce(s.omission, case when row_number() over namesakes > 1
+                                            then 'schedules whose name another exported schedule has' end)
+    from (select t as timer, case
+                   when t.file <> export_schedule_choice.file then format('schedules of the file %s', to_json(t.file))
+                   when t.file is null and t.scope is not null then 'schedules of tenants'
+                   when t.data @? 'strict $.**{97}' then 'schedules whose data has more than 96 levels' end as omission
+            from rowbell.timers t where t.cron is not null and rowbell.may_manage(caller, t.owner)) s
+  window namesakes as (partition by (s.timer).key, s.omission
+                       order by (s.timer).file is null, (s.timer).owner <> caller, (s.timer).owner);
+end;
+
+-- Returns the section `schedules` of an export.
 create or replace function rowbell.export_schedules(caller name, file text) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
-#variable_conflict use_variable
 begin
-  return (select coalesce(jsonb_object_agg(s.key, s.options), '{}')
-            from (select distinct on (t.key) t.key,
-                         rowbell.schedule_declared(t)
-                           || jsonb_strip_nulls(jsonb_build_object('owner', nullif(t.owner, caller))) as options
-                    from rowbell.timers t
-                   where t.cron is not null and (t.file = file or t.file is null and t.scope is null)
-                     and rowbell.may_manage(caller, t.owner)
-                   order by t.key, t.file is null, t.owner <> caller, t.owner) s);
+  return (select coalesce(jsonb_object_agg((s.timer).key, rowbell.schedule_declared(s.timer)
+                   || jsonb_strip_nulls(jsonb_build_object('owner', nullif((s.timer).owner, caller)))), '{}')
+            from rowbell.export_schedule_choice(caller, file) s where s.omission is null);
 end $$;
 
 -- True if an entry without an owner may stand for this schedule. Any role can give its file and its schedule any name.
@@ -80,6 +90,8 @@ begin
   end if;
 
   wanted.owner := coalesce(options ->> 'owner', stored.owner, caller);
+  perform rowbell.record_check_data('rowbell', wanted.type, wanted.data)   -- before the changes print it
+    where wanted.data is distinct from stored.data;
   changes := rowbell.plan_changes(
     case when stored.id is not null
          then rowbell.schedule_declared(stored) || jsonb_build_object('owner', stored.owner) end,

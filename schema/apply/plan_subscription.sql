@@ -7,8 +7,8 @@
 -- Stored secrets may be sealed, so secrets are compared by the fingerprints that rowbell.managed keeps. The
 -- secret `sealed:` is a stand-in for one that the CLI seals and passes later.
 
--- Returns an entry with its kind, condition and secret as they are stored. Each secret gets a list of fingerprints; the
--- CLI brings those of the secrets that it seals.
+-- Returns an entry with its kind, condition, references and secret as they are stored. Each secret gets a list of
+-- fingerprints; the CLI brings those of the secrets that it seals.
 create or replace function rowbell.plan_read_subscription(options jsonb) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
@@ -37,7 +37,8 @@ begin
     options := options - 'password' || '{"kind": "broker"}';
   end if;
   secret := coalesce(secret, options ->> 'secret', options ->> 'authorization');
-  options := options - 'authorization' || jsonb_strip_nulls(jsonb_build_object(
+  options := options - 'authorization' - 'references' || jsonb_strip_nulls(jsonb_build_object(
+    'references', rowbell.references_to_store(options -> 'references'),
     'condition', rowbell.condition_check(options ->> 'condition')::text,
     'secret', case when secret ~ '^(plain|sealed):' then secret else 'plain:' || secret end));
   return options || jsonb_build_object('fingerprints',
@@ -257,8 +258,9 @@ begin
     perform rowbell.plan_refuse('this change removes it with its jobs, and adds it again: allow that with prune');
   end if;
   -- The subscription is as it should be, but its row of rowbell.managed is missing or outdated.
-  if step is null and (managed.file, managed.sources, managed.fingerprints) is distinct from
-                      (file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options)) then
+  if step is null and ((managed.file, managed.sources, managed.fingerprints) is distinct from
+                       (file, options -> 'references', rowbell.apply_fingerprints(managed.fingerprints, options))
+                       or rowbell.references_doubt(caller, stored, managed) is not null) then
     return jsonb_build_object('action', 'none', 'stored_name', name);
   end if;
   return step || jsonb_build_object('seals', given ? 'fingerprints');

@@ -50,7 +50,7 @@ test('file: a mistake is named with its line and its cause', HANG, async t => {
   const p = await project(t);
   Object.assign(p.env, { PARTNER_SECRET: secret('A'), EMPTY: '' });
   const bomb = Array.from({ length: 12 }, (_, i) => `x-${i + 1}: &a${i + 1} [${`*a${i}, `.repeat(9)}]`).join('\n');
-  const chain = Array.from({ length: 40 }, (_, i) => `x-${i + 1}: &a${i + 1} [*a${i}]`).join('\n');
+  const chain = Array.from({ length: 140 }, (_, i) => `x-${i + 1}: &a${i + 1} [*a${i}]`).join('\n');
   for (const [text, message] of [
     [FILE.replace('    scope', '\tscope'), /:3: .*tab/],
     [FILE.replace('    scope', '\u00a0\u00a0\u00a0\u00a0scope'), /:3: .*no-break/],
@@ -79,8 +79,8 @@ test('file: a mistake is named with its line and its cause', HANG, async t => {
     [`${FILE}    ca: !!binary AAAA`, /:13: tags/],
     [`${FILE}---\ntables:`, /:13: a second document/],
     [`x-0: &a0 [a]\n${bomb}`, /:7: more than 200000 values/],
-    [`x-0: &a0 [a]\n${chain}`, /nested more than 16 levels/],
-    ['['.repeat(1_000_000), /:1: nested more than 16 levels/],
+    [`x-0: &a0 [a]\n${chain}`, /nested more than 100 levels/],
+    ['['.repeat(1_000_000), /:1: nested more than 100 levels/],
     [`#${' '.repeat(5_000_000)}`, /more than 4 MiB/],
   ]) await p.refuses(text, message);
   assert.equal(p.sql('select count(*) from rowbell.published'), '0');

@@ -12,7 +12,7 @@ test_scripts += {'apply-e2e': {
 }}
 
 test_scripts += {'apply_features-e2e': {
-  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'values.test.mjs'),
+  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'export.test.mjs', 'values.test.mjs'),
   'needs': ['npm'],
   'suites': ['apply', 'long'],
 }}

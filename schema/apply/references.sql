@@ -1,0 +1,82 @@
+-- A reference is an option as a file has written it, with ${NAME} or a path: {"secret": {"secret_file": "a.txt"}}.
+-- rowbell.managed keeps them for `export`. Whoever applies the export reads those variables and files, and sends them
+-- to the subscription's URL. So it matters who has stored a reference, and for which URL.
+
+-- Returns the text of a credential without the defaults of its variables. Returns NULL if the rest could be the whole
+-- credential: it has no variable, or only ones that may be empty.
+create or replace function rowbell.reference_without_defaults(written jsonb) returns jsonb
+language sql stable
+return case when jsonb_typeof(written) = 'string' and written #>> '{}' ~ $re$(?<!\$)\$\{\w+(:-[^}]+)?\}$re$
+            then to_jsonb(regexp_replace(written #>> '{}', $re$(?<!\$)(\$\{\w+):-[^}]*$re$, $re$\1$re$, 'g')) end;
+
+-- Returns what may be stored of an option that a file has written under the key `spelling`, or NULL.
+create or replace function rowbell.reference_to_store(option text, spelling text, written jsonb) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if written @? 'strict $.**{2}' or written @? 'strict $.** ? (@.type() == "number")' then   -- not from a file
+    return null;
+  elsif option = 'headers' and jsonb_typeof(written) = 'object' then
+    return (select jsonb_object_agg(h.key, kept)
+              from jsonb_each(written) h cross join rowbell.reference_without_defaults(h.value) as kept
+             where kept is not null);
+  elsif option in ('headers', 'secret') and spelling !~ '_file$' or written::text ~ 'PRIVATE KEY' then
+    return rowbell.reference_without_defaults(written);
+  end if;
+  return written;
+end $$;
+
+-- Returns what may be stored of an entry's references, or NULL. Operators read it, and it is not sealed.
+create or replace function rowbell.references_to_store(given jsonb) returns jsonb
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select jsonb_object_agg(o.key, jsonb_build_object(w.key, kept))
+            from jsonb_each(case jsonb_typeof(given) when 'object' then given end) o
+           cross join jsonb_each(case jsonb_typeof(o.value) when 'object' then o.value end) w
+           cross join rowbell.reference_to_store(o.key, w.key, w.value) as kept
+           where kept is not null);
+end $$;
+
+-- Returns the member of managed.fingerprints that tells who has stored the references, and for which URL.
+create or replace function rowbell.references_origin(author name, target rowbell.subscriptions) returns jsonb
+language sql stable
+return jsonb_build_object('references', jsonb_build_object(
+  'author', author, 'url', encode(sha256(convert_to((target).settings ->> 'url', getdatabaseencoding())), 'hex')));
+
+-- Returns why the caller's export must not have a subscription's references, or NULL if it may. Their author needs the
+-- rights of the caller or of the schema's owner. Being an operator is not enough, as operators may not read secrets.
+create or replace function rowbell.references_doubt(caller name, target rowbell.subscriptions, managed rowbell.managed)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  author constant name := managed.fingerprints #>> '{references,author}';
+begin
+  return case
+    when managed.sources is null then null
+    when not rowbell.acts_as(author, caller) and not rowbell.acts_as(author, current_user)
+      then 'another role has applied them'
+    when not managed.sources ? 'url' and not managed.fingerprints @> rowbell.references_origin(author, target)
+      then 'they were applied for another URL' end;
+end $$;
+
+-- Brings the references of an earlier release into today's form. Their author is not known, so the owner counts as
+-- that. `distrusted`: a stored origin is from a schema in which any role could write one.
+create or replace function rowbell.references_upgrade(distrusted boolean) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  exposed text;
+begin
+  with cleaned as (
+    update rowbell.managed m
+       set sources = rowbell.references_to_store(m.sources),
+           fingerprints = (select coalesce(jsonb_object_agg(f.key, f.value), '{}') from jsonb_each(m.fingerprints) f
+                            where jsonb_typeof(f.value) = 'string') || rowbell.references_origin(s.owner, s)
+      from rowbell.subscriptions s join rowbell.managed was on was.subscription_id = s.id
+     where s.id = m.subscription_id and m.sources is not null
+       and (distrusted or m.fingerprints -> 'references' is null)
+    returning s.name, m.sources is distinct from was.sources as has_changed)
+  select string_agg(c.name, ', ' order by c.name) into exposed from cleaned c where c.has_changed;
+  if exposed is not null then
+    raise warning 'this upgrade removes the defaults of secrets and headers that were stored in plain text for %. '
+                  'Operators could read them, and backups have them: change those that are real', exposed;
+  end if;
+end $$;
