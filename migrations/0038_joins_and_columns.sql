@@ -9,6 +9,8 @@ alter table rowbell.published
   add reused_seq bigint,
   add cluster    bigint;
 
+alter table rowbell.managed add origin jsonb;
+
 create table rowbell.rewrites (
   event_seq    bigint primary key,
   published_id int not null,
