@@ -64,8 +64,8 @@ update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
   from rowbell.published_tables() p join pg_class c on c.oid = p.relation
  where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
 
--- Before version 37, references had no author, and kept the defaults of secrets.
-select rowbell.references_upgrade(current_setting('rowbell.upgraded_from')::int < 37);
+-- Before version 38, references had no author, and kept the defaults of secrets.
+select rowbell.references_upgrade();
 
 -- Earlier versions kept no note of the types for a dump without data.
 select rowbell.structure_note();

@@ -442,7 +442,8 @@ create table rowbell.managed (
   subscription_id int unique references rowbell.subscriptions(id) on delete cascade,
                                                         -- The subscription.
   sources         jsonb,                                -- The options that come from a variable or a file, as they were written.
-  fingerprints    jsonb,                                -- Of the secrets that were applied last, its former names, and who stored sources.
+  fingerprints    jsonb,                                -- Of the secrets that were applied last, and of its former names.
+  origin          jsonb,                                -- The role that has stored the sources, and a digest of the URL at that time.
   check (num_nonnulls(published_id, subscription_id) = 1)
 );
 alter table rowbell.managed replica identity full;

@@ -48,13 +48,13 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   stored  constant rowbell.subscriptions := rowbell.apply_require(ticket, name);
   options constant jsonb := rowbell.plan_read_subscription(entry);
-  origin  constant jsonb := rowbell.references_origin(rowbell.caller_of(ticket), stored);
 begin
-  insert into rowbell.managed as m (file, subscription_id, sources, fingerprints)
-    values (file, stored.id, options -> 'references', rowbell.apply_fingerprints(null, options) || origin)
+  insert into rowbell.managed as m (file, subscription_id, sources, fingerprints, origin)
+    values (file, stored.id, options -> 'references', rowbell.apply_fingerprints(null, options),
+            rowbell.references_origin(rowbell.caller_of(ticket), stored))
     on conflict (subscription_id) do update
-      set file = excluded.file, sources = excluded.sources,
-          fingerprints = rowbell.apply_fingerprints(m.fingerprints, options) || origin;
+      set file = excluded.file, sources = excluded.sources, origin = excluded.origin,
+          fingerprints = rowbell.apply_fingerprints(m.fingerprints, options);
 end $$;
 
 -- Renames one of the caller's subscriptions, and notes its former name.

@@ -36,11 +36,11 @@ begin
            where kept is not null);
 end $$;
 
--- Returns the member of managed.fingerprints that tells who has stored the references, and for which URL.
+-- Returns managed.origin, which tells who has stored the references, and for which URL.
 create or replace function rowbell.references_origin(author name, target rowbell.subscriptions) returns jsonb
 language sql stable
-return jsonb_build_object('references', jsonb_build_object(
-  'author', author, 'url', encode(sha256(convert_to((target).settings ->> 'url', getdatabaseencoding())), 'hex')));
+return jsonb_build_object(
+  'author', author, 'url', encode(sha256(convert_to((target).settings ->> 'url', getdatabaseencoding())), 'hex'));
 
 -- Returns why the caller's export must not have a subscription's references, or NULL if it may. Their author needs the
 -- rights of the caller or of the schema's owner. Being an operator is not enough, as operators may not read secrets.
@@ -48,31 +48,28 @@ create or replace function rowbell.references_doubt(caller name, target rowbell.
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  author constant name := managed.fingerprints #>> '{references,author}';
+  author constant name := managed.origin ->> 'author';
 begin
   return case
     when managed.sources is null then null
     when not rowbell.acts_as(author, caller) and not rowbell.acts_as(author, current_user)
       then 'another role has applied them'
-    when not managed.sources ? 'url' and not managed.fingerprints @> rowbell.references_origin(author, target)
+    when not managed.sources ? 'url' and managed.origin <> rowbell.references_origin(author, target)
       then 'they were applied for another URL' end;
 end $$;
 
 -- Brings the references of an earlier release into today's form. Their author is not known, so the owner counts as
--- that. `distrusted`: a stored origin is from a schema in which any role could write one.
-create or replace function rowbell.references_upgrade(distrusted boolean) returns void
+-- that.
+create or replace function rowbell.references_upgrade() returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   exposed text;
 begin
   with cleaned as (
     update rowbell.managed m
-       set sources = rowbell.references_to_store(m.sources),
-           fingerprints = (select coalesce(jsonb_object_agg(f.key, f.value), '{}') from jsonb_each(m.fingerprints) f
-                            where jsonb_typeof(f.value) = 'string') || rowbell.references_origin(s.owner, s)
+       set sources = rowbell.references_to_store(m.sources), origin = rowbell.references_origin(s.owner, s)
       from rowbell.subscriptions s join rowbell.managed was on was.subscription_id = s.id
-     where s.id = m.subscription_id and m.sources is not null
-       and (distrusted or m.fingerprints -> 'references' is null)
+     where s.id = m.subscription_id and m.sources is not null and m.origin is null
     returning s.name, m.sources is distinct from was.sources as has_changed)
   select string_agg(c.name, ', ' order by c.name) into exposed from cleaned c where c.has_changed;
   if exposed is not null then

@@ -32,7 +32,8 @@ begin
       ('managed', 'published_id', 'The table.'),
       ('managed', 'subscription_id', 'The subscription.'),
       ('managed', 'sources', 'The options that come from a variable or a file, as they were written.'),
-      ('managed', 'fingerprints', 'Of the secrets that were applied last, its former names, and who stored sources.'),
+      ('managed', 'fingerprints', 'Of the secrets that were applied last, and of its former names.'),
+      ('managed', 'origin', 'The role that has stored the sources, and a digest of the URL at that time.'),
 
       ('event_types', null, 'The types of events: three for each published table, declared types, and Rowbell''s own.'),
       ('event_types', 'id', 'The number that events store.'),

@@ -36,7 +36,7 @@ declare
   type  constant oid := pg_typeof(value);
   bytes int := 0;
   query text;
-  part  record;
+  part  int;
 begin
   if pg_column_size(value) > most then   -- reads nothing from disk
     return pg_column_size(value);
@@ -51,9 +51,9 @@ begin
       select case when a.attname is null then 'select unnest($1)' else format('select ($1).%I', a.attname) end
         from pg_type t left join pg_attribute a on a.attrelid = t.typrelid and a.attnum > 0 and not a.attisdropped
        where t.oid = type and (t.typtype in ('c', 'm') or t.typelem <> 0) loop
-    for part in execute format('select rowbell.value_least_bytes(coalesce(p.part, null)) as bytes '
+    for part in execute format('select rowbell.value_least_bytes(coalesce(p.part, null)) '
                                'from (%s) as p (part)', query) using value loop
-      bytes := bytes + coalesce(part.bytes, 0);
+      bytes := bytes + coalesce(part, 0);
       if bytes > most then
         return bytes;
       end if;

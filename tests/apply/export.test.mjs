@@ -1,5 +1,6 @@
 // What an export may carry from other roles, what it leaves out, and what variables may make of a file.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { bin, psql, server } from '../docs/world.mjs';
@@ -16,7 +17,7 @@ test('export: the text of another role stays text', HANG, async t => {
   const references = { url: { url: 'https://a.example/${TOKEN}' }, secret: { secret_file: 'private.txt' },
     headers: { headers: { a: '${TOKEN}' } } };
   for (const role of ['guest', 'staff']) {
-    const entry = { ...HOOK, headers: { a: 'b' }, references, fingerprints: { references: [{ author: 'you' }] } };
+    const entry = { ...HOOK, headers: { a: 'b' }, references };
     p.sql(`set role ${role}; ${applying({ subscriptions: { [role]: entry } })}`);
     assert.match(p.sql(`set role ${role}; select rowbell.export()`), /TOKEN/);
   }
@@ -52,7 +53,7 @@ test('export: the default of a credential is not stored, and a migration removes
   const earlier = { ...kept, secret: { secret: written.secret }, headers: { headers }, odd: 1,
     client_key: { client_key: '${UNSET:------BEGIN PRIVATE KEY-----\nprivate}' } };
   psql(p.superuserUrl, `update rowbell.managed
-    set sources = '${JSON.stringify(earlier)}', fingerprints = fingerprints - 'references';
+    set sources = '${JSON.stringify(earlier)}', origin = null;
     delete from rowbell.migrations where name ~ 'references'`);
   assert.match((await p.exits(0, 'migrate')).error, /stored in plain text for hook/);
   assert.deepEqual(JSON.parse(p.sql(`select rowbell.export() #> '{subscriptions,hook,references}'`)),
@@ -98,6 +99,9 @@ test('file: variables, named files and lists are bounded within 256 MB', { ...HA
     [many('{kind: worker, types: "${LIST}"}'), /more than 200000 items/],
   ])) {
     p.write(text);
-    assert.match(p.sh(`cd ${p.folder}; ulimit -d 256000; rowbell plan 2>&1 || [ $? = 2 ]`), message);
+    const { status, stderr } = spawnSync('sh', ['-c', 'ulimit -d 256000; rowbell plan'],
+      { cwd: p.folder, env: p.env, encoding: 'utf8' });
+    assert.match(stderr, message);
+    assert.equal(status, 2);
   }
 });
