@@ -13,7 +13,7 @@ test('export: the text of another role stays text', HANG, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, `create role guest in role rowbell_app; create role staff in role rowbell_operator;
                               grant guest, staff to you`);
-  p.env.TOKEN = 'of-the-deploy';
+  Object.assign(p.env, { TOKEN: 'of-the-deploy' });
   const references = { url: { url: 'https://a.example/${TOKEN}' }, secret: { secret_file: 'private.txt' },
     headers: { headers: { a: '${TOKEN}' } } };
   for (const role of ['guest', 'staff']) {
