@@ -130,6 +130,7 @@ function_files = files(
   'subscribe/subscription_check.sql',
   'subscribe/subscription_store.sql',
 
+  'housekeeping/prune_rows.sql',
   'housekeeping/prune.sql',
   'housekeeping/set_aside.sql',
   'housekeeping/overdue.sql',

@@ -4,22 +4,19 @@
 create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
 language plpgsql as $$
 begin
-  delete from rowbell.event_values v
-   where v.ctid = any (array(
+  perform rowbell.prune_rows('event_values', array(
            select k.ctid from rowbell.event_values k
             where k.event_seq > after_seq and k.event_seq <= highest
               and (select e.seq from rowbell.events e
                     where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
             order by k.event_seq limit most for update skip locked));
-  delete from rowbell.join_steps v
-   where v.ctid = any (array(
+  perform rowbell.prune_rows('join_steps', array(
            select k.ctid from rowbell.join_steps k
             where k.event_seq > after_seq and k.event_seq <= highest
               and (select e.seq from rowbell.events e
                     where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
             order by k.event_seq limit most for update skip locked));
-  delete from rowbell.rewrites v
-   where v.ctid = any (array(
+  perform rowbell.prune_rows('rewrites', array(
            select k.ctid from rowbell.rewrites k
             where k.event_seq > after_seq and k.event_seq <= highest
               and (select e.seq from rowbell.events e
@@ -38,12 +35,12 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp set enab
 declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
   highest bigint;
+  expired tid[];
 begin
   -- Each lookup here can only be an index probe for one event, whatever the statistics say
   -- (docs/decisions/0006-plans.md). A range of one seq with `order by` chooses the index on that seq, `|| ''` hides the
   -- state from the partial indexes, and `offset 0` keeps the outer conditions out of the subquery.
-  delete from rowbell.jobs_waiting w
-   where w.ctid = any (array(
+  perform rowbell.prune_rows('jobs_waiting', array(
            select k.at
              from (select e.seq, e.fanned_out_at from rowbell.events e
                     where e.seq > after_seq order by e.seq limit most) l
@@ -52,29 +49,25 @@ begin
                where j.event_seq >= l.seq and j.event_seq <= l.seq and j.state || '' = 'cancelled'
                order by j.event_seq offset 0
                  for update skip locked) k
-            where l.fanned_out_at < before and k.state = 'cancelled'))
-     and w.state || '' = 'cancelled';
+            where l.fanned_out_at < before and k.state = 'cancelled'));
   with looked as materialized (
     select e.ctid as at, e.seq, e.occurred_at, e.fanned_out_at, e.fanout
-      from rowbell.events e where e.seq > after_seq order by e.seq limit most),
-  gone as (
-    delete from rowbell.events e
-     where e.ctid = any (array(
+      from rowbell.events e where e.seq > after_seq order by e.seq limit most)
+  select array(
              select k.at from looked l cross join lateral (
-               select v.ctid as at from rowbell.events v where v.ctid = l.at for update skip locked) k
+               select v.ctid as at from rowbell.events v
+                where v.ctid = l.at and v.fanned_out_at < before for update skip locked) k
               where l.fanned_out_at < before
                 and (select w.event_seq from rowbell.jobs_waiting w
                       where w.event_seq between l.seq and l.seq order by w.event_seq limit 1) is null
                 and not exists (select from unnest(l.fanout) as f(id)
                                  cross join lateral (select from rowbell.jobs j
                                                       where j.subscription_id = f.id and j.event_seq = l.seq
-                                                      limit 1) j)))
-       and e.fanned_out_at < before
-    returning 1)
-  select (select count(*) from gone),
+                                                      limit 1) j)),
          case when count(*) = most and max(l.occurred_at) < before then max(l.seq) end,
          case when count(*) = most then max(l.seq) else 9223372036854775807 end
-    into pruned, last_seq, highest from looked l;
+    into expired, last_seq, highest from looked l;
+  pruned := rowbell.prune_rows('events', expired);
   perform rowbell.prune_event_parts(after_seq, highest, 10::bigint * most);
   return next;
 end $$;
@@ -107,16 +100,14 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp
 set enable_seqscan = off set enable_bitmapscan = off as $$
 declare
   before constant timestamptz := now() - older_ms * interval '1 millisecond';
+  expired tid[];
 begin
   with looked as materialized (
     select a.ctid as at, a.event_seq, a.started_at from rowbell.attempts_stored a
-     where a.event_seq > after_seq order by a.event_seq limit most),
-  gone as (
-    delete from rowbell.attempts_stored a
-     where a.ctid = any (array(select l.at from looked l where l.started_at < before))
-    returning coalesce(cardinality(a.batch_offsets), 1) as attempts)
-  select (select coalesce(sum(g.attempts), 0) from gone g), case when count(*) = most then max(l.event_seq) end
-    into pruned, last_seq from looked l;
+     where a.event_seq > after_seq order by a.event_seq limit most)
+  select array_agg(l.at) filter (where l.started_at < before), case when count(*) = most then max(l.event_seq) end
+    into expired, last_seq from looked l;
+  pruned := rowbell.prune_rows('attempts_stored', expired, 'coalesce(cardinality(batch_offsets), 1)');
 
   if pruned > 0 then
     last_seq := last_seq - 1;   -- the last event may have more attempts
