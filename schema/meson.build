@@ -71,6 +71,8 @@ function_files = files(
   'jobs/held.sql',
   'jobs/queue_start.sql',
   'jobs/ordering.sql',
+  'jobs/culprits.sql',
+  'jobs/screening.sql',
   'jobs/requeue.sql',
   'jobs/retry.sql',
   'jobs/cancel.sql',

@@ -6,3 +6,5 @@
 #define JOB_MOST_LOST 3
 // The number of an attempt stops here, before smallint overflows.
 #define JOB_LAST_ATTEMPT 32000
+// A job whose claim takes longer than this on its own is set aside, once it has made rounds fail.
+#define JOB_SLOW_MS 3000

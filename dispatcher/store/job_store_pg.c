@@ -203,6 +203,8 @@ static void on_reply(void *arg, const struct db_reply *reply, const struct error
                (call->operation == STORE_TAKE_SHARDS || call->operation == STORE_RELEASE_SHARDS)) {
         // Session locks do not roll back. The session might hold shards that the lane does not serve.
         db_conn_reset(call->store->conn, error->text);
+    } else if (call->operation == STORE_ROUND) {
+        screening_round_failed(&call->store->round.screening, error, clock_ms());
     }
     call->store->options.on_answer(call->store->options.arg, &answer);
 }
@@ -278,6 +280,7 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
     static const char *const channels[] = {CHANNEL_JOBS, NULL};
     struct job_store_pg *store = memory_alloc(sizeof *store);
     store->options = *options;
+    store->round.screening.lane = options->kind;
     store->owner = (int64_t)(random_unit() * (double)(INT64_MAX >> JOB_TOKEN_BITS));
     job_hints_init(&store->hints, loop, options->kind, options->on_jobs, options->arg);
     store->conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,

@@ -8,6 +8,7 @@
 // The statements of a round, in their order. Deliveries come after other ends, so one success in a round leaves the
 // subscription marked as well.
 enum part {
+    SCREEN_LEASES,
     FINISH,
     FINISH_DELIVERED,
     UNBLOCK,
@@ -15,6 +16,7 @@ enum part {
     RETURN,
     RENEW,
     DISABLE,
+    SCREEN_CLAIMS,
     CLAIM,
     CLAIM_SIMPLE,
     CLAIM_ORDERED,
@@ -50,12 +52,15 @@ enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_RESPONSE_HEADS = 13 };
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
 static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
+static const enum db_type step_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_TEXT, DB_TEXT, DB_SMALLINT};
+static const enum db_type range_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT};
 
 static const struct {
     const struct db_statement *statement;
     const enum db_type *types;
     int arrays;
 } part_table[PARTS] = {
+    [SCREEN_LEASES] = {&sql_job_screen_leases, step_types, 6},
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
     [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_RESPONSE_HEADS},
     [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
@@ -63,6 +68,7 @@ static const struct {
     [RETURN] = {&sql_job_return, attempt_types, UP_TO_TOKENS},
     [RENEW] = {&sql_job_renew, attempt_types, UP_TO_TOKENS},
     [DISABLE] = {&sql_subscription_disable, attempt_types, UP_TO_SUBSCRIPTIONS},
+    [SCREEN_CLAIMS] = {&sql_job_screen_claims, range_types, 4},
     [CLAIM] = {&sql_job_claim, claim_types, 5},
     [CLAIM_SIMPLE] = {&sql_job_claim_simple, claim_types, 5},
     [CLAIM_ORDERED] = {&sql_job_claim_ordered, claim_types, 5},
@@ -81,6 +87,18 @@ static struct db_column *put(struct db_column *column, const int64_t *numbers, s
     return column;
 }
 
+static void put_status(struct db_column *column, int status) {
+    if (status > 0 && status <= INT16_MAX) {
+        db_column_int(column, status);
+    } else {
+        db_column_null(column);
+    }
+}
+
+static const char *fate_name(enum job_fate fate) {
+    return fate == JOB_DELIVERED ? "delivered" : job_state_names[fate];
+}
+
 static void put_attempt(struct round_pg *pg, enum part part, const struct job_end *end) {
     const struct attempt_outcome *outcome = &end->outcome;
     struct db_column *column = PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->ref.token,
@@ -91,15 +109,11 @@ static void put_attempt(struct round_pg *pg, enum part part, const struct job_en
     db_column_real(column++, outcome->tls_ms);
     db_column_real(column++, outcome->first_byte_ms);
     db_column_real(column++, outcome->total_ms);
-    if (outcome->status > 0 && outcome->status <= INT16_MAX) {
-        db_column_int(column++, outcome->status);
-    } else {
-        db_column_null(column++);
-    }
+    put_status(column++, outcome->status);
     db_column_text(column++, outcome->peer);
     db_column_text(column++, outcome->response_head);
     if (part == FINISH) {
-        db_column_text(column++, end->fate == JOB_DELIVERED ? "delivered" : job_state_names[end->fate]);
+        db_column_text(column++, fate_name(end->fate));
         db_column_int(column++, (int64_t)end->delay_ms);
         db_column_text(column++, attempt_class_name(outcome->class));
         db_column_text(column++, outcome->error);
@@ -136,8 +150,41 @@ static enum part claim_part(const struct job_round *round, bool ordered) {
     return ordered ? CLAIM_ORDERED_SIMPLE : CLAIM_SIMPLE;
 }
 
+// Adds a row of job_screen_leases.sql. end is NULL for a return or a renewal.
+static void put_step(struct round_pg *pg, const struct job_ref *ref, const struct job_end *end) {
+    struct db_column *column = PUT(pg->columns, ref->subscription_id, ref->event_seq, ref->token);
+    db_column_text(column++, end ? fate_name(end->fate) : "running");
+    db_column_text(column++, end ? attempt_class_name(end->outcome.class) : NULL);
+    put_status(column, end ? end->outcome.status : 0);
+}
+
+// Adds the rows of SCREEN_LEASES or SCREEN_CLAIMS. Usually there are none.
+static void put_screened(struct round_pg *pg, enum part part, const struct job_round *round) {
+    if (!screening_is_on(&pg->screening, pg->now_ms)) {
+        return;
+    }
+    if (part == SCREEN_CLAIMS) {
+        for (size_t i = 0; i < round->claim_count; i++) {
+            const struct job_claim *claim = &round->claims[i];
+            PUT(pg->columns, claim->subscription_id, claim->slots, claim->lowest, claim->highest);
+        }
+        return;
+    }
+    for (size_t i = 0; i < round->end_count; i++) {
+        put_step(pg, &round->ends[i]->ref, round->ends[i]);
+    }
+    for (size_t i = 0; i < round->return_count; i++) {
+        put_step(pg, &round->returns[i], NULL);
+    }
+    for (size_t i = 0; i < round->renewal_count; i++) {
+        put_step(pg, &round->renewals[i], NULL);
+    }
+}
+
 static void put_rows(struct round_pg *pg, enum part part, const struct job_round *round) {
-    if (part == RETURN || part == RENEW) {
+    if (part == SCREEN_LEASES || part == SCREEN_CLAIMS) {
+        put_screened(pg, part, round);
+    } else if (part == RETURN || part == RENEW) {
         const struct job_ref *refs = part == RETURN ? round->returns : round->renewals;
         for (size_t i = 0; i < (part == RETURN ? round->return_count : round->renewal_count); i++) {
             PUT(pg->columns, refs[i].subscription_id, refs[i].event_seq, refs[i].token);
@@ -183,13 +230,14 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
     const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms), *readers = write_readers(&pg->readers, round);
     const char *const scalars[PARTS][5] = {[RENEW] = {DB_INT(round->lease_ms)},
+                                           [SCREEN_CLAIMS] = {readers},
                                            [CLAIM] = {token, bytes, grace, readers},
                                            [CLAIM_SIMPLE] = {token, bytes},
                                            [CLAIM_ORDERED] = {token, bytes, grace, readers},
                                            [CLAIM_ORDERED_SIMPLE] = {token, bytes}};
     pg->sent = 0;
     pg->now_ms = now_ms;
-    for (enum part part = FINISH; part < PARTS; part++) {
+    for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
         for (int i = 0; i < part_table[part].arrays; i++) {
             db_column_begin(&pg->columns[i], part_table[part].types[i]);
         }
@@ -273,6 +321,18 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
     buffer_char(&pg->texts, '\0');
 }
 
+// A row is a culprit, or the first job that was not screened. The lane takes that for a job which a claim has left.
+static void read_screened(struct round_pg *pg, const PGresult *result, int row) {
+    struct culprit culprit = {db_int(result, row, 0), db_int64(result, row, 1), db_text(result, row, 2),
+                              db_text(result, row, 3)};
+    if (culprit.sqlstate) {
+        screening_found(&pg->screening, &culprit, pg->now_ms);
+    } else {
+        struct claimed_job left = {.subscription_id = culprit.subscription_id, .event_seq = culprit.event_seq};
+        buffer_append(&pg->claimed, &left, sizeof left);
+    }
+}
+
 // This waits until all rows are read, because the buffer moves while it grows.
 static void point_at_texts(struct claimed_job *jobs, size_t count, const char *text) {
     for (size_t i = 0; i < count; i++) {
@@ -292,7 +352,7 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
     buffer_clear(&pg->claimed);
     buffer_clear(&pg->texts);
     int64_t ordered_entries = 0;
-    for (enum part part = FINISH; part < PARTS; part++) {
+    for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
         if (part >= CLAIM_ORDERED && (pg->sent & 1u << part)) {
             ordered_entries = db_cost(results[0], results[2]).entries;
             results++;
@@ -301,6 +361,8 @@ struct job_round_result round_pg_read(struct round_pg *pg, const PGresult *const
         for (int row = 0; result && row < PQntuples(result); row++) {
             if (part >= CLAIM) {
                 read_claimed(pg, result, row);
+            } else if (part == SCREEN_LEASES || part == SCREEN_CLAIMS) {
+                read_screened(pg, result, row);
             } else if (part == FINISH || part == FINISH_DELIVERED || part == RENEW) {
                 read_ref(part == RENEW ? &pg->renewed : &pg->ended, result, row);
             }

@@ -4,6 +4,7 @@
 #include "common/db/db_column.h"
 #include "common/db/db_conn.h"
 #include "dispatcher/lane/job_store.h"
+#include "dispatcher/store/screening.h"
 
 enum { ROUND_PG_COLUMNS = 21 }; // of job_finish.sql, the widest statement
 
@@ -11,6 +12,7 @@ enum { ROUND_PG_COLUMNS = 21 }; // of job_finish.sql, the widest statement
 struct round_pg {
     unsigned sent; // a bit for each statement that the round in flight has
     uint64_t now_ms;
+    struct screening screening;
     struct db_column columns[ROUND_PG_COLUMNS];
     struct buffer ended, renewed, claimed, texts, readers;
 };

@@ -78,6 +78,10 @@ grant execute on function rowbell.is_partitioned, rowbell.row_may_move, rowbell.
 grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbell.jobs_unblock, rowbell.jobs_alert_poisoned,
   rowbell.job_next_attempt, rowbell.job_next_uncounted, rowbell.first_pending, rowbell.subject_first_waiting,
   rowbell.subject_first_failed, rowbell.fire_timers to public;
+-- So do these, which find the job that fails a statement.
+grant execute on function rowbell.job_fail, rowbell.job_note_fault, rowbell.job_try_claim, rowbell.job_rehearse, rowbell.job_made_up,
+  rowbell.job_may_cause, rowbell.job_screen, rowbell.culprit_delay, rowbell.culprit_report, rowbell.culprit_move,
+  rowbell.culprit_set_aside, rowbell.jobs_screen_claims, rowbell.screened_up_to, rowbell.jobs_promote to public;
 -- These only compute.
 grant execute on function rowbell.event_kind, rowbell.event_table, rowbell.event_address, rowbell.fill,
   rowbell.error_spares_no_row, rowbell.error_spares_no_table to public;

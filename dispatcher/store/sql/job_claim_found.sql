@@ -8,6 +8,7 @@
 -- Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 -- A webhook in @readers waits until the caller has its present version. Else new columns could go to its former URL.
+-- rowbell.job_try_claim must read and write what this does, or it cannot find the job that fails it.
 sized as materialized (
   select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f

@@ -1,6 +1,6 @@
 -- The first half of job_claim and job_claim_simple: finds the next free jobs of each active subscription.
 with wanted as materialized (
-  select w.id, w.slots, w.lowest, w.highest, w.place
+  select w.id, w.slots, w.lowest, least(w.highest, rowbell.screened_up_to(w.id)) as highest, w.place
     from unnest(@subscription_ids::int[], @slots::int[], @lowest::bigint[], @highest::bigint[])
          with ordinality w(id, slots, lowest, highest, place)
    where (select s.state = 'active' from rowbell.subscriptions s where s.id = w.id)

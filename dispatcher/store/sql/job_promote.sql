@@ -24,7 +24,7 @@ held as (
    where w.ctid = any(array(select d.at from due d where d.active is not true))
 ),
 moved as materialized (
-  select * from rowbell.jobs_make_ready(array(select d.at from due d where d.active))
+  select * from rowbell.jobs_promote(array(select d.at from due d where d.active))
 )
 select (select count(*) from due),
        (select coalesce(array_agg(distinct m.subscription_id), '{}') from moved m)::text,
