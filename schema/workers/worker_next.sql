@@ -57,12 +57,13 @@ begin
 end $$;
 
 -- Returns the share of one fetch that a job fills, where 1 is all of it: 1 MiB of data. A job that was lost too often
--- fills it all, so that it runs alone. One that is about to be poisoned fills nothing.
+-- fills it all, so that it runs alone. One that is about to be poisoned fills nothing. It fails if the data cannot be
+-- sent as text.
 create or replace function rowbell.worker_job_share(lost int, data jsonb, subject text) returns float8
 language sql stable
 return case when lost >= 2 * :JOB_MOST_LOST then 0
             when lost >= :JOB_MOST_LOST then 1
-            else octet_length(concat(data, subject)) / 1048576::float8 end;
+            else octet_length(convert_to(concat(data, subject), pg_client_encoding())) / 1048576::float8 end;
 
 -- Records that the last attempt of a locked job was lost, if its lease has expired. Then it poisons the job if that has
 -- happened too often, if its event was deleted by hand, or if its values are denied. Returns true if it poisoned it.
@@ -90,6 +91,24 @@ begin
     return false;
   end if;
   perform rowbell.worker_set_aside(job, class, null, kept);
+  return true;
+end $$;
+
+-- Sets a locked job aside that could not be read, and returns true, unless the fault is the database's
+-- (jobs/culprits.sql). reader is NULL if the job has no row values.
+create or replace function rowbell.worker_blame(
+  locked tid, reader rowbell.subscriptions, state text, message text, kept bigint)
+returns boolean
+language plpgsql as $$
+begin
+  if not rowbell.job_may_cause(state) then
+    return false;
+  end if;
+  if reader.id is not null then
+    perform rowbell.values_of_job(reader, (rowbell.job_made_up()).event_seq);
+  end if;
+  perform rowbell.culprit_set_aside(j, 'running', state, message) from rowbell.jobs j where j.ctid = locked;
+  perform rowbell.lastval_put(kept);
   return true;
 end $$;
 
@@ -172,13 +191,16 @@ begin
         left join lateral (select v.subject, v.scope, v.data, v.key, v.op, v.occurred_at,
                                   (select t.type from rowbell.event_types t where t.id = v.type_id)
                              from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
-    if worker.takes_values and id is not null then
-      select v.data, v.denied into data, denied from rowbell.values_of_job(reader, rowbell.event_seq(id)) v;
-    end if;
-    if qty > 1 then
+    begin   -- this block only reads, so it takes no transaction id
+      if worker.takes_values and id is not null then
+        select v.data, v.denied into data, denied from rowbell.values_of_job(reader, rowbell.event_seq(id)) v;
+      end if;
       filled := filled + rowbell.worker_job_share(lost, data, subject);
-      exit when filled > 1 and taken <> '{}';   -- the first job always fits
-    end if;
+    exception when others then
+      continue when rowbell.worker_blame(job, reader, sqlstate, sqlerrm, kept);
+      raise;
+    end;
+    exit when filled > 1 and taken <> '{}';   -- the first job always fits
     if lost > 0 or id is null or denied is not null then
       continue when rowbell.worker_give_up(job, lost, id is not null, denied, stamp, kept);
     end if;
