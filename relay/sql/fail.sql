@@ -5,6 +5,7 @@
 --   @error
 -- Rows: one if it was counted: poisoned, attempts. Index: primary key. Locks: that event, SKIP LOCKED. A locked event
 -- is not counted now; it fails again later. A poisoned event causes an alert, unless the event is itself an alert.
+-- If a made-up job cannot be created either, this fails, and the relay backs off (schema/jobs/culprits.sql).
 with failed as (
 update rowbell.events e
    set fanout_attempts = e.fanout_attempts + 1,
@@ -13,6 +14,7 @@ update rowbell.events e
        poisoned_at = case when e.fanout_attempts + 1 >= 5 then now() end
  where e.ctid = (select k.ctid from rowbell.events k where k.seq = @seq::bigint for no key update skip locked)
    and e.fanout_attempts = @seen_attempts::smallint and e.fanned_out_at is null and e.poisoned_at is null
+   and (select true from rowbell.job_rehearse(rowbell.job_made_up(), 'ready'))
 returning e.poisoned_at is not null as poisoned, e.fanout_attempts as attempts,
           e.seq, e.type_id, e.subject, e.last_error, e.retry_at
 ),

@@ -171,7 +171,7 @@ END_TEST
 
 START_TEST(poisoned_after_5_failures_not_4_and_requeued) {
     PGconn *conn = fresh();
-    refuse_jobs_of(conn, "true");
+    refuse_jobs_of(conn, "new.event_seq > 0");
     sql_run(conn, "insert into posts values (1, 'x', null)");
     sql_run(conn,
             "create table waits (failures int, wait interval);"
@@ -298,7 +298,7 @@ START_TEST(a_locked_event_holds_back_no_other) {
     sql_run(conn, "insert into posts select i, 'x', null from generate_series(1, 3) i");
     if (_i == ONE_BY_ONE) {
         postpone_retries(conn);
-        refuse_jobs_of(conn, "true");
+        refuse_jobs_of(conn, "new.event_seq > 0");
         relay();
         sql_wait(conn, 10000, "select count(*) = 3 from rowbell.events where fanout_attempts = 1");
         sql_run(conn, "update rowbell.events set retry_at = now()"); // relays go by events_set_aside
