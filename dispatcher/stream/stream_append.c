@@ -296,10 +296,10 @@ static void one_done(void *arg, const struct db_reply *reply, const struct error
     } else if (is_data_fault(error)) {
         log_warn("append_refused", LOG_INT("stream", appender->id), LOG_INT("seq", seq),
                  LOG_TEXT("error", error->text));
-        const char *values[] = {DB_INT(appender->id), DB_INT(seq)};
+        const char *values[] = {DB_INT(appender->id), DB_INT(seq), error->sqlstate, error->text};
         struct db_batch *batch = db_batch_begin(appender->conn);
         db_batch_add(batch, &sql_stream_lock, 1, values); // it may append an entry
-        db_batch_add(batch, &sql_stream_fault, 2, values);
+        db_batch_add(batch, &sql_stream_fault, 4, values);
         db_batch_send(batch, DEADLINE_MS, fault_counted, appender);
         return;
     } else {

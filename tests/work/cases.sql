@@ -65,6 +65,9 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_release', 200, 500, $$'{6}', '{100}', array[unit(2)]$$),
   ('dispatcher_job_renew', 40, 100, 'times(2), seqs(2), times(2), 1000'),
   ('dispatcher_job_return', 20, 100, 'times(2), seqs(2), times(2)'),
+  ('dispatcher_job_screen_claims', 1, 300, $$'{2}', '{20}', array[unit(2)], array[unit(11)], '{}'$$),
+  ('dispatcher_job_screen_claims', 1, 1500, $$'{3}', '{20}', '{1}', array[unit(11)], '{}'$$),
+  ('dispatcher_job_screen_leases', 40, 200, $$times(2), seqs(2), times(2), times('waiting'), times('timeout'), null$$),
   ('dispatcher_job_unblock', 2, 20, $$'{3}', array['posts/' || unit(4) + 1]$$),
   ('dispatcher_job_cost', 1, 1, ''),
   ('dispatcher_lease_cut', 20, 500 + dead(), $$'{2}', '{0}'$$),
@@ -80,7 +83,7 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_stream_append', 1500, 3000, $$1, unit(2), unit(11), '{}', 'channel'$$),
   ('dispatcher_stream_append', 0, 200, $$1, 0, unit(1) + 100, '{}', 'channel'$$),
-  ('dispatcher_stream_fault', 2, 20, '1, unit(3)'),
+  ('dispatcher_stream_fault', 2, 20, $$1, unit(3), '22000', 'error'$$),
   ('dispatcher_stream_list', 1, 20, ''),
   ('dispatcher_stream_lock', 1, 0, '1'),
   ('dispatcher_stream_suspects', 500, 600, $$1, '{}', unit(2), unit(11)$$),

@@ -3,6 +3,8 @@
 -- Parameters:
 --   @stream_id
 --   @seq
+--   @sqlstate
+--   @error
 -- Rows: 1 if the job exists: attempts, whether it is poisoned now, subscription. Locks: the jobs row. Index: jobs_pkey,
 -- stream_log_pkey.
 with failed as materialized (
@@ -22,14 +24,16 @@ gone as (
   delete from rowbell.jobs j
    using failed f
    where j.subscription_id = (select subscription_id from failed) and j.event_seq = @seq::bigint and f.attempts >= 5
-  returning j.subscription_id, j.event_seq, f.attempts
+  returning j.subscription_id, j.event_seq, f.attempts,
+            jsonb_populate_record(j, jsonb_build_object('attempts', f.attempts)) as job
 ),
 poisoned as (
   insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, attempts, last_class)
   select g.subscription_id, g.event_seq, 'poisoned', g.attempts, 'rejected' from gone g
   on conflict (subscription_id, event_seq) do update set state = 'poisoned', run_at = null
 ),
--- The `damaged` entry. Its position follows the rule of stream_append.sql. Scope * reaches every subscriber.
+-- The `damaged` entry. If the log takes no entry at all, it fails too, so that nothing is poisoned.
+-- Its position follows the rule of stream_append.sql. Scope * reaches every subscriber.
 -- Redis messages cannot carry this entry, so gateways are always woken by NOTIFY and read it from the log.
 mark as (
   insert into rowbell.stream_log as l (stream_id, position, prev, event_seq, scope, name, key, op)
@@ -47,5 +51,6 @@ mark as (
   returning l.position
 )
 select f.attempts, f.attempts >= 5, f.subscription_id,
-       (select rowbell.notify(:CHANNEL_STREAM, m.position::text)::text from mark m)
+       (select rowbell.notify(:CHANNEL_STREAM, m.position::text)::text from mark m),
+       (select rowbell.culprit_report(g.job, true, @sqlstate::text, @error::text)::text from gone g)
   from failed f;
