@@ -7,6 +7,7 @@ static void add_tests(Suite *suite) {
     ordering_tests(suite);
     crashes_tests(suite);
     shards_tests(suite);
+    culprits_tests(suite);
     outages_tests(suite);
     claim_cost_tests(suite);
     append_tests(suite);

@@ -16,6 +16,7 @@ test_programs += {'dispatcher-e2e': {
     'lane/test_ordering.c',
     'lane/test_shards.c',
     'store/test_claim_cost.c',
+    'store/test_culprits.c',
     'store/test_outages.c',
     'stream/test_append.c',
     'test_housekeeping.c',

@@ -37,6 +37,7 @@ void isolation_tests(Suite *suite);
 void ordering_tests(Suite *suite);
 void crashes_tests(Suite *suite);
 void shards_tests(Suite *suite);
+void culprits_tests(Suite *suite);
 void outages_tests(Suite *suite);
 void claim_cost_tests(Suite *suite);
 void append_tests(Suite *suite);
