@@ -52,14 +52,14 @@ declare
 begin
   return case
     when managed.sources is null then null
+    when author is null then 'their author is not known until the file is applied again'
     when not rowbell.acts_as(author, caller) and not rowbell.acts_as(author, current_user)
       then 'another role has applied them'
     when not managed.sources ? 'url' and managed.origin <> rowbell.references_origin(author, target)
       then 'they were applied for another URL' end;
 end $$;
 
--- Brings the references of an earlier release into today's form. Their author is not known, so the owner counts as
--- that.
+-- Brings the references of an earlier release into today's form. Any operator may have stored them.
 create or replace function rowbell.references_upgrade() returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
@@ -67,7 +67,7 @@ declare
 begin
   with cleaned as (
     update rowbell.managed m
-       set sources = rowbell.references_to_store(m.sources), origin = rowbell.references_origin(s.owner, s)
+       set sources = rowbell.references_to_store(m.sources), origin = rowbell.references_origin(null, s)
       from rowbell.subscriptions s join rowbell.managed was on was.subscription_id = s.id
      where s.id = m.subscription_id and m.sources is not null and m.origin is null
     returning s.name, m.sources is distinct from was.sources as has_changed)

@@ -26,7 +26,8 @@ create or replace function rowbell.value_is_simple(value anyelement) returns boo
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return pg_typeof(value)::oid < 16384 and pg_typeof(value) <> all (
-    '{json,json[],jsonb,jsonb[],money,money[],numeric[],numrange[],nummultirange,nummultirange[]}'::regtype[]);
+    '{json,json[],jsonb,jsonb[],jsonpath,jsonpath[],money,money[],'
+    'numeric[],numrange[],nummultirange,nummultirange[]}'::regtype[]);
 end $$;
 
 -- Returns a value of any type as JSON, whatever the session's settings. Returns NULL if the JSON is longer than 64 KiB

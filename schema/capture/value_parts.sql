@@ -25,7 +25,7 @@ end $$;
 -- True if the values of a type can hold numbers of any length.
 create or replace function rowbell.type_has_numbers(type oid) returns boolean
 language sql stable
-return rowbell.type_contains(type, '{numeric,json,jsonb}');
+return rowbell.type_contains(type, '{numeric,json,jsonb,jsonpath}');
 
 -- Returns a lower bound for the length of a value's text that includes all its numbers, and prints only small parts at
 -- a time. It stops counting above 1 MiB, which no row value or document may have. Pass a domain as its base type.
@@ -46,6 +46,8 @@ begin
     return octet_length(concat(value));
   elsif not rowbell.type_has_numbers(type) then
     return 0;
+  elsif type = 'jsonpath'::regtype then   -- it cannot be taken apart; the array decompresses it
+    return case when pg_column_size(array[value]) > 16384 then most + 1 else octet_length(concat(value)) end;
   end if;
   for query in
       select case when a.attname is null then 'select unnest($1)' else format('select ($1).%I', a.attname) end

@@ -12,6 +12,7 @@ declare
   seq    bigint;
 begin
   if places <> '{}' then
+    set constraints all immediate;   -- a deferred foreign key would fail the commit
     execute format('with gone as (delete from rowbell.%I where ctid = any ($1) returning %s as weight) '
                    'select coalesce(sum(weight), 0) from gone', relation, weight) into pruned using places;
   end if;

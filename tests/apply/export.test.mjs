@@ -56,8 +56,12 @@ test('export: the default of a credential is not stored, and a migration removes
     set sources = '${JSON.stringify(earlier)}', origin = null;
     delete from rowbell.migrations where name ~ 'references'`);
   assert.match((await p.exits(0, 'migrate')).error, /stored in plain text for hook/);
-  assert.deepEqual(JSON.parse(p.sql(`select rowbell.export() #> '{subscriptions,hook,references}'`)),
-    { ...kept, client_key: { client_key: '${UNSET}' } });
+  assert.deepEqual(JSON.parse(p.sql('select sources from rowbell.managed')), { ...kept, client_key: { client_key: '${UNSET}' } });
+  const doubted = await p.exits(0, 'export');
+  assert.doesNotMatch(doubted.out, /UNSET/);
+  assert.match(doubted.error, /their author is not known.*"hook"/);
+  await p.exits(0, 'apply');
+  assert.deepEqual(JSON.parse(p.sql(`select rowbell.export() #> '{subscriptions,hook,references}'`)), kept);
 });
 
 test('export: deep data comes back, and each omission is named', HANG, async t => {

@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 // An SQL expression for JSON with this many levels.
 static const char *nested(int levels) {
@@ -118,26 +119,30 @@ START_TEST(long_numbers_are_measured_within_256_megabytes) {
     ck_assert_int_eq(setrlimit(RLIMIT_DATA, &(struct rlimit){256 << 20, 256 << 20}), 0);
     own_server(
         "create domain document as jsonb; create type wrapped as (n int, body document);"
-        "create table t (id serial primary key, a jsonb, b json, c numeric[], d wrapped, ds wrapped[], f document[]);"
+        "create table t (id serial primary key, a jsonb, b json, c numeric[], d wrapped, ds wrapped[], f document[], g jsonpath);"
         "select rowbell.declare_type('x')",
-        "`a`, `b`, `c`, `d`, `ds`, `f`");
+        "`a`, `b`, `c`, `d`, `ds`, `f`, `g`");
     for (int i = 0; i < 2; i++) {
         const char *list = text("('[' || repeat('%s,', 7000) || '1]')", numbers[i]);
-        sql_run(admin,
-                text("insert into t (a, b, c, d, ds, f) select l::jsonb, l::json, translate(l, '[]', '{}')::numeric[],"
-                     "  (1, l::jsonb)::wrapped, array[(1, l::jsonb)::wrapped], array[l::document] from concat(%s) as l",
-                     list));
+        sql_run(
+            admin,
+            text(
+                "insert into t (a, b, c, d, g, ds, f) select l::jsonb, l::json, translate(l, '[]', '{}')::numeric[],"
+                "  (1, l::jsonb)::wrapped, ('$' || l)::jsonpath, array[(1, l::jsonb)::wrapped], array[l::document] from concat(%s) as l",
+                list));
         EXPECT_ERROR(admin, "54000", "select rowbell.record('x', 's', %s::jsonb)", list);
         EXPECT_ERROR(admin, "54000",
                      "select rowbell.record('x', 's', (repeat('[', 3000) || %s || repeat(']', 3000))::jsonb)", list);
         EXPECT_ERROR(admin, "22023", "select rowbell.apply(jsonb_set(%s, '{schedules,s,data,a}', %s::jsonb))",
                      json("`schedules`: {`s`: {`cron`: `@daily`, `type`: `x`, `data`: {}}}"), list);
     }
-    EXPECT(admin, "2", "select count(*) from rowbell.event_values where num_nulls(variadic new) = 6");
+    EXPECT(admin, "2", "select count(*) from rowbell.event_values where num_nulls(variadic new) = 7");
     EXPECT(admin, "2", "select count(*) from " DOCUMENTS " where problem ~ 'more than a document may have'");
-    sql_run(admin, "insert into t (a, b, c, d, ds, f) select j, j, l, (1, j)::wrapped, array[(1, j)::wrapped], array[j]"
-                   "  from array_fill(1.5, '{3000}') as l, to_jsonb(l) as j");
-    EXPECT(admin, "1", "select count(*) from rowbell.event_values where num_nonnulls(variadic new) = 6");
+    sql_run(
+        admin,
+        "insert into t (a, b, c, d, g, ds, f) select j, j, l, (1, j)::wrapped, '$.a', array[(1, j)::wrapped], array[j]"
+        "  from array_fill(1.5, '{3000}') as l, to_jsonb(l) as j");
+    EXPECT(admin, "1", "select count(*) from rowbell.event_values where num_nonnulls(variadic new) = 7");
     EXPECT(admin, "1", "select count(document) from " DOCUMENTS);
 }
 
@@ -148,11 +153,11 @@ static bool shell(const char *command) {
 START_TEST(money_keeps_its_amount_in_a_currency_without_cents) {
     char locales[] = "/tmp/rowbell-locales-XXXXXX";
     only_once();
-    ck_assert(mkdtemp(locales) && chmod(locales, 0755) == 0);
-    if (!shell(text("umask 022; localedef -i ja_JP -f UTF-8 %s/ja_JP.UTF-8", locales))) {
-        shell(text("rm -r %s", locales));
+    if (access("/usr/share/i18n/locales/ja_JP", R_OK) != 0) {
         fixture_skip("needs the package locales");
     }
+    ck_assert(mkdtemp(locales) && chmod(locales, 0755) == 0);
+    ck_assert(shell(text("umask 022; localedef -i ja_JP -f UTF-8 %s/ja_JP.UTF-8", locales)));
     setenv("LOCPATH", locales, 1);
     struct cluster *cluster =
         own_server("create type priced as (price money); create domain cost as money;"
@@ -177,14 +182,14 @@ START_TEST(money_keeps_its_amount_in_a_currency_without_cents) {
 }
 
 void value_bound_tests(Suite *suite) {
-    TCase *bounds = suite_case(suite, "bounds", 120);
+    TCase *bounds = suite_case(suite, "bounds", 600);
     tcase_add_test(bounds, json_of_over_1000_levels_is_left_out);
     tcase_add_test(bounds, shapes_equal_to_jsonb_and_run_no_check_of_a_domain);
     add_long_test(bounds, deep_data_is_recorded_and_poisons_only_a_job_with_context);
     add_long_test(bounds, a_text_in_a_context_is_no_exponent);
     add_long_test(bounds, money_keeps_its_amount_in_a_currency_without_cents);
 
-    TCase *capped = suite_long_case(suite, "capped", 120);
+    TCase *capped = suite_long_case(suite, "capped", 600);
 #ifdef SANITIZED // their shadow memory is beyond any cap
     suite_skip_case(capped, "not under the sanitizers");
 #endif

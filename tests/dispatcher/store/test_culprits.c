@@ -70,7 +70,7 @@ START_TEST(no_culprit_if_every_job_fails) {
 }
 END_TEST
 
-// Each culprit takes longer than its subscription's share of a round.
+// Setting all culprits aside would take ten minutes, far longer than the test waits for the other subscription.
 START_TEST(many_culprits_do_not_hold_back_another_subscription) {
     struct receiver *receiver = receiver_start();
     PGconn *conn = fresh();
@@ -209,13 +209,21 @@ START_TEST(a_stored_deep_value_is_the_culprit_of_a_fetch) {
 }
 END_TEST
 
+START_TEST(a_worker_with_a_narrow_encoding_makes_no_culprit) {
+    PGconn *conn = stored_deep_value(NULL);
+    sql_run(conn, "update rowbell.events set subject = chr(8364); set client_encoding = latin1");
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.worker_fetch('w', 2)"), 2);
+    ck_assert_int_eq(sql_int(conn, POISONED), 0);
+}
+END_TEST
+
 START_TEST(pruning_passes_a_culprit_and_doctor_names_it) {
     PGconn *conn = fresh();
     sql_run(conn, "insert into posts select generate_series(1, 9);"
                   "update rowbell.events set fanned_out_at = now() - interval '1 day';"
                   "insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class) "
                   "select 1, seq, 1, fanned_out_at, 'delivered' from rowbell.events;"
-                  "create table notes (seq bigint references rowbell.events);"
+                  "create table notes (seq bigint references rowbell.events initially deferred);"
                   "insert into notes select seq from rowbell.events where key = '3'");
     inject(conn, "delete on rowbell.attempts_stored", THIRD, "53100");
     ck_assert_str_eq(sql_error(conn, "select rowbell.prune_attempts_after(1, 0)"), "53100");
@@ -237,6 +245,7 @@ void culprits_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "culprits", 120);
     add_sampled_loop_test(tcase, a_culprit_is_poisoned_and_the_round_goes_on, 0, COUNT(steps));
     add_long_loop_test(tcase, no_culprit_if_every_job_fails, 0, COUNT(steps));
+    add_long_test(tcase, a_worker_with_a_narrow_encoding_makes_no_culprit);
     add_long_test(tcase, many_culprits_do_not_hold_back_another_subscription);
     add_long_loop_test(tcase, a_culprit_that_cannot_move_stops_no_other_subscription, 0, 2);
     add_long_test(tcase, the_error_decides_when_a_culprit_is_poisoned);

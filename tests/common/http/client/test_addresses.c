@@ -4,6 +4,7 @@
 #include "tests/common/http/client/world.h"
 #include "tests/support/dns_server.h"
 #include "tests/support/tls_server.h"
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -27,6 +28,7 @@ static void silence(const union resolver_address *address, int ret_fds[2]) {
     ck_assert_int_eq(bind(ret_fds[0], &address->any, sizeof address->v4), 0);
     ck_assert_int_eq(listen(ret_fds[0], 0), 0);
     ck_assert_int_eq(connect(ret_fds[1], &address->any, sizeof address->v4), 0);
+    ck_assert_int_eq(poll(&(struct pollfd){.fd = ret_fds[0], .events = POLLIN}, 1, -1), 1);
 }
 
 // Posts again if a stall of the machine has made the look-up time out.
