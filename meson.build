@@ -40,6 +40,7 @@ nats = dependency('libnats', version: '>=3.4', required: get_option('nats'))
 
 subdir('schema')
 subdir('migrations')
+configure_file(output: 'schema_number.h', configuration: {'SCHEMA_VERSION': schema_version})
 subdir('common')
 subdir('relay')
 subdir('dispatcher')

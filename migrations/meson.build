@@ -37,8 +37,9 @@ table_migrations = [
   '0036_release.sql',
   '0037_replaced_functions.sql',
   '0038_joins_and_columns.sql',
+  '0039_stored_rights.sql',
 ]
-add_project_arguments('-DSCHEMA_VERSION=@0@'.format(table_migrations[-1].substring(0, 4).to_int()), language: 'c')
+schema_version = table_migrations[-1].substring(0, 4).to_int()
 
 # What `rowbell migrate` runs, in this order.
 migration_files = [

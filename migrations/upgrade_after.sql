@@ -64,7 +64,7 @@ update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
   from rowbell.published_tables() p join pg_class c on c.oid = p.relation
  where t.published_id = p.id and t.owner = current_user and t.owner <> pg_get_userbyid(c.relowner);
 
--- Before version 38, references had no author, and kept the defaults of secrets.
+-- Before version 39, references had no author, and kept the defaults of secrets.
 select rowbell.references_upgrade();
 
 -- Earlier versions kept no note of the types for a dump without data.
@@ -101,11 +101,11 @@ begin
   end loop;
 end $$;
 
--- Documents from before version 38 have no note of their sources, so the present options of their index stand in.
+-- Documents from before version 39 have no note of their sources, so the present options of their index stand in.
 insert into rowbell.document_sources (subscription_id, name, mark, reader, catalog, tables)
   select s.id, w.name, w.mark, case when rowbell.documents_denied(s.owner, p, s.settings) is null then s.owner end,
          rowbell.catalog_id(), rowbell.document_tables(p, s.settings)
     from rowbell.subscriptions s join rowbell.index_walks w on w.subscription_id = s.id
    cross join rowbell.published_named(w.name) p
-   where current_setting('rowbell.upgraded_from')::int between 1 and 37
+   where current_setting('rowbell.upgraded_from')::int between 1 and 38
      and s.kind = 'index' and s.settings ->> 'target' = 'postgres';

@@ -28,8 +28,9 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
-      ('subscriptions',      'access exclusive',    38,   1),   -- also ends the calls of functions that 37 removes
-      ('managed',            'access exclusive',    38,   1),
+      ('subscriptions',      'access exclusive',    39,   1),   -- also ends the calls of functions that are removed
+      ('managed',            'access exclusive',    39,   1),
+      ('join_steps',         'access exclusive',    39,   1),
       ('index_walks',        'access exclusive',    33,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),

@@ -1,5 +1,6 @@
 #include "common/db/schema_version.h"
 #include "common/db/db_row.h"
+#include "schema_number.h"
 #include <stdlib.h>
 #include <string.h>
 

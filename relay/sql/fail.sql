@@ -14,7 +14,7 @@ update rowbell.events e
        poisoned_at = case when e.fanout_attempts + 1 >= 5 then now() end
  where e.ctid = (select k.ctid from rowbell.events k where k.seq = @seq::bigint for no key update skip locked)
    and e.fanout_attempts = @seen_attempts::smallint and e.fanned_out_at is null and e.poisoned_at is null
-   and (select true from rowbell.job_rehearse(rowbell.job_made_up(), 'ready'))
+   and (select true from rowbell.job_rehearse(rowbell.job_made_up(null), 'ready'))
 returning e.poisoned_at is not null as poisoned, e.fanout_attempts as attempts,
           e.seq, e.type_id, e.subject, e.last_error, e.retry_at
 ),

@@ -86,7 +86,7 @@ exception when sqlstate 'RBUND' then
 end $$;
 
 -- Returns a job like this one, but of no subscription and no event. Each session has its own, so that none waits.
-create or replace function rowbell.job_made_up(model rowbell.jobs default null) returns rowbell.jobs
+create or replace function rowbell.job_made_up(model rowbell.jobs) returns rowbell.jobs
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   model.subscription_id := -pg_backend_pid();

@@ -82,7 +82,7 @@ exception when others then
                  union all select * from rowbell.jobs_promote(locked[half + 1:]);
     return;
   end if;
-  perform rowbell.job_rehearse(rowbell.job_made_up(), 'ready');
+  perform rowbell.job_rehearse(rowbell.job_made_up(null), 'ready');
   if not suspected then
     return query select * from rowbell.jobs_promote(locked, true);
     return;

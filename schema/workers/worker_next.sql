@@ -106,7 +106,7 @@ begin
     return false;
   end if;
   if reader.id is not null then
-    perform rowbell.values_of_job(reader, (rowbell.job_made_up()).event_seq);
+    perform rowbell.values_of_job(reader, (rowbell.job_made_up(null)).event_seq);
   end if;
   perform rowbell.culprit_set_aside(j, 'running', state, message) from rowbell.jobs j where j.ctid = locked;
   perform rowbell.lastval_put(kept);

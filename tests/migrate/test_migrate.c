@@ -1,4 +1,5 @@
 // rowbell migrate against real databases.
+#include "schema_number.h"
 #include "tests/support/fixture.h"
 #include "tests/support/lock_queue.h"
 #include <stdio.h>

@@ -1,5 +1,6 @@
 // The steps of `rowbell migrate` for what an earlier version has left, on a current database that is made to look
 // older. tests/upgrade has the data of real releases.
+#include "schema_number.h"
 #include "tests/cli/world.h"
 #include <stdio.h>
 #include <stdlib.h>

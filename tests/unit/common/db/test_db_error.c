@@ -1,6 +1,7 @@
 // db_error: whose fault an SQLSTATE is. schema_version: which schema a program may work on.
 #include "common/db/db_error.h"
 #include "common/db/schema_version.h"
+#include "schema_number.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/common/tests.h"
 #include <stdio.h>
