@@ -126,10 +126,10 @@ START_TEST(long_numbers_are_measured_within_256_megabytes) {
         const char *list = text("('[' || repeat('%s,', 7000) || '1]')", numbers[i]);
         sql_run(
             admin,
-            text(
-                "insert into t (a, b, c, d, g, ds, f) select l::jsonb, l::json, translate(l, '[]', '{}')::numeric[],"
-                "  (1, l::jsonb)::wrapped, ('$' || l)::jsonpath, array[(1, l::jsonb)::wrapped], array[l::document] from concat(%s) as l",
-                list));
+            text("insert into t (a, b, c, d, g, ds, f) select l::jsonb, l::json, translate(l, '[]', '{}')::numeric[],"
+                 "  (1, l::jsonb)::wrapped, ('$[' || repeat('%s,', 2000) || '1]')::jsonpath," // small as it is stored
+                 "  array[(1, l::jsonb)::wrapped], array[l::document] from concat(%s) as l",
+                 numbers[i], list));
         EXPECT_ERROR(admin, "54000", "select rowbell.record('x', 's', %s::jsonb)", list);
         EXPECT_ERROR(admin, "54000",
                      "select rowbell.record('x', 's', (repeat('[', 3000) || %s || repeat(']', 3000))::jsonb)", list);

@@ -120,7 +120,7 @@ test('a missing topic with a backlog holds up no other, with or without a fence'
   await site.record(...Array.from({ length: 1800 }, (_, i) => [`${i >= 1200 && i % 2 ? 'order' : 'audit'}/${i}`]));
   for (const name of ['open', 'fenced']) {
     await eventually(async () => assert.equal(new Set(await idsIn(`${name}.order`)).size, 300));
-    assert.ok((await site.health(name)).last_error);
+    await eventually(async () => assert.match((await site.health(name)).last_error, new RegExp(`topic ${name}.audit`)));
   }
 });
 

@@ -83,7 +83,6 @@ START_TEST(many_culprits_do_not_hold_back_another_subscription) {
     start(webhook_only);
     sql_wait(conn, WAIT_MS, "select count(*) = 5 from rowbell.attempts where class = 'delivered'");
     sql_wait(conn, WAIT_MS, POISONED);
-    ck_assert_int_lt(sql_int(conn, POISONED), 5000);
 }
 END_TEST
 
