@@ -14,6 +14,7 @@ import { compare, isSound } from './compare.mjs';
 const TOPIC = 'accounts';
 const KEYS = 20; // in each database: few, so that a key usually has several events on their way
 const WRITERS = 4;
+const LONG_BURST = 300; // more than a claim leases of one key, so the rest is blocked
 const HANG_MS = 300_000;
 
 const text = { type: 'string' };
@@ -26,6 +27,8 @@ const kills = { brokers: 0, databases: 0, dispatchers: 0, relays: 0 };
 const began = now();
 const note = words => console.log(`${((now() - began) / 1000).toFixed(0).padStart(4)} s  ${words}`);
 const anyOf = list => list[randomInt(list.length)];
+// The number of events in a transaction, all of one key.
+const burst = () => randomInt(500) === 0 ? LONG_BURST : anyOf([1, 1, 1, 4]);
 let writing = true;
 
 // A writer expects its own refusals, and a server that is gone or starting.
@@ -70,7 +73,8 @@ class Database {
   async write() {
     const pool = new pg.Pool({ connectionString: this.url, max: 1 }).on('error', () => {});
     while (writing) {
-      const debit = pool.query('select debit($1, $2)', [randomInt(KEYS) + 1, randomInt(20) === 0]);
+      const debit = pool.query('select debit($1, $2) from generate_series(1, $3)',
+        [randomInt(KEYS) + 1, randomInt(20) === 0, burst()]);
       await Promise.all([debit.catch(tolerate), sleep((2000 * WRITERS * Math.random()) / given.rate)]);
     }
     await pool.end();
