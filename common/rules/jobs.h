@@ -1,4 +1,4 @@
-// jobs: how dispatchers and workers count attempts. SQL names these as :NAME (common/base/embed.py).
+// jobs: how dispatchers and workers count jobs and attempts. SQL names these as :NAME (common/base/embed.py).
 #pragma once
 
 // A job that crashes its process also loses the jobs beside it. So after this many lost attempts in a row it runs
@@ -8,3 +8,5 @@
 #define JOB_LAST_ATTEMPT 32000
 // A job whose claim takes longer than this on its own is set aside, once it has made rounds fail.
 #define JOB_SLOW_MS 3000
+// The most jobs in one claim of a broker, and its jobs_each in kinds.def. Twice as many can be in flight.
+#define JOB_BROKER_BATCH 1000

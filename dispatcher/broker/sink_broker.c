@@ -3,11 +3,12 @@
 // so a slow broker delays neither the loop nor another broker. Silent destinations have a line of their own
 // (destinations.h), except with a fence, which admits one writer.
 //
-// The lane has at most one job of a subject in flight, so the order within a batch does not matter.
+// The lane sends one job of a subject at a time, so the order within a batch does not matter.
 #include "common/base/clock.h"
 #include "common/base/closing.h"
 #include "common/base/memory.h"
 #include "common/broker/broker.h"
+#include "common/rules/jobs.h"
 #include "dispatcher/broker/destinations.h"
 #include "dispatcher/broker/errand.h"
 #include "dispatcher/sink/sinks.h"
@@ -15,7 +16,6 @@
 #include <utlist.h>
 
 enum {
-    BATCH_JOBS = 500,
     WATCH_MS = 500,
     GRACE_MS = 1000, // after its deadline, a batch's thread is given up
     IDLE_MS = 600000,
@@ -344,7 +344,7 @@ bool sink_broker_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink_
     brokers->soon.data = brokers->watch.data = brokers;
     *ret_sink = (struct sink){
         .deadline_ms = BROKER_DEADLINE_MS + GRACE_MS + 2 * WATCH_MS,
-        .batch = BATCH_JOBS,
+        .batch = JOB_BROKER_BATCH,
         .arg = brokers,
         .prepare = brokers_prepare,
         .forget = brokers_forget,

@@ -27,7 +27,7 @@ static struct job *find(struct job *list, const struct claimed_job *claimed) {
 
 // The lane can claim a job that it is still sending, if it lost the lease while it had no session. It does not send
 // the job again: the end of the open attempt is written under the new lease.
-static bool adopt(struct lane *lane, const struct queue *queue, const struct claimed_job *claimed) {
+static bool adopt(struct lane *lane, struct queue *queue, const struct claimed_job *claimed) {
     const struct job *oldest = lane->jobs.first[JOB_SENDING];
     bool outlived_session = oldest && oldest->end.started_ms <= lane->down_ms;
     if (claimed->lost == 0 && !outlived_session) { // the usual case needs no search
@@ -35,8 +35,12 @@ static bool adopt(struct lane *lane, const struct queue *queue, const struct cla
     }
     struct job *job = find(lane->jobs.first[JOB_SENDING], claimed);
     job = job ? job : find(lane->jobs.first[JOB_ENDED], claimed);
-    if (!job) {
+    if (!job || job->link.in_doubt) { // other copies of its subject may have followed, so it is sent again
         return false;
+    }
+    if (queue->claim.depth > 0 && !job->link.chain) { // it was sent without order, so no job can wait behind it
+        queue_claim_left(queue, claimed->event_seq);
+        lane->round.known_token = 0;
     }
     job->end.ref.token = lane->round.token;
     job->end.attempt = claimed->attempt;
@@ -49,9 +53,14 @@ static bool adopt(struct lane *lane, const struct queue *queue, const struct cla
 }
 
 // The lease is counted from before the claim was sent, so it never ends later here than in the database.
-static bool may_send(const struct lane *lane, const struct queue *queue) {
+static uint64_t send_by_ms(const struct lane *lane, const struct queue *queue) {
     uint64_t lease_end_ms = lane->round.began_ms + queue->claim.lease_ms;
-    bool lease_suffices = lane->now_ms + queue->version->deadline_ms + SEND_MARGIN_MS <= lease_end_ms;
+    uint64_t needed_ms = queue->version->deadline_ms + SEND_MARGIN_MS;
+    return lease_end_ms > needed_ms ? lease_end_ms - needed_ms : 0;
+}
+
+static bool may_send(const struct lane *lane, const struct job *job) {
+    bool lease_suffices = lane->now_ms <= job->send_by_ms;
     bool session_is_fresh = lane->now_ms <= lane->operations[STORE_ROUND].succeeded_ms + ANSWER_AGE_MS;
     return lane_takes_work(lane) && lease_suffices && session_is_fresh;
 }
@@ -64,7 +73,8 @@ static bool hold_suspect(struct lane *lane, struct queue *queue, const struct jo
     }
     bool resting = lane->now_ms < quarantine->rest_until_ms;
     queue_pause(queue, resting ? quarantine->rest_until_ms : lane->now_ms + POLL_MS);
-    if (quarantine->state == QUARANTINE_NONE && !resting) {
+    // The claim of a suspect does not see the earlier jobs of its subject.
+    if (quarantine->state == QUARANTINE_NONE && !resting && !job->link.follows) {
         log_warn("job_quarantined", LOG_INT("subscription_id", queue->id), LOG_INT("seq", job->claim.event_seq),
                  LOG_INT("lost", job->claim.lost));
         *quarantine =
@@ -73,14 +83,27 @@ static bool hold_suspect(struct lane *lane, struct queue *queue, const struct jo
     return true;
 }
 
+// True if an earlier job of its subject has failed or is given back, or may be one that this claim has left.
+static bool would_overtake(const struct queue *queue, const struct job *job) {
+    const struct job *earlier = job_of_link(job->link.earlier);
+    if (earlier && !job_stage_holds_slot(earlier->stage) && !job_is_delivered(earlier)) {
+        return true;
+    }
+    return job->link.chain && job->claim.event_seq > queue->lowest_left;
+}
+
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
     if (queue && adopt(lane, queue, claimed)) {
         return;
     }
     struct job *job = job_new(&lane->jobs, claimed, lane->round.token);
+    job->send_by_ms = queue ? send_by_ms(lane, queue) : 0;
+    if (queue && queue->claim.depth > 0 && claimed->subject) {
+        chain_join(&lane->jobs.chains, &job->link, queue->id, claimed->subject);
+    }
     // The host's address may have expired since the claim was chosen.
-    if (!queue || !may_send(lane, queue) || hold_suspect(lane, queue, job) ||
+    if (!queue || !may_send(lane, job) || would_overtake(queue, job) || hold_suspect(lane, queue, job) ||
         queue_waits_for_name(queue, lane->now_ms)) {
         job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
         return;
@@ -93,7 +116,8 @@ void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     job->lane = lane;
     job->queue = queue;
     job_lease(job, lane->round.began_ms, queue->claim.lease_ms);
-    job_move(&lane->jobs, job, JOB_CLAIMED, lane->now_ms);
+    job_move(&lane->jobs, job, job->link.ahead > 0 ? JOB_BEHIND : JOB_CLAIMED, lane->now_ms);
+    queue_subject_grew(queue, chain_slots(&job->link));
 }
 
 static void reject(struct lane *lane, struct job *job, enum verdict verdict, const char *reason) {
@@ -125,6 +149,24 @@ void attempt_begin(struct lane *lane, struct job *job) {
     }
 }
 
+// Gives back a job that waits in a chain, and those behind it. NULL is allowed.
+static void give_back_from(struct lane *lane, struct job *job) {
+    for (; job && job_stage_holds_slot(job->stage); job = job_of_link(job->link.later)) {
+        job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
+    }
+}
+
+void attempt_follow(struct lane *lane, struct job *job) {
+    struct queue *queue = job->queue;
+    bool unchanged = !queue->removed && job->version == queue->version;
+    queue_subject_advanced(queue, job->link.ahead, lane->now_ms - job->end.started_ms);
+    if (may_send(lane, job) && unchanged && !job->link.in_doubt) {
+        attempt_begin(lane, job);
+    } else {
+        give_back_from(lane, job);
+    }
+}
+
 // Returns the job's next stage.
 static enum job_stage judge(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     if (outcome->unsent) {
@@ -139,14 +181,21 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
     job_decide(job, outcome, random_next(lane->options.random));
     queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
     if (job->end.subject) {
-        job->queue->may_have_jobs = true; // this end unblocks the next job of the subject
+        job->end.unblocks = queue_subject_shrank(job->queue, job->link.chain ? chain_slots(&job->link) - 1 : 0);
     }
     return JOB_ENDED;
 }
 
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     lane->last_end_ms = lane->now_ms;
-    job_move(&lane->jobs, job, judge(lane, job, outcome), lane->now_ms);
+    enum job_stage stage = judge(lane, job, outcome);
+    struct job *later = job_of_link(job->link.later);
+    if (stage != JOB_ENDED || job->end.fate != JOB_DELIVERED) {
+        give_back_from(lane, later);
+    } else if (later && later->stage == JOB_BEHIND) {
+        job_move(&lane->jobs, later, JOB_DUE, lane->now_ms);
+    }
+    job_move(&lane->jobs, job, stage, lane->now_ms);
     struct quarantine *quarantine = &lane->quarantine;
     if (quarantine->state == QUARANTINE_SENDING) {
         quarantine->state = QUARANTINE_NONE;

@@ -9,7 +9,9 @@
 enum { MOST_THROTTLED_ATTEMPTS = 10000 }; // attempt numbers are smallint
 
 static const unsigned allowed_moves[JOB_FREED] = {
-    [JOB_NEW] = 1 << JOB_CLAIMED | 1 << JOB_UNSENT,
+    [JOB_NEW] = 1 << JOB_BEHIND | 1 << JOB_CLAIMED | 1 << JOB_UNSENT,
+    [JOB_BEHIND] = 1 << JOB_DUE | 1 << JOB_UNSENT,
+    [JOB_DUE] = 1 << JOB_SENDING | 1 << JOB_UNSENT,
     [JOB_CLAIMED] = 1 << JOB_SENDING,
     [JOB_SENDING] = 1 << JOB_ENDED | 1 << JOB_UNSENT,
     [JOB_ENDED] = 1 << JOB_CONFIRMING,
@@ -60,11 +62,16 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
 
 void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint64_t now_ms) {
     assert(to == JOB_FREED || (allowed_moves[job->stage] & 1u << to));
-    if (to == JOB_CLAIMED) {
+    if (to == JOB_BEHIND || job->stage == JOB_BEHIND) {
+        job->queue->behind += to == JOB_BEHIND ? 1 : -1;
+    }
+    if (!job->version && job_stage_holds_slot(to)) {
+        chain_count_slot(&job->link, 1);
         job->version = queue_take_slot(job->queue, job->bytes, now_ms);
         job->delivery.subscription = &job->version->subscription;
         job->end.started_ms = now_ms;
-    } else if (job->version && to != JOB_SENDING) {
+    } else if (job->version && !job_stage_holds_slot(to)) {
+        chain_count_slot(&job->link, -1);
         queue_return_slot(job->queue, job->version, job->bytes, job->end.started_ms, now_ms);
         job->queue = NULL;
         job->version = NULL;
@@ -73,6 +80,7 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
     DL_DELETE(lists->first[job->stage], job);
     lists->count[job->stage]--;
     if (to == JOB_FREED) {
+        chain_leave(&lists->chains, &job->link);
         free(job->claim_texts);
         free(job->end_texts);
         free(job);
@@ -125,6 +133,12 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     end->outcome = *outcome;
     pack(&job->end_texts,
          (const char **[]){&end->outcome.peer, &end->outcome.response_head, &end->outcome.error, NULL});
+}
+
+void job_repeat(struct job *job) {
+    job->end.fate = JOB_WAITING;
+    job->end.outcome.class = CLASS_LOST;
+    job->end.outcome.error = "it arrived, but is sent again, because an earlier event of its subject may be";
 }
 
 void job_strip(struct job *job) {

@@ -7,8 +7,13 @@
 //    |                                 v
 //    '------cannot be sent now-----> UNSENT <--round--> RETURNING --committed--> FREED
 //
+// A job that follows another of its subject (chain.h) holds a slot too, and can become UNSENT while it waits:
+//
+//   NEW --accepted--> BEHIND --the earlier job is delivered--> DUE --tick--> SENDING
+//
 // A failed round moves its jobs back. A job may be freed in any stage; its lease then runs out and it is claimed again.
 #pragma once
+#include "dispatcher/lane/chain.h"
 #include "dispatcher/lane/job_store.h"
 #include "dispatcher/lane/queue.h"
 #include "dispatcher/lane/sink.h"
@@ -17,16 +22,29 @@
 
 struct lane;
 
-enum job_stage { JOB_NEW, JOB_CLAIMED, JOB_SENDING, JOB_ENDED, JOB_CONFIRMING, JOB_UNSENT, JOB_RETURNING, JOB_FREED };
+enum job_stage {
+    JOB_NEW,
+    JOB_BEHIND,
+    JOB_DUE,
+    JOB_CLAIMED,
+    JOB_SENDING,
+    JOB_ENDED,
+    JOB_CONFIRMING,
+    JOB_UNSENT,
+    JOB_RETURNING,
+    JOB_FREED
+};
 
 struct job {
     struct job *prev, *next; // utlist
     enum job_stage stage;
     struct lane *lane;
-    struct queue *queue;                  // set it before the move to CLAIMED; NULL after the slot is given back
+    struct queue *queue;                  // set it before it takes a slot; NULL after the slot is given back
     struct subscription_version *version; // while it holds a slot
     enum { LEASE_HELD, LEASE_RENEWING, LEASE_LOST } lease;
-    uint64_t renew_ms; // when the lease should be renewed
+    uint64_t renew_ms;   // when the lease should be renewed
+    uint64_t send_by_ms; // later, the lease of its claim would not cover a request
+    struct chain_link link;
     struct claimed_job claim;
     struct delivery delivery;
     struct job_end end;
@@ -37,7 +55,21 @@ struct job {
 struct job_lists {
     struct job *first[JOB_FREED];
     int count[JOB_FREED];
+    struct chain *chains;
 };
+
+// NULL for NULL.
+static inline struct job *job_of_link(struct chain_link *link) {
+    return link ? (void *)((char *)link - offsetof(struct job, link)) : NULL;
+}
+
+static inline bool job_stage_holds_slot(enum job_stage stage) {
+    return stage >= JOB_BEHIND && stage <= JOB_SENDING;
+}
+
+static inline bool job_is_delivered(const struct job *job) {
+    return (job->stage == JOB_ENDED || job->stage == JOB_CONFIRMING) && job->end.fate == JOB_DELIVERED;
+}
 
 struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, int64_t token); // copies claimed
 void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint64_t now_ms); // to the end of that list
@@ -47,5 +79,7 @@ void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage t
 void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms);
 // Fills job->end from the sink's outcome. unit is a random number, uniform in [0, 1).
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit);
+// Turns a delivery into a lost attempt, which is retried at once.
+void job_repeat(struct job *job);
 // Removes the texts that came from the receiver, because the database refused them.
 void job_strip(struct job *job);

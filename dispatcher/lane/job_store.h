@@ -72,7 +72,8 @@ struct job_end {
     enum job_fate fate;
     uint64_t delay_ms;   // until the retry, with JOB_WAITING
     uint64_t pause_ms;   // the receiver asked for this pause; 0 if it did not
-    const char *subject; // of an ordered subscription, else NULL; the end unblocks the subject's next job
+    const char *subject; // of an ordered subscription, else NULL
+    int unblocks;        // if it is delivered or cancelled: so many blocked jobs of the subject become ready
     bool uncounted;      // it uses no step of the retry schedule
 };
 
@@ -81,6 +82,7 @@ struct job_claim {
     int slots;
     unsigned lease_ms;
     bool ordered;
+    int depth;               // above 0: the lane keeps the order, and a general claim leases so many jobs of a subject
     bool simple;             // the store may leave retries and large events, which makes the claim cheaper
     int64_t lowest, highest; // seqs
     int64_t values_version;  // its version, if it takes row values or the context; else 0
@@ -91,8 +93,10 @@ struct job_round {
     const struct job_ref *returns, *renewals;
     const struct job_claim *claims;
     size_t end_count, return_count, renewal_count, claim_count;
-    int64_t token;     // of the claims; odd if the job is sent with nothing else in flight
-    unsigned lease_ms; // of the renewals
+    int64_t token;       // of the claims; odd if the job is sent with nothing else in flight
+    int64_t known_token; // the lane has in memory each job with a token from this one to `token`
+    bool batches;        // the claims are for brokers, and may take twice JOB_ROUND_BYTES
+    unsigned lease_ms;   // of the renewals
     uint64_t throttle_grace_ms;
 };
 

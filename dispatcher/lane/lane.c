@@ -116,6 +116,7 @@ void lane_on_up(struct lane *lane) {
 void lane_on_down(struct lane *lane) {
     move(lane, DOWN);
     lane->down_ms = lane->now_ms;
+    lane_doubt_leases(lane);
     shard_set_init(&lane->shards);
     metric_set(METRIC_SHARDS_OWNED, lane->options.name, NULL, 0);
 }
@@ -211,6 +212,9 @@ uint64_t lane_on_tick(struct lane *lane, uint64_t now_ms) {
         return lane->tick_ms;
     }
     lane->now_ms = now_ms;
+    while (lane->jobs.first[JOB_DUE]) { // the next wave
+        attempt_follow(lane, lane->jobs.first[JOB_DUE]);
+    }
     if (now_ms >= lane->poll_ms) {
         queue_table_wake(&lane->queues, shard_set_owned(&lane->shards), INT64_MAX);
         lane->poll_ms = now_ms + (now_ms > lane->last_claim_ms + IDLE_MS ? IDLE_POLL_MS : POLL_MS);

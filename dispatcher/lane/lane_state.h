@@ -54,6 +54,7 @@ struct round {
     uint64_t began_ms;
     uint64_t gather_until_ms; // the waiting ends are written then; 0: none waits
     int64_t serial, token;
+    int64_t known_token; // as in struct job_round; 0: the next round's
     struct job_claim claims[MOST_CLAIMS];
     size_t claim_count;
     struct backoff backoff;
@@ -88,7 +89,14 @@ static inline uint64_t lane_claimable(const struct lane *lane) {
 }
 
 static inline int lane_slots_used(const struct lane *lane) {
-    return lane->jobs.count[JOB_CLAIMED] + lane->jobs.count[JOB_SENDING];
+    const int *count = lane->jobs.count;
+    return count[JOB_BEHIND] + count[JOB_DUE] + count[JOB_CLAIMED] + count[JOB_SENDING];
+}
+
+// The lane's memory may differ from the database now: a claim may have leased jobs unseen, or leases may be taken over.
+static inline void lane_doubt_leases(struct lane *lane) {
+    lane->round.known_token = 0;
+    chain_doubt_all(lane->jobs.chains);
 }
 
 // The operation starts after delay_ms at the latest.
@@ -139,4 +147,5 @@ operation_done round_committed, round_failed;
 // attempt.c
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed);
 void attempt_begin(struct lane *lane, struct job *job);
+void attempt_follow(struct lane *lane, struct job *job); // sends a job that is DUE, or gives it back
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome);

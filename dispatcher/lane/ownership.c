@@ -60,6 +60,10 @@ void ownership_load(struct lane *lane) {
 
 void ownership_loaded(struct lane *lane, const struct store_answer *answer) {
     for (size_t i = 0; i < answer->change_count; i++) {
+        const struct queue *queue = queue_find(&lane->queues, answer->changes[i].id);
+        if (queue && answer->changes[i].ordered && !queue->version->subscription.ordered) {
+            lane->round.known_token = 0; // its jobs in flight are in no chain
+        }
         queue_table_apply(&lane->queues, &answer->changes[i], lane->now_ms);
         lane_schedule(lane, STORE_RELEASE_HELD, 0);
     }

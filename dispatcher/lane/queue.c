@@ -13,13 +13,21 @@ enum {
     SIMPLE_AFTER_CLAIMS = 20,     // so at most one claim in twenty leaves a retry to the next one
     IDLE_STALE_MS = 1000,         // the time of the last success is written only once a second
     FAILING_MS = 5000,            // a receiver that has failed for longer is probed first
-    SLOT_BYTES = 256 * 1024,      // event data for each slot, on average
+    SLOT_BYTES = 256 * 1024,      // event data for each slot, on average; half of it for a broker
+    DEPTH_MS = 500, // jobs that would wait longer for their subject are blocked, and leave their slots to others
+    DEPTH_LEAST = 4,
+    DEPTH_SHARE = 5, // the depth is at most a batch divided by this
 };
 
 // ---- the table
 
 void queue_table_init(struct queue_table *table, const struct sink *sink) {
     *table = (struct queue_table){.sink = sink};
+}
+
+// 0 unless the sink is a broker.
+static int depth_most(const struct sink *sink) {
+    return sink->batch > 0 ? MAX(sink->batch / DEPTH_SHARE, DEPTH_LEAST) : 0;
 }
 
 static void queue_free(struct queue *queue) {
@@ -47,7 +55,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     HASH_FIND_INT(table->by_id, &change->id, queue);
     if (!queue) {
         queue = memory_alloc(sizeof *queue);
-        *queue = (struct queue){.id = change->id, .table = table};
+        *queue = (struct queue){.id = change->id, .table = table, .depth = depth_most(table->sink)};
         HASH_ADD_INT(table->by_id, id, queue);
     }
     queue->removed = !change->name;
@@ -105,6 +113,9 @@ static int open_slots(const struct queue *queue, uint64_t shards) {
     }
     int slots = health_concurrency(&queue->health) - queue->in_flight - queue->foreign_leases;
     int batch = queue->table->sink->batch;
+    if (slots < batch / 2 && queue->behind > batch) {
+        return 0; // each wave frees only a few slots, which are not worth a claim
+    }
     return MAX(batch > 0 ? MIN(slots, batch) : slots, 0);
 }
 
@@ -266,7 +277,8 @@ static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_
 
 size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
                           struct job_claim *ret_claims, size_t most) {
-    struct slot_pool pool = {.total = total, .bytes_most = (size_t)total * SLOT_BYTES};
+    size_t slot_bytes = table->sink->batch > 0 ? SLOT_BYTES / 2 : SLOT_BYTES;
+    struct slot_pool pool = {.total = total, .bytes_most = (size_t)total * slot_bytes};
     size_t wanting = room > 0 ? list_wants(table, shards, now_ms, &pool) : 0, count = 0;
     if (wanting == 0) {
         return 0;
@@ -297,6 +309,7 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                            .slots = slots,
                            .lease_ms = version->deadline_ms + JOB_LEASE_MARGIN_MS,
                            .ordered = version->subscription.ordered,
+                           .depth = version->subscription.ordered ? queue->depth : 0,
                            .simple = has_simple && queue->simple_after == 0 && lowest < highest, // not for one suspect
                            .lowest = lowest,
                            .highest = highest,
@@ -367,6 +380,29 @@ void queue_claim_timed_out(struct queue *queue, uint64_t claimed_ms, uint64_t no
     } else if (queue->scanned) {
         queue_scan_timed_out(&queue->scan);
     }
+}
+
+// ---- subjects
+
+// Only a general claim blocks jobs, and so reaches the other subjects behind a hot one.
+void queue_subject_grew(struct queue *queue, int slots) {
+    if (slots > queue->depth) {
+        queue->simple_after = SIMPLE_AFTER_CLAIMS;
+    }
+}
+
+// Only a long wait lowers the depth: a short one behind a few large batches says little about many small ones.
+void queue_subject_advanced(struct queue *queue, int ahead, uint64_t waited_ms) {
+    int fitting = (int)((uint64_t)ahead * DEPTH_MS / MAX(waited_ms, 1)), most = depth_most(queue->table->sink);
+    if (waited_ms > DEPTH_MS || fitting > queue->depth) {
+        queue->depth = MAX(MIN(fitting, most), DEPTH_LEAST);
+    }
+}
+
+// Two jobs for one let a blocked subject regain its depth. It is claimed for when half of that is used up.
+int queue_subject_shrank(struct queue *queue, int slots) {
+    queue->may_have_jobs = queue->may_have_jobs || slots <= queue->depth / 2;
+    return slots < queue->depth / 2 ? 2 : 1;
 }
 
 // ---- held jobs

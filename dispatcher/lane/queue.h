@@ -26,6 +26,7 @@ struct queue {
     bool may_have_jobs;                   // false after a claim found fewer jobs than it asked for
     bool removed;                         // it is freed with its last job
     int in_flight;                        // jobs that hold a slot
+    int behind;                           // of those, jobs that wait for an earlier one of their subject
     int foreign_leases;                   // running leases of former owners; they hold slots too
     struct subscription_version *version; // the newest
     struct queue_table *table;
@@ -36,6 +37,7 @@ struct queue {
     struct rate_limit rate_limit; // settings.rate
     uint64_t quiet_until_ms;      // no claims before this
     uint64_t rest_until_ms;       // the same, but --once waits for it, and a change of the subscription keeps it
+    int depth;                    // of a broker: the jobs of one subject that it sends in about half a second
     bool slow;                    // its latest ordered claim was in a slow round
 
     struct queue_scan scan;
@@ -114,6 +116,13 @@ struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, 
 void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uint64_t now_ms, double unit);
 void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
                        uint64_t now_ms);
+
+// Subjects of an ordered queue. `slots` is the number that the subject's jobs hold now.
+void queue_subject_grew(struct queue *queue, int slots);
+// One of its jobs was sent waited_ms after its claim, behind `ahead` others.
+void queue_subject_advanced(struct queue *queue, int ahead, uint64_t waited_ms);
+// One of its jobs has ended. Returns how many of its blocked jobs should become ready.
+int queue_subject_shrank(struct queue *queue, int slots);
 
 // Held jobs: how many may be released now, and how many of those were.
 int queue_may_release(struct queue *queue, uint64_t now_ms, int most);

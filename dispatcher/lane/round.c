@@ -3,6 +3,7 @@
 // A failed round keeps its ends. They are sent again without claims until they are written. If the database refuses
 // their data, they are sent one by one, and the refused one loses the texts that came from the receiver.
 #include "common/base/log.h"
+#include "common/base/memory.h"
 #include "common/base/metrics.h"
 #include "common/db/db_error.h"
 #include "dispatcher/lane/lane_state.h"
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { MOST_JOBS = 512 }; // ends in one round; as many returns, and as many renewals
+enum { MOST_JOBS = 512, MOST_BROKER_JOBS = 2048 }; // ends in one round; as many returns, and as many renewals
 
 // ---- the request
 
@@ -25,9 +26,17 @@ static int compare_ends(const void *a, const void *b) {
     return compare_jobs(&(*(const struct job_end *const *)a)->ref, &(*(const struct job_end *const *)b)->ref);
 }
 
+static size_t most_jobs(const struct lane *lane) {
+    return lane->options.sink->batch > 0 ? MOST_BROKER_JOBS : MOST_JOBS;
+}
+
 static size_t take_ends(struct lane *lane, const struct job_end **ret_ends) {
-    size_t most = lane->round.mode == ROUND_ONE_END ? 1 : MOST_JOBS, count = 0;
+    size_t most = lane->round.mode == ROUND_ONE_END ? 1 : most_jobs(lane), count = 0;
     for (struct job *job; count < most && (job = lane->jobs.first[JOB_ENDED]);) {
+        // The end of the job before it may never be written. The copy of that job must not be the subject's last.
+        if (job->link.in_doubt && job->link.follows && job_is_delivered(job)) {
+            job_repeat(job);
+        }
         job_move(&lane->jobs, job, JOB_CONFIRMING, lane->now_ms);
         ret_ends[count++] = &job->end;
     }
@@ -38,7 +47,7 @@ static size_t take_ends(struct lane *lane, const struct job_end **ret_ends) {
 
 static size_t take_returns(struct lane *lane, struct job_ref *ret_refs) {
     size_t count = 0;
-    for (struct job *job; count < MOST_JOBS && (job = lane->jobs.first[JOB_UNSENT]);) {
+    for (struct job *job; count < most_jobs(lane) && (job = lane->jobs.first[JOB_UNSENT]);) {
         job_move(&lane->jobs, job, JOB_RETURNING, lane->now_ms);
         ret_refs[count++] = job->end.ref;
     }
@@ -49,7 +58,7 @@ static size_t take_renewals(struct lane *lane, struct job_ref *ret_refs) {
     size_t count = 0;
     for (struct job *job = lane->jobs.first[JOB_SENDING]; job; job = job->next) {
         if (job->lease != LEASE_LOST) {
-            job->lease = lane->now_ms >= job->renew_ms && count < MOST_JOBS ? LEASE_RENEWING : LEASE_HELD;
+            job->lease = lane->now_ms >= job->renew_ms && count < most_jobs(lane) ? LEASE_RENEWING : LEASE_HELD;
         }
         if (job->lease == LEASE_RENEWING) {
             ret_refs[count++] = job->end.ref;
@@ -58,10 +67,17 @@ static size_t take_renewals(struct lane *lane, struct job_ref *ret_refs) {
     return count;
 }
 
+// The claim of a suspect does not see earlier jobs. It relies on the claim that found it to be its subject's first.
+static bool suspect_is_first(const struct lane *lane, const struct queue *queue) {
+    int64_t known_token = lane->round.known_token;
+    return !queue->version->subscription.ordered || (known_token > 0 && lane->quarantine.suspect.token >= known_token);
+}
+
 static size_t claim_suspect(struct lane *lane) {
     struct quarantine *quarantine = &lane->quarantine;
     struct queue *queue = queue_find(&lane->queues, quarantine->suspect.subscription_id);
-    if (!queue || !queue_is_served(queue, lane_claimable(lane)) || !queue_is_within_limits(queue, lane->now_ms)) {
+    if (!queue || !queue_is_served(queue, lane_claimable(lane)) || !queue_is_within_limits(queue, lane->now_ms) ||
+        !suspect_is_first(lane, queue)) {
         quarantine->state = QUARANTINE_NONE; // a later claim finds the suspect again
         return 0;
     }
@@ -93,12 +109,13 @@ static bool gathers(struct lane *lane, size_t others) {
 }
 
 void round_start(struct lane *lane) {
-    const struct job_end *ends[MOST_JOBS];
-    struct job_ref returns[MOST_JOBS], renewals[MOST_JOBS];
+    const struct job_end *ends[MOST_BROKER_JOBS];
+    struct job_ref returns[MOST_BROKER_JOBS], renewals[MOST_BROKER_JOBS];
     struct job_round round = {.ends = ends,
                               .returns = returns,
                               .renewals = renewals,
                               .claims = lane->round.claims,
+                              .batches = lane->options.sink->batch > 0,
                               .lease_ms = lane->options.lease_ms,
                               .throttle_grace_ms = lane->options.throttle_grace_ms};
     round.return_count = take_returns(lane, returns);
@@ -112,6 +129,10 @@ void round_start(struct lane *lane) {
     bool alone = lane->quarantine.state == QUARANTINE_CLAIMING;
     lane->round.serial = (lane->round.serial + 2) % (1 << JOB_TOKEN_BITS);
     lane->round.token = round.token = (lane->options.store.owner << JOB_TOKEN_BITS) + lane->round.serial + alone;
+    if (lane->round.known_token == 0 || lane->round.serial == 0) { // a range of tokens does not wrap around
+        lane->round.known_token = round.token;
+    }
+    round.known_token = lane->round.known_token;
     lane->round.began_ms = lane->now_ms;
     bool measured = false;
     for (size_t i = 0; i < round.claim_count; i++) {
@@ -193,9 +214,24 @@ static void confirm_renewals(struct lane *lane, const struct job_round_result *r
     }
 }
 
-static void accept_claims(struct lane *lane, const struct job_round_result *result, const struct scan_cost *cost) {
+static int compare_seqs(const void *a, const void *b) {
+    const struct claimed_job *first = *(const struct claimed_job *const *)a,
+                             *second = *(const struct claimed_job *const *)b;
+    return (first->event_seq > second->event_seq) - (first->event_seq < second->event_seq);
+}
+
+// The store returns the rows in any order, and chains need them by seq.
+static void accept_rows(struct lane *lane, const struct job_round_result *result) {
+    const struct claimed_job **rows =
+        (const struct claimed_job **)memory_resize(NULL, result->claimed_count + 1, sizeof *rows);
     for (size_t i = 0; i < result->claimed_count; i++) {
-        const struct claimed_job *claimed = &result->claimed[i];
+        rows[i] = &result->claimed[i];
+    }
+    if (lane->options.sink->batch > 0) {
+        qsort((void *)rows, result->claimed_count, sizeof *rows, compare_seqs);
+    }
+    for (size_t i = 0; i < result->claimed_count; i++) {
+        const struct claimed_job *claimed = rows[i];
         struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
         lane->last_claim_ms = lane->now_ms;
         if (claimed->attempt > 0) {
@@ -207,6 +243,11 @@ static void accept_claims(struct lane *lane, const struct job_round_result *resu
             queue_claim_left(queue, claimed->event_seq);
         }
     }
+    free((void *)rows);
+}
+
+static void accept_claims(struct lane *lane, const struct job_round_result *result, const struct scan_cost *cost) {
+    accept_rows(lane, result);
     for (size_t i = 0; i < lane->round.claim_count; i++) {
         struct queue *queue = queue_find(&lane->queues, lane->round.claims[i].subscription_id);
         if (queue) {
@@ -260,6 +301,7 @@ void round_failed(struct lane *lane, const struct store_answer *answer) {
     if (lane->quarantine.state == QUARANTINE_CLAIMING) {
         lane->quarantine.state = QUARANTINE_WAITING;
     }
+    lane_doubt_leases(lane);
     queue_table_wake(&lane->queues, ALL_SHARDS, INT64_MAX);
     if (conflict) { // the next tick sends it again
         log_debug("round_conflict", LOG_TEXT("lane", lane->options.name), LOG_TEXT("error", error->text));

@@ -131,7 +131,9 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
         put_attempt(pg, part, end);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
-        db_column_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
+        for (int i = 0; i < end->unblocks; i++) {
+            db_column_text(PUT(pg->columns, end->ref.subscription_id), end->subject);
+        }
     } else if (part == ALERT && end->fate == JOB_POISONED) {
         PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt);
     } else if (part == DISABLE && end->outcome.disable_subscription) {
@@ -226,15 +228,29 @@ static const char *write_readers(struct buffer *text, const struct job_round *ro
     return text->bytes;
 }
 
+// Writes @depths of job_claim_ordered.sql.
+static const char *write_depths(struct buffer *text, const struct job_round *round) {
+    buffer_clear(text);
+    buffer_char(text, '{');
+    for (size_t i = 0; i < round->claim_count; i++) {
+        if (round->claims[i].ordered) {
+            buffer_format(text, "%s%d", text->length > 1 ? "," : "", round->claims[i].depth);
+        }
+    }
+    buffer_char(text, '}');
+    return text->bytes;
+}
+
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms) {
-    const char *token = DB_INT(round->token), *bytes = DB_INT(JOB_ROUND_BYTES),
+    const char *token = DB_INT(round->token), *bytes = DB_INT(round->batches ? 2 * JOB_ROUND_BYTES : JOB_ROUND_BYTES),
                *grace = DB_INT(round->throttle_grace_ms), *readers = write_readers(&pg->readers, round);
-    const char *const scalars[PARTS][5] = {[RENEW] = {DB_INT(round->lease_ms)},
+    const char *known = DB_INT(round->known_token), *depths = write_depths(&pg->depths, round);
+    const char *const scalars[PARTS][7] = {[RENEW] = {DB_INT(round->lease_ms)},
                                            [SCREEN_CLAIMS] = {readers},
                                            [CLAIM] = {token, bytes, grace, readers},
                                            [CLAIM_SIMPLE] = {token, bytes},
-                                           [CLAIM_ORDERED] = {token, bytes, grace, readers},
-                                           [CLAIM_ORDERED_SIMPLE] = {token, bytes}};
+                                           [CLAIM_ORDERED] = {token, bytes, grace, readers, known, depths},
+                                           [CLAIM_ORDERED_SIMPLE] = {token, bytes, known}};
     pg->sent = 0;
     pg->now_ms = now_ms;
     for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
@@ -388,4 +404,5 @@ void round_pg_free(struct round_pg *pg) {
     buffer_free(&pg->claimed);
     buffer_free(&pg->texts);
     buffer_free(&pg->readers);
+    buffer_free(&pg->depths);
 }

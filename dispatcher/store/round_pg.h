@@ -14,7 +14,7 @@ struct round_pg {
     uint64_t now_ms;
     struct screening screening;
     struct db_column columns[ROUND_PG_COLUMNS];
-    struct buffer ended, renewed, claimed, texts, readers;
+    struct buffer ended, renewed, claimed, texts, readers, depths;
 };
 
 void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct job_round *round, uint64_t now_ms);

@@ -36,7 +36,8 @@ end $$;
 -- ---- order
 -- A job of an ordered subscription may run if its seq is below first_pending, and is the lowest of its subject in
 -- rowbell.jobs, subject_first_waiting and subject_first_failed. One statement must read all four, so that it sees work
--- that moves between them. Each function returns at most one row.
+-- that moves between them. Each function returns at most one row. A broker's jobs are leased earlier, and wait in the
+-- dispatcher for those before them in rowbell.jobs.
 --
 -- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/decisions/0006).
 

@@ -10,6 +10,7 @@ if rdkafka.found() and nats.found()
       'test_faults.c',
       'test_messages.c',
       'test_settings.c',
+      'test_waves.c',
     ),
     'links': [brokers],
     'shares': 4,

@@ -58,12 +58,12 @@ START_TEST(a_failing_destination_holds_only_its_own_jobs) {
     ADD("--type", "order.*", "--topic", "{aggregate}.x", cases[_i].fence ? "--fence" : "--json");
     natsSubscription *listener = spoil(cases[_i].fault);
     sql_run(conn, "select count(rowbell.record('order.paid', "
-                  "         case when i > 1100 and i % 2 = 0 then 'rowbell/' else 'audit/' end || i)) "
-                  "  from generate_series(1, 1140) i");
+                  "         case when i > 2100 and i % 2 = 0 then 'rowbell/' else 'audit/' end || i)) "
+                  "  from generate_series(1, 2140) i");
     start_fleet();
     wait_error(cases[_i].error);
     sql_wait(conn, HANG_MS, "select count(*) = 20 from rowbell.attempts where class = 'delivered'");
-    expect_sql("select count(*) from rowbell.job_states where state <> 'poisoned'", "1120");
+    expect_sql("select count(*) from rowbell.job_states where state <> 'poisoned'", "2120");
     natsSubscription_Destroy(listener);
 }
 

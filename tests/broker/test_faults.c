@@ -115,15 +115,15 @@ START_TEST(a_silent_broker_delays_no_webhook_and_no_other_broker) {
         RUN("subscription", "add", "webhook", "hook", receiver_url(receiver), "--allow-http", "--type", "posts.*"), 0);
     tcp_proxy_silence(server.proxy);
     start_fleet();
-    sql_run(conn, "insert into posts select i from generate_series(1, 1100) i");
-    receiver_wait(receiver, 1100, HANG_MS);
+    sql_run(conn, "insert into posts select i from generate_series(1, 2100) i");
+    receiver_wait(receiver, 2100, HANG_MS);
     sql_wait(conn, HANG_MS, "select jobs_open + jobs_waiting = 0 from rowbell.subscription_health where name = 'well'");
-    ck_assert_int_eq(server_redis("XLEN well")->integer, 1100);
-    expect_sql("select count(*) <= 1000 from rowbell.job_states where state = 'running'", "t");
+    ck_assert_int_eq(server_redis("XLEN well")->integer, 2100);
+    expect_sql("select count(*) <= 2000 from rowbell.job_states where state = 'running'", "t");
     wait_error("did not answer in time");
     expect_sql("select count(*) from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id "
                " where s.name = 'bus' and j.state <> 'poisoned'",
-               "1100");
+               "2100");
 }
 
 START_TEST(a_dispatcher_has_no_session_for_brokers_until_there_is_one) {
@@ -168,9 +168,9 @@ START_TEST(a_subject_waits_behind_its_poisoned_job_and_its_event_that_is_set_asi
     server_read(conn);
     expect_sql("select count(*) || ' ' || string_agg(key, ' ') filter (where key !~ '^[0-9]') from got",
                "52 twice twice");
-    expect_sql(
-        "select count(distinct started_at) from rowbell.attempts a join rowbell.events e on e.seq = a.event_seq where e.subject = 'twice'",
-        "2");
+    expect_sql("select (array_agg(headers ->> 'version' order by n))[1]::bigint = min((headers ->> 'version')::bigint) "
+               "  from got where key = 'twice'",
+               "t");
     expect_sql("select string_agg(subject, ' ' order by subject) from rowbell.jobs_waiting where blocked",
                "aside large");
 }

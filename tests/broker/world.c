@@ -45,8 +45,12 @@ struct daemon *start_dispatcher(void) {
     return dispatcher;
 }
 
-struct daemon *start_fleet(void) {
+void start_relay(void) {
     daemon_start("rowbell-relay", WITH("--database-url", fixture_login("rowbell_relay")));
+}
+
+struct daemon *start_fleet(void) {
+    start_relay();
     return start_dispatcher();
 }
 
@@ -97,6 +101,7 @@ static void add_tests(Suite *suite) {
     messages_tests(suite);
     faults_tests(suite);
     destinations_tests(suite);
+    waves_tests(suite);
     access_tests(suite);
     settings_tests(suite);
 }

@@ -19,6 +19,7 @@ void expect_sql(const char *sql, const char *expected);
 const char *in_folder(const char *name); // the path of a file in server.folder
 const char *file_with(const char *name, const char *text);
 
+void start_relay(void);
 struct daemon *start_dispatcher(void);
 struct daemon *start_fleet(void);  // a relay and a dispatcher, which it returns
 void wait_delivered(void);         // no event or job is open, except poisoned ones; then it reads the broker
@@ -33,5 +34,6 @@ TCase *broker_case(Suite *suite, const char *name,
 void messages_tests(Suite *suite);
 void faults_tests(Suite *suite);
 void destinations_tests(Suite *suite);
+void waves_tests(Suite *suite);
 void access_tests(Suite *suite);
 void settings_tests(Suite *suite);

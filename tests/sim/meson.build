@@ -1,5 +1,5 @@
 test_programs += {'sim_lane-unit': {
-  'sources': files('sim.c', 'lane/database.c', 'lane/fleet.c', 'lane/test_lane.c'),
+  'sources': files('sim.c', 'lane/database.c', 'lane/fleet.c', 'lane/order.c', 'lane/test_lane.c'),
   'links': [dispatcher_dependency],
   'suites': ['sim', 'dispatcher'],
 }}

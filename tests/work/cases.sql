@@ -47,9 +47,9 @@ create view cases (statement, work, reads, arguments) as values
 
   ('dispatcher_held_survey', 2, 50 + dead(), ''),
   ('dispatcher_job_claim', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000, 1000, '{}'$$),
-  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000, '{}'$$),
-  -- So many events are set aside here that it gives way to job_claim_ordered. tests/broker has its claims.
-  ('dispatcher_job_claim_ordered_simple', 1, 2500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000$$),
+  ('dispatcher_job_claim_ordered', 40, 1500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000, '{}', 4, '{0}'$$),
+  ('dispatcher_job_claim_ordered', 40, 3500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 1000, '{}', 4, '{200}'$$),
+  ('dispatcher_job_claim_ordered_simple', 40, 500, $$'{3}', '{20}', '{1000}', '{1}', array[unit(11)], 4, 1000000, 2$$),
   ('dispatcher_job_claim_simple', 40, 200, $$'{2}', '{20}', '{1000}', array[unit(2)], array[unit(11)], 4, 1000000$$),
   ('dispatcher_job_claim_simple', 0, 200, $$'{2}', '{20}', '{1000}', '{0}', array[unit(1) + 100], 4, 1000000$$),
   ('dispatcher_job_finish', 80, 200, $$times(2), seqs(2), times(2), times(1), times(1), null, null, null, null, null, null, null, null,

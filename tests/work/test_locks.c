@@ -5,7 +5,8 @@
 
 #define FINISH(id)                                                                                                     \
     "execute finish('{" id "}', '{1}', '{2}', '{1}', '{1}', null, null, null, null, null, null, null, null)"
-#define BOTH "('{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', 4, 1000000, 1000, '{}')"
+#define CLAIMS "'{2,3}', '{9,9}', '{999999,999999}', '{0,0}', '{9,9}', 4, 1000000, 1000, '{}'"
+#define BOTH "(" CLAIMS ")"
 
 // Subscriptions 2 and 3 each have four jobs of one subject: one whose lease ran out, two ready, and one blocked.
 static PGconn *dispatcher_session(void) {
@@ -36,7 +37,8 @@ static const char *const changes[] = {
 START_TEST(a_round_does_not_wait_for_an_open_change) {
     PGconn *conn = dispatcher_session();
     sql_run(fixture_connect(), changes[_i]);
-    sql_run(conn, FINISH("2") "; execute unblock('{2}', '{s}'); execute claim" BOTH "; execute claim_ordered" BOTH);
+    sql_run(conn, FINISH("2") "; execute unblock('{2}', '{s}'); execute claim" BOTH "; execute claim_ordered(" CLAIMS
+                              ", 4, '{9,9}')");
     ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.jobs where subscription_id = 3 and lease_token = 4"),
                      3);
 }

@@ -1,27 +1,23 @@
--- The usual ordered claim of brokers, which take hundreds of jobs at once. It decides by one grouping which jobs are
--- the first open ones of their subjects, where job_claim_ordered makes two look-ups for each. It blocks no job: one
--- that is behind another stays in place.
--- It returns a job with 0 attempts, and so asks for job_claim_ordered, if most jobs are behind others or
--- much is waiting.
+-- The usual ordered claim of brokers. It takes the next jobs, however many of one subject: the lane sends those one
+-- after another (dispatcher/lane/README.md). It blocks no job: one whose subject waits stays in place.
+-- Any other job that it does not take is returned with 0 attempts, and the lane gives back those above it. Such a row
+-- also asks for job_claim_ordered. So one with the highest possible seq is added if most jobs stay in place.
 -- Parameters: as in job_claim_simple.sql
+--   @known_token  the lane has in memory each job with a token from this one to @token
 -- Rows: as in job_claim_simple.sql. Locks: the rows it claims. Index: jobs_pkey, events_claim, events_pkey,
 -- jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
--- The jobs to claim, and those that run. A broker has at most 1000 in flight.
 seen as materialized (
-  select w.id as subscription_id, l.event_seq, l.at, l.free,
-         (select e.subject from rowbell.events e where e.seq = l.event_seq) as subject
+  select w.id as subscription_id, l.event_seq, l.at
     from wanted w
    cross join lateral (
-     select j.ctid as at, j.event_seq, j.lease_until is null or j.lease_until < now() as free,
-            count(*) filter (where j.lease_until is null or j.lease_until < now())
-              over (order by j.event_seq rows unbounded preceding) as slot
+     select j.ctid as at, j.event_seq
        from rowbell.jobs j
       where j.subscription_id = w.id
         and j.event_seq between case when w.lowest > 0 then greatest(w.lowest, w.mark) else 0 end and w.highest
+        and (j.lease_until >= now() and j.lease_token between @known_token::bigint and @token::bigint) is not true
       order by j.event_seq
-      limit 1000) l
-   where l.slot <= w.slots
+      limit w.slots) l
 ),
 -- The first event that still waits for a relay. The search ends at the last job of `seen`: a relay may be far ahead,
 -- and the index keeps the events in between until they are vacuumed.
@@ -31,32 +27,36 @@ bound as materialized (
      and v.seq between (select min(w.mark) from wanted w) and (select max(s.event_seq) from seen s)
    order by v.seq limit 1
 ),
-elsewhere as materialized (
-  select w.id as subscription_id, o.subject, o.event_seq, o.open
-    from wanted w
-   cross join lateral (
-     (select k.subject, k.event_seq, k.state <> 'cancelled' as open from rowbell.jobs_waiting k
-       where k.subscription_id = w.id and k.subject is not null order by k.subject limit 500)
-     union all
-     (select a.subject, a.event_seq, true from rowbell.events_set_aside a
-       where a.subject is not null order by a.subject limit 500)) o
-   where exists (select from seen s where s.free)
+-- The subscriptions in which a subject may wait. Usually there is none, and no subject is looked up.
+troubled as materialized (
+  select w.id from wanted w
+   where (select true from rowbell.jobs_waiting k
+           where k.subscription_id = w.id and k.subject is not null order by k.subject limit 1)
+      or (select true from rowbell.events_set_aside a where a.subject is not null order by a.subject limit 1)
+),
+ready as materialized (
+  select s.*, s.subscription_id = any (array(select t.id from troubled t)) as troubled
+    from seen s
+   where (s.event_seq < (select b.seq from bound b)) is not false
+),
+-- A subject is looked up once: the index may have many dead entries of a hot one.
+subjects as materialized (
+  select n.subscription_id, array_agg(n.event_seq) as seqs, array_agg(n.at) as ats,
+         least((select w.event_seq from rowbell.subject_first_waiting(n.subscription_id, n.subject) w),
+               (select a.event_seq from rowbell.subject_first_failed(n.subject) a)) as obstacle
+    from (select r.*, (select e.subject from rowbell.events e where e.seq = r.event_seq) as subject
+            from ready r where r.troubled offset 0) n
+   group by n.subscription_id, n.subject
 ),
 judged as materialized (
-  select s.subscription_id, s.event_seq, s.at,
-         (select count(*) < 500 from elsewhere) and (s.subject is null or (s.subscription_id, s.event_seq) in (
-           select o.subscription_id, min(o.event_seq)
-             from (select n.subscription_id, n.subject, n.event_seq from seen n
-                   union all
-                   select x.subscription_id, x.subject, x.event_seq from elsewhere x where x.open) o
-            group by o.subscription_id, o.subject collate "C")) as first
-    from seen s
-   where s.free and (s.event_seq < (select b.seq from bound b)) is not false
+  select s.subscription_id, unnest(s.seqs) as event_seq, unnest(s.ats) as at, s.obstacle from subjects s
 ),
 found as (
-  select g.subscription_id, g.event_seq, g.at from judged g where g.first
+  select r.subscription_id, r.event_seq, r.at from ready r where not r.troubled
   union all
-  select g.subscription_id, min(g.event_seq) filter (where not g.first), null
-    from judged g group by g.subscription_id having 2 * count(*) filter (where g.first) < count(*)
+  select g.subscription_id, g.event_seq, g.at from judged g where (g.obstacle < g.event_seq) is not true
+  union all
+  select g.subscription_id, 9223372036854775807, null
+    from judged g group by g.subscription_id having 2 * count(*) filter (where g.obstacle < g.event_seq) > count(*)
 ),
 \ir job_claim_small.sql

@@ -1,4 +1,4 @@
--- Ends the leases of processes that are gone.
+-- Ends the leases of processes that are gone, among the jobs that lease_survey.sql reads.
 -- Their jobs can be claimed again, and that claim records the attempts as lost.
 -- Parameters:
 --   @subscription_ids
@@ -16,6 +16,7 @@ update rowbell.jobs j
                      where c.subscription_id = o.subscription_id
                        and c.event_seq >= (select rowbell.queue_start(o.subscription_id))
                      order by c.event_seq
-                     limit 200
+                     limit (select case when count(*) > 0 then 4 * :JOB_BROKER_BATCH else 200 end
+                              from rowbell.subscriptions b where b.id = o.subscription_id and b.kind = 'broker')
                        for update skip locked) k
              where k.lease_until > now() and k.lease_token >> 24 = o.owner) l));

@@ -479,6 +479,85 @@ START_TEST(a_round_is_all_or_nothing) {
 }
 END_TEST
 
+// Six jobs of the subjects x y x y x y. The table `six` numbers them.
+static void queue_two_subjects(struct bench *bench) {
+    bench->no_events = true;
+    queue(bench, "a", 6);
+    sql_run(bench->conn,
+            "create table six as select event_seq as seq, rank() over (order by event_seq) as n from rowbell.jobs;"
+            "update rowbell.events e set fanned_out_at = now(), "
+            "       subject = (select case n % 2 when 1 then 'x' else 'y' end from six s where s.seq = e.seq)");
+}
+
+// A letter for each of the six: Claimed with the token 20, Blocked, or neither.
+static const char *states_of_six(struct bench *bench) {
+    return sql_text(
+        bench->conn,
+        "select string_agg(case when j.lease_token = 20 then 'C' when w.blocked then 'B' else '-' end, '' order by n) "
+        "  from six left join rowbell.jobs j on j.event_seq = seq left join rowbell.jobs_waiting w on w.event_seq = seq");
+}
+
+#define NTH(n) " = (select seq from six where n = " #n ")"
+#define LEASE_FIRST(token)                                                                                             \
+    "update rowbell.jobs set attempts = 1, lease_until = now() + interval '1 h', lease_token = " #token                \
+    " where event_seq" NTH(1)
+
+static const struct {
+    const char *before;
+    int depth;
+    const char *general, *simple;
+    int left; // by the simple claim, so that the lane gives back what is above
+} subject_cases[] = {
+    {"select", 9, "CCCCCC", "CCCCCC", 0},
+    {LEASE_FIRST(10), 2, "-CCCBB", "-CCCCC", 0},
+    {LEASE_FIRST(8), 9, "-CBCBC", "-CCCCC", 1},
+    {LEASE_FIRST(22), 9, "-CBCBC", "-CCCCC", 1},
+    {"begin; select from rowbell.jobs where event_seq" NTH(3) " for update", 9, "CC-C-C", "CC-CCC", 1},
+};
+
+START_TEST(a_job_of_a_broker_follows_only_jobs_that_the_lane_knows) {
+    struct bench *bench = open_bench();
+    queue_two_subjects(bench);
+    PGconn *other = fixture_connect();
+    sql_run(other, "create temp table saved as table rowbell.jobs");
+    for (size_t i = 0; i < 2 * sizeof subject_cases / sizeof *subject_cases; i++) {
+        struct job_claim one = claim_of(bench, "a", 9);
+        one.ordered = true;
+        one.simple = i % 2;
+        one.depth = subject_cases[i / 2].depth;
+        sql_run(other, subject_cases[i / 2].before);
+        run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = 20, .known_token = 10});
+        ck_assert_msg(!bench->error.code, "%s", bench->error.text);
+        ck_assert_str_eq(states_of_six(bench), one.simple ? subject_cases[i / 2].simple : subject_cases[i / 2].general);
+        int left = 0;
+        for (size_t row = 0; row < bench->claimed_count; row++) {
+            left += bench->claimed[row].attempt == 0;
+        }
+        ck_assert_int_eq(left, one.simple ? subject_cases[i / 2].left : 0);
+        sql_run(
+            other,
+            "delete from rowbell.jobs; delete from rowbell.jobs_waiting; insert into rowbell.jobs table saved; commit");
+    }
+    close_bench(bench);
+}
+END_TEST
+
+START_TEST(an_end_unblocks_as_many_jobs_as_it_asks_for) {
+    struct bench *bench = open_bench();
+    queue_two_subjects(bench);
+    struct job_claim one = claim_of(bench, "a", 1);
+    one.ordered = true;
+    run(bench, (struct job_round){.claims = &one, .claim_count = 1, .token = 20});
+    ck_assert_str_eq(states_of_six(bench), "C-BBBB");
+    struct job_end end = end_of(ref(bench, 0, 20), JOB_DELIVERED, CLASS_DELIVERED);
+    end.subject = "x";
+    end.unblocks = 2;
+    run(bench, (struct job_round){.ends = (const struct job_end *[]){&end}, .end_count = 1});
+    ck_assert_str_eq(states_of_six(bench), "---B-B");
+    close_bench(bench);
+}
+END_TEST
+
 START_TEST(renewal_return_and_loss) {
     struct bench *bench = open_bench();
     queue(bench, "a", 3);
@@ -626,6 +705,22 @@ START_TEST(running_leases_of_others_are_counted) {
 }
 END_TEST
 
+START_TEST(all_leases_of_a_broker_are_counted_and_cut) {
+    struct bench *bench = open_bench();
+    sql_run(
+        bench->conn,
+        "update rowbell.subscriptions set kind = 'broker' where name = 'a';"
+        "insert into rowbell.jobs (subscription_id, event_seq, lease_until, lease_token) "
+        "select id, generate_series(1, 2000), now() + interval '1 h', 7 << 24 from rowbell.subscriptions where name = 'a'");
+    struct store_item leases = {.subscription_id = id_of(bench, "a"), .owner = 7};
+    ASK(bench, STORE_COUNT_LEASES, .items = &leases, .item_count = 1);
+    ck_assert_int_eq(bench->leases, 2000);
+    ASK(bench, STORE_CUT_LEASES, .items = &leases, .item_count = 1);
+    ck_assert_int_eq(sql_int(bench->conn, "select count(*) from rowbell.jobs where lease_until > now()"), 0);
+    close_bench(bench);
+}
+END_TEST
+
 START_TEST(only_changed_subscriptions_are_read) {
     struct bench *bench = open_bench();
     ASK(bench, STORE_LOAD);
@@ -682,6 +777,8 @@ static void add_tests(Suite *suite) {
     tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
     tcase_add_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);
     tcase_add_test(rounds, a_round_is_all_or_nothing);
+    add_long_test(rounds, a_job_of_a_broker_follows_only_jobs_that_the_lane_knows);
+    add_long_test(rounds, an_end_unblocks_as_many_jobs_as_it_asks_for);
     tcase_add_test(rounds, renewal_return_and_loss);
     tcase_add_test(rounds, due_jobs_return_and_inactive_ones_are_held);
     tcase_add_test(rounds, a_storm_of_hints_hides_none);
@@ -690,6 +787,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(owner, a_session_that_only_listens_is_no_dispatcher);
     tcase_add_test(owner, an_error_about_shards_ends_the_session);
     tcase_add_test(owner, running_leases_of_others_are_counted);
+    add_long_test(owner, all_leases_of_a_broker_are_counted_and_cut);
     tcase_add_test(owner, only_changed_subscriptions_are_read);
 }
 

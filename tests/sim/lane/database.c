@@ -88,6 +88,55 @@ static void finish(const struct job_end *end, struct reply *reply) {
     reply->ended[reply->answer.round.ended_count++] = (struct job_ref){end->ref.subscription_id, end->ref.event_seq, 0};
 }
 
+static bool is_set_aside(const struct row *row) {
+    return row->state == ROW_WAITING || row->state == ROW_HELD || row->state == ROW_BLOCKED;
+}
+
+// job_unblock.sql. Here a poisoned job unblocks too.
+static void unblock(const struct job_end *end) {
+    struct model_subscription *subscription = &database.subscriptions[database_index(end->ref.subscription_id)];
+    int left = end->fate == JOB_WAITING ? 0 : end->unblocks;
+    for (int seq = 0; seq < SEQS && left > 0; seq++) {
+        struct row *row = &subscription->rows[seq];
+        if (is_set_aside(row) && subscription->subjects[seq] == subscription->subjects[end->ref.event_seq]) {
+            row->state = row->state == ROW_BLOCKED ? ROW_READY : row->state;
+            left--;
+        }
+    }
+}
+
+// Adds a row to the answer, at any place.
+static void add_claimed(struct reply *reply, struct claimed_job job) {
+    size_t last = reply->answer.round.claimed_count++, place = sim_between(0, last);
+    reply->claimed[last] = reply->claimed[place];
+    reply->claimed[place] = job;
+}
+
+// job_claim_small.sql and job_claim_found.sql, for one job.
+static void lease(const struct job_claim *claim, int64_t seq, int64_t token, struct reply *reply) {
+    static const char *const names[SUBJECTS] = {"a", "b", "c", "d"};
+    struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
+    struct row *row = &subscription->rows[seq];
+    if (claim->simple && (row->attempts > 0 || row->uncounted > 0 || subscription->large[seq])) {
+        add_claimed(reply, (struct claimed_job){.subscription_id = subscription->id, .event_seq = seq});
+        return;
+    }
+    row->attempts++;
+    row->uncounted += row->token != 0;
+    row->lost += row->token != 0;
+    row->lost_alone += row->token % 2 == 1;
+    row->token = token;
+    row->lease_until_ms = sim_now() + claim->lease_ms;
+    add_claimed(reply, (struct claimed_job){.subscription_id = subscription->id,
+                                            .event_seq = seq,
+                                            .attempt = row->attempts,
+                                            .uncounted = row->uncounted,
+                                            .lost = row->lost,
+                                            .lost_alone = row->lost_alone,
+                                            .event_id = "id",
+                                            .subject = names[subscription->subjects[seq]]});
+}
+
 static void claim_jobs(const struct job_claim *claim, int64_t token, struct reply *reply) {
     struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
     int slots = subscription->paused ? 0 : claim->slots;
@@ -95,34 +144,55 @@ static void claim_jobs(const struct job_claim *claim, int64_t token, struct repl
     for (int64_t seq = claim->lowest; seq < SEQS && seq <= claim->highest && slots > 0; seq++) {
         struct row *row = &subscription->rows[seq];
         reply->answer.cost.entries += row->state == ROW_DELIVERED && database.vacuum_is_held ? 20000 : 1;
-        if (row->state != ROW_READY || is_leased(row)) {
+        if (row->state == ROW_READY && !is_leased(row)) {
+            slots--;
+            lease(claim, seq, token, reply);
+        }
+    }
+}
+
+// job_claim_ordered.sql and job_claim_ordered_simple.sql. An unwritten job is an event that waits for a relay.
+static void claim_in_order(const struct job_claim *claim, const struct job_round *round, struct reply *reply) {
+    struct model_subscription *subscription = &database.subscriptions[database_index(claim->subscription_id)];
+    int64_t lowest = claim->lowest == claim->highest ? claim->lowest : 0;
+    int taken = 0, stayed = 0, seen[SUBJECTS] = {0};
+    bool waits[SUBJECTS] = {0};
+    for (int64_t seq = 0; seq < SEQS && seq <= claim->highest && !subscription->paused; seq++) {
+        struct row *row = &subscription->rows[seq];
+        int subject = subscription->subjects[seq];
+        if (row->state == ROW_UNWRITTEN || (claim->simple && taken + stayed == claim->slots)) {
+            break;
+        }
+        waits[subject] = waits[subject] || is_set_aside(row);
+        if (row->state != ROW_READY || seq < lowest) {
             continue;
         }
-        slots--;
-        if (claim->simple && (row->attempts > 0 || row->uncounted > 0)) {
-            reply->claimed[reply->answer.round.claimed_count++] =
-                (struct claimed_job){.subscription_id = subscription->id, .event_seq = seq};
+        seen[subject]++;
+        if (is_leased(row) && row->token >= round->known_token && row->token <= round->token) {
             continue;
         }
-        row->attempts++;
-        row->uncounted += row->token != 0;
-        row->lost += row->token != 0;
-        row->lost_alone += row->token % 2 == 1;
-        row->token = token;
-        row->lease_until_ms = sim_now() + claim->lease_ms;
-        reply->claimed[reply->answer.round.claimed_count++] = (struct claimed_job){.subscription_id = subscription->id,
-                                                                                   .event_seq = seq,
-                                                                                   .attempt = row->attempts,
-                                                                                   .uncounted = row->uncounted,
-                                                                                   .lost = row->lost,
-                                                                                   .lost_alone = row->lost_alone,
-                                                                                   .event_id = "id"};
+        if (claim->simple && waits[subject]) {
+            stayed++;
+        } else if (!claim->simple && is_leased(row)) {
+            waits[subject] = true;
+        } else if (!claim->simple && (waits[subject] || seen[subject] > MAX(claim->depth, 1))) {
+            *row = (struct row){.state = ROW_BLOCKED, .attempts = row->attempts, .uncounted = row->uncounted};
+        } else if (taken < claim->slots) {
+            taken++;
+            lease(claim, seq, round->token, reply);
+        }
+    }
+    if (stayed > taken) {
+        add_claimed(reply, (struct claimed_job){.subscription_id = subscription->id, .event_seq = INT64_MAX});
     }
 }
 
 static void run_round(const struct job_round *round, struct reply *reply) {
     for (size_t i = 0; i < round->end_count; i++) {
         finish(round->ends[i], reply);
+    }
+    for (size_t i = 0; i < round->end_count; i++) {
+        unblock(round->ends[i]);
     }
     for (size_t i = 0; i < round->return_count; i++) {
         struct row *row = own_row(round->returns[i]);
@@ -139,7 +209,11 @@ static void run_round(const struct job_round *round, struct reply *reply) {
         }
     }
     for (size_t i = 0; i < round->claim_count; i++) {
-        claim_jobs(&round->claims[i], round->token, reply);
+        if (round->claims[i].ordered) {
+            claim_in_order(&round->claims[i], round, reply);
+        } else {
+            claim_jobs(&round->claims[i], round->token, reply);
+        }
     }
 }
 
@@ -176,6 +250,7 @@ static void load(const struct model_subscription *subscription, const struct sto
         .id = subscription->id,
         .name = "model",
         .state = subscription->paused ? "paused" : "active",
+        .ordered = subscription->ordered,
         .settings = subscription->settings,
         .secrets = "[]",
         .version = memcpy(reply->versions[at], subscription->version, sizeof subscription->version),
@@ -223,6 +298,18 @@ static void visit_rows(const struct session *session, struct model_subscription 
         } else if (operation == STORE_RELEASE_HELD && named && releasable) {
             row->state = ROW_READY;
             count_item(reply, id, 0);
+        }
+    }
+}
+
+void database_unblock_subjects(void) {
+    for (int i = 0; i < SUBSCRIPTIONS; i++) {
+        bool has_open[SUBJECTS] = {0};
+        for (int seq = 0; seq < SEQS; seq++) {
+            struct row *row = &database.subscriptions[i].rows[seq];
+            bool *open = &has_open[database.subscriptions[i].subjects[seq]];
+            row->state = row->state == ROW_BLOCKED && !*open ? ROW_READY : row->state;
+            *open = *open || row->state == ROW_READY || is_set_aside(row);
         }
     }
 }

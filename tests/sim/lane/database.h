@@ -1,12 +1,12 @@
 // database: a model of what dispatcher/store/sql does: job rows, leases, and advisory locks that belong to sessions.
-// It leaves out ordered subscriptions and the limit on bytes. Its clock is sim_now().
+// It leaves out the limit on bytes, and a poisoned job counts as cancelled. Its clock is sim_now().
 #pragma once
 #include "dispatcher/lane/job_store.h"
 
-enum { SUBSCRIPTIONS = 3, SEQS = 16, MOST_SESSIONS = 16 };
+enum { SUBSCRIPTIONS = 3, SEQS = 16, SUBJECTS = 4, MOST_SESSIONS = 16 };
 
 struct row {
-    enum { ROW_UNWRITTEN, ROW_READY, ROW_WAITING, ROW_HELD, ROW_POISONED, ROW_DELIVERED } state;
+    enum { ROW_UNWRITTEN, ROW_READY, ROW_WAITING, ROW_HELD, ROW_BLOCKED, ROW_POISONED, ROW_DELIVERED } state;
     uint64_t lease_until_ms, run_at_ms;
     int64_t token; // 0: no lease
     int attempts, uncounted, lost, lost_alone;
@@ -15,11 +15,13 @@ struct row {
 struct model_subscription {
     int id, max_in_flight;
     int rate; // a second; 0: no limit
-    bool paused;
+    bool paused, ordered;
     char settings[120];
     char version[2];
     uint64_t last_end_ms;
     struct row rows[SEQS]; // by seq
+    int subjects[SEQS];
+    bool large[SEQS]; // a simple claim leaves it
 };
 
 struct session {
@@ -31,6 +33,7 @@ extern struct database {
     struct model_subscription subscriptions[SUBSCRIPTIONS];
     struct session *sessions[MOST_SESSIONS]; // NULL: a free place
     bool vacuum_is_held;                     // a delivered job then counts as many entries
+    int timeline;                            // counts failovers
     void (*notify)(int subscription_id, int64_t lowest);
     void (*on_cut)(int64_t token);
 } database;
@@ -42,7 +45,7 @@ struct reply {
     struct subscription_change changes[SUBSCRIPTIONS];
     char versions[SUBSCRIPTIONS][2];
     struct job_ref ended[SUBSCRIPTIONS * SEQS], renewed[SUBSCRIPTIONS * SEQS];
-    struct claimed_job claimed[SUBSCRIPTIONS * 4];
+    struct claimed_job claimed[SUBSCRIPTIONS * SEQS];
 };
 
 int database_index(int subscription_id); // in database.subscriptions
@@ -50,4 +53,5 @@ struct row *database_row(struct job_ref job);
 void database_connect(struct session *session);
 void database_disconnect(const struct session *session); // releases its locks; may be called twice
 bool database_is_connected(const struct session *session);
+void database_unblock_subjects(void); // the housekeeper's chore
 void database_execute(struct session *session, const struct store_request *request, struct reply *ret_reply);

@@ -27,7 +27,7 @@ struct connection {
     // The arrays of the round in flight.
     struct job_end ends[SUBSCRIPTIONS * SEQS];
     const struct job_end *end_pointers[SUBSCRIPTIONS * SEQS];
-    struct job_ref returns[SUBSCRIPTIONS * SEQS], renewals[CONCURRENCY];
+    struct job_ref returns[SUBSCRIPTIONS * SEQS], renewals[BROKER_CONCURRENCY];
     struct job_claim claims[SUBSCRIPTIONS];
 };
 
@@ -71,7 +71,6 @@ static void answer_arrives(void *arg) {
         return;
     }
     if (message->request.operation == STORE_ROUND) {
-        process->round_token = message->request.round.token;
         process->round_began_ms = message->sent_ms;
     }
     message->connection = NULL;
@@ -93,6 +92,9 @@ static void request_arrives(void *arg) {
                     "a lane claimed without the shard");
     }
     if (process->fail_next && !request->shards) { // the real store ends the session after an error about shards
+        if (fleet.batch > 0 && sim_chance(0.3)) { // an error does not say that nothing was committed
+            database_execute(&connection->session, request, &message->reply);
+        }
         message->error.code = ERROR_SQL;
         memcpy(message->error.sqlstate, process->fail_next, sizeof message->error.sqlstate);
         message->reply.answer = (struct store_answer){.operation = request->operation, .error = &message->error};
@@ -176,6 +178,7 @@ static void client_notices(void *arg) {
         }
     }
     process->connection = NULL;
+    process->down_ms = process_now(process);
     lane_on_down(process->lane);
     sim_after(connection->offline_ms, connect_process, process);
     process_tick(process);
@@ -222,6 +225,8 @@ void fleet_notify(int subscription_id, int64_t lowest) {
 // ---- life and death
 
 static bool prepare(void *arg, struct subscription *subscription, struct error *ret_error) {
+    struct process *process = arg;
+    process->newest[database_index(subscription->id)] = subscription;
     return true;
 }
 
@@ -241,10 +246,14 @@ void process_start(void *unused) {
     sim_require((size_t)process->id < sizeof fleet.by_id / sizeof *fleet.by_id, "processes keep dying");
     fleet.by_id[process->id] = process;
     process->clock_offset_ms = sim_between(1, sim_chance(0.5) ? 1000 : 1000000000);
-    process->sink = (struct sink){
-        .deadline_ms = DEADLINE_MS, .arg = process, .prepare = prepare, .forget = forget, .send = fleet.send};
+    process->sink = (struct sink){.deadline_ms = DEADLINE_MS,
+                                  .batch = fleet.batch,
+                                  .arg = process,
+                                  .prepare = prepare,
+                                  .forget = forget,
+                                  .send = fleet.send};
     struct lane_options options = {.name = "webhook",
-                                   .concurrency = CONCURRENCY,
+                                   .concurrency = fleet.concurrency,
                                    .gather_ms = sim_chance(0.5) ? 10 : 0,
                                    .lease_ms = DEADLINE_MS + JOB_LEASE_MARGIN_MS,
                                    .random = sim_random(),

@@ -3,7 +3,7 @@
 #include "dispatcher/lane/lane.h"
 #include "tests/sim/lane/database.h"
 
-enum { PROCESSES = 3, CONCURRENCY = 6, DEADLINE_MS = 8000 };
+enum { PROCESSES = 3, CONCURRENCY = 6, BROKER_CONCURRENCY = 32, DEADLINE_MS = 8000 };
 
 struct connection;
 
@@ -14,18 +14,21 @@ struct process {
     struct connection *connection; // NULL while it has none
     uint64_t clock_offset_ms, tick_ms;
     bool stopping;
-    uint64_t first_loss_ms;              // when it first lost a session or died; 0: never
-    uint64_t delay_next_ms;              // the next answer is this late
-    const char *fail_next;               // the next request fails with this SQLSTATE
-    int64_t round_token;                 // of the round that was answered last
-    uint64_t round_began_ms;             // of the same round
-    bool unwritten[SUBSCRIPTIONS][SEQS]; // an attempt has ended, and the database has not seen its end
+    uint64_t first_loss_ms;                           // when it first lost a session or died; 0: never
+    uint64_t delay_next_ms;                           // the next answer is this late
+    const char *fail_next;                            // the next request fails with this SQLSTATE
+    uint64_t down_ms;                                 // when its lane last heard of a lost session, by its own clock
+    uint64_t round_began_ms;                          // of the round that was answered last
+    const struct subscription *newest[SUBSCRIPTIONS]; // the versions that its lane has loaded last
+    bool unwritten[SUBSCRIPTIONS][SEQS];              // an attempt has ended, and the database has not seen its end
 };
 
 extern struct fleet {
     struct process *running[PROCESSES]; // NULL: a free place
     struct process *by_id[64];
     int started;
+    int concurrency;
+    int batch;              // of the sinks
     uint64_t deaf_until_ms; // NOTIFY is lost until then
     void (*send)(void *process, const struct delivery *delivery, sink_done *done, void *done_arg);
 } fleet;

@@ -3,8 +3,10 @@
 // A lease is revoked when another process cuts it, or when a failover forgets it. Its holder cannot know that, so its
 // request may overlap with that of another process. The limits apply to all other requests.
 #include "common/base/metrics.h"
+#include "dispatcher/lane/job.h"
 #include "dispatcher/metrics.h"
 #include "tests/sim/lane/fleet.h"
+#include "tests/sim/lane/order.h"
 #include "tests/sim/sim.h"
 #include "tests/support/fixture.h"
 #include <stdio.h>
@@ -13,7 +15,7 @@
 
 enum { LOAD_MS = 20000, ABSENT_MS = 5000 };
 
-// An HTTP request in flight.
+// An HTTP request or a message in flight.
 struct request {
     struct request *prev, *next;
     struct process *process;
@@ -28,6 +30,7 @@ static struct world {
         uint64_t down_until_ms;
         uint64_t next_allowed_ms; // by its rate
         bool accepted[SEQS];
+        bool always_ordered;
     } receivers[SUBSCRIPTIONS];
     double slow_share;
     const struct row *deadly; // sending this job kills the process
@@ -44,6 +47,7 @@ static void respond(void *arg) {
         return;
     }
     if (database_row(request->ref) == world.deadly) {
+        order_settled(database_index(request->ref.subscription_id), request->ref.event_seq);
         process_kill(process, 500);
         return;
     }
@@ -52,9 +56,13 @@ static void respond(void *arg) {
     if (sim_now() >= world.receivers[index].down_until_ms && (sim_now() > LOAD_MS || sim_chance(0.85))) {
         outcome = (struct attempt_outcome){.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED, .status = 200};
         world.receivers[index].accepted[request->ref.event_seq] = true;
+        order_settled(index, request->ref.event_seq);
+    } else if (fleet.batch > 0) {
+        outcome.unsent = sim_chance(0.3);
+        outcome.of_destination = sim_chance(0.5);
     }
     sim_trace("process %d gets %d for job %d/%d", process->id, outcome.status, index, (int)request->ref.event_seq);
-    process->unwritten[index][request->ref.event_seq] = true;
+    process->unwritten[index][request->ref.event_seq] |= !outcome.unsent;
     lane_on_outcome(request->job, &outcome, process_now(process));
     process_tick(process);
 }
@@ -64,13 +72,13 @@ static void check_limits(const struct request *request) {
     const struct model_subscription *subscription = &database.subscriptions[index];
     for (const struct request *other = world.requests; other; other = other->next) {
         if (other->process->lane && other->ref.subscription_id == subscription->id) {
-            bool known = !other->revoked || other->process == request->process;
+            bool known = (!other->revoked && !request->revoked) || other->process == request->process;
             in_flight += known;
             sim_require(other->ref.event_seq != request->ref.event_seq || !known, "a job has two holders");
         }
     }
     sim_require(in_flight <= subscription->max_in_flight, "max_in_flight is exceeded");
-    sim_require(lane_in_flight(request->process->lane) <= CONCURRENCY, "the concurrency is exceeded");
+    sim_require(lane_in_flight(request->process->lane) <= fleet.concurrency, "the concurrency is exceeded");
     sim_require(!request->process->stopping, "a request began after the stop");
     if (subscription->rate) { // a rate spaces claims; a late answer can delay one request towards the next
         sim_require(request->process->round_began_ms >= world.receivers[index].next_allowed_ms, "the rate is exceeded");
@@ -78,13 +86,27 @@ static void check_limits(const struct request *request) {
     }
 }
 
-static void receive(void *arg, const struct delivery *delivery, sink_done *done, void *job) {
+// A message may leave long after its claim, and even after a failover that its process has not noticed yet.
+static void check_message(struct request *request, const struct delivery *delivery) {
+    int index = database_index(request->ref.subscription_id);
+    const struct job *job = request->job;
+    bool has_lease = database_row(request->ref)->token == request->ref.token;
+    request->revoked = !has_lease && request->process->first_loss_ms > 0;
+    sim_require(job->end.started_ms >= request->process->down_ms, "a job of a lost session was sent");
+    sim_require(delivery->subscription == request->process->newest[index], "a job was sent with old settings");
+    order_sent(index, delivery->event_seq, has_lease, world.receivers[index].always_ordered || job->link.chain);
+}
+
+static void receive(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
+    struct job *job = done_arg;
     struct process *process = arg;
     struct request *request = sim_alloc(sizeof *request);
-    *request = (struct request){
-        .process = process, .job = job, .ref = {delivery->subscription->id, delivery->event_seq, process->round_token}};
+    *request = (struct request){.process = process, .job = job, .ref = job->end.ref};
     sim_trace("process %d sends job %d/%d, attempt %d", process->id, database_index(delivery->subscription->id),
               (int)delivery->event_seq, delivery->attempt);
+    if (fleet.batch > 0) {
+        check_message(request, delivery);
+    }
     check_limits(request);
     DL_APPEND(world.requests, request);
     bool slow = sim_now() < LOAD_MS && sim_chance(world.slow_share);
@@ -113,9 +135,41 @@ static void commit_job(void *arg) {
     fleet_notify(job->subscription_id, job->event_seq);
 }
 
-static void start(void) {
+// Jobs that were claimed without order unblock nothing, so the housekeeper has to.
+static void keep_house(void *unused) {
+    database_unblock_subjects();
+    sim_after(10000, keep_house, NULL);
+}
+
+static void switch_order_on(void *arg) {
+    struct model_subscription *subscription = arg;
+    subscription->ordered = true;
+    subscription->version[0]++;
+    keep_house(NULL);
+}
+
+// Its subjects come in bursts.
+static void make_broker(struct model_subscription *subscription, int index) {
+    subscription->max_in_flight = 2 * fleet.batch;
+    subscription->rate = 0;
+    subscription->ordered = world.receivers[index].always_ordered = sim_chance(0.85);
+    if (!subscription->ordered) {
+        sim_after(sim_between(0, LOAD_MS / 2), switch_order_on, subscription);
+    }
+    uint64_t last_subject = sim_between(0, SUBJECTS - 1);
+    for (int seq = 1; seq < SEQS; seq++) {
+        subscription->subjects[seq] =
+            sim_chance(0.5) ? subscription->subjects[seq - 1] : (int)sim_between(0, last_subject);
+        subscription->large[seq] = sim_chance(0.05);
+        if (sim_chance(0.01)) { // a suspect
+            subscription->rows[seq] = (struct row){.attempts = 3, .uncounted = 3, .lost = 3};
+        }
+    }
+}
+
+static void start(int concurrency, int batch) {
     world = (struct world){.slow_share = 0.5 * random_next(sim_random())};
-    fleet = (struct fleet){.send = receive};
+    fleet = (struct fleet){.send = receive, .concurrency = concurrency, .batch = batch};
     database = (struct database){.notify = fleet_notify, .on_cut = on_cut, .vacuum_is_held = sim_chance(0.3)};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
@@ -123,6 +177,9 @@ static void start(void) {
         subscription->max_in_flight = (int)sim_between(1, 4);
         subscription->rate = i == 0 ? 2 : 0;
         subscription->version[0] = 'A';
+        if (batch > 0) {
+            make_broker(subscription, i);
+        }
         snprintf(subscription->settings, sizeof subscription->settings,
                  "{\"max_in_flight\": %d, \"retry\": [300], \"retry_forever\": true%s}", subscription->max_in_flight,
                  subscription->rate ? ", \"rate\": 2" : "");
@@ -137,6 +194,16 @@ static void start(void) {
     for (uint64_t count = sim_between(1, PROCESSES); count > 0; count--) {
         process_start(NULL);
     }
+}
+
+static void start_webhooks(void) {
+    start(CONCURRENCY, 0);
+}
+
+static void start_brokers(void) {
+    order_start();
+    start(BROKER_CONCURRENCY, (int)sim_between(1, 8));
+    world.slow_share *= random_next(sim_random());
 }
 
 // ---- faults
@@ -226,6 +293,10 @@ static void pause_subscription(uint32_t choice) {
 // The job rows go back to what the standby has. The relay enqueues newer jobs again.
 static void promote_standby(void *arg) {
     const struct database *standby = arg;
+    if (standby->timeline != database.timeline) { // it followed a primary that has been replaced
+        return;
+    }
+    database.timeline++;
     sim_trace("the standby takes over");
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         for (int seq = 0; seq < SEQS; seq++) {
@@ -246,7 +317,8 @@ static void promote_standby(void *arg) {
 }
 
 static void fail_over(uint32_t choice) {
-    sim_after(choice % 1000, promote_standby, memcpy(sim_alloc(sizeof database), &database, sizeof database));
+    uint32_t lag_ms = choice % (fleet.batch > 0 ? 6000 : 1000); // a chain takes seconds
+    sim_after(lag_ms, promote_standby, memcpy(sim_alloc(sizeof database), &database, sizeof database));
 }
 
 static const struct sim_fault faults[] = {
@@ -300,6 +372,9 @@ static bool drained(void) {
 }
 
 static void finish(void) {
+    if (fleet.batch > 0) {
+        order_finish();
+    }
     for (int i = 0; i < PROCESSES; i++) {
         struct process *process = fleet.running[i];
         if (process) {
@@ -309,27 +384,37 @@ static void finish(void) {
     }
 }
 
-START_TEST(lanes_deliver_every_job) {
+static bool run_world(const char *name, void (*start_world)(void)) {
     static const struct metric metrics[] = {
 #define METRIC(kind, id, name, labels, help) [METRIC_##id] = {METRIC_##kind, name, labels, help},
 #include "dispatcher/metrics.def"
 #undef METRIC
     };
     metrics_init(metrics, METRIC_COUNT);
-    static const struct sim_world lanes = {.name = "lanes_deliver_every_job",
-                                           .load_ms = LOAD_MS,
-                                           .drain_ms = 180000,
-                                           .faults = faults,
-                                           .start = start,
-                                           .check = check,
-                                           .drained = drained,
-                                           .finish = finish};
-    ck_assert(sim_run(&lanes));
+    const struct sim_world lanes = {.name = name,
+                                    .load_ms = LOAD_MS,
+                                    .drain_ms = 180000,
+                                    .faults = faults,
+                                    .start = start_world,
+                                    .check = check,
+                                    .drained = drained,
+                                    .finish = finish};
+    return sim_run(&lanes);
+}
+
+START_TEST(lanes_deliver_every_job) {
+    ck_assert(run_world("lanes_deliver_every_job", start_webhooks));
+}
+END_TEST
+
+START_TEST(brokers_get_each_subject_in_order) {
+    ck_assert(run_world("brokers_get_each_subject_in_order", start_brokers));
 }
 END_TEST
 
 static void add_tests(Suite *suite) {
     tcase_add_test(suite_case(suite, "lane", 600), lanes_deliver_every_job);
+    tcase_add_test(suite_case(suite, "order", 600), brokers_get_each_subject_in_order);
 }
 
 int main(void) {

@@ -496,6 +496,34 @@ START_TEST(a_slow_ordered_claim_pauses_and_is_then_claimed_alone) { // G7
 }
 END_TEST
 
+START_TEST(a_hot_subject_gets_slots_for_half_a_second) {
+    static const struct sink broker = {.batch = 1000, .prepare = prepare, .forget = forget};
+    struct queue_table table;
+    queue_table_init(&table, &broker);
+    struct subscription_change ordered = change(1, "active", "{}");
+    ordered.ordered = true;
+    queue_table_apply(&table, &ordered, 1000);
+    struct queue *queue = queue_find(&table, 1);
+    queue_subject_grew(queue, 200);
+    ck_assert(queue_claim(queue, 1000, 0, INT64_MAX).simple);
+    queue_subject_grew(queue, 201);
+    ck_assert(!queue_claim(queue, 1000, 0, INT64_MAX).simple);
+
+    static const struct {
+        int ahead, waited_ms, depth;
+    } waits[] = {{1, 400, 200}, {1, 9000, 4}, {3, 0, 200}, {20, 1000, 10}};
+    for (size_t i = 0; i < sizeof waits / sizeof *waits; i++) {
+        queue_subject_advanced(queue, waits[i].ahead, (uint64_t)waits[i].waited_ms);
+        ck_assert_int_eq(queue_claim(queue, 1000, 0, INT64_MAX).depth, waits[i].depth);
+    }
+    ck_assert_int_eq(queue_subject_shrank(queue, 6), 1);
+    ck_assert(!queue->may_have_jobs);
+    ck_assert_int_eq(queue_subject_shrank(queue, 4), 2);
+    ck_assert(queue->may_have_jobs);
+    queue_table_close(&table);
+}
+END_TEST
+
 void add_queue_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "queue", 10);
     tcase_add_test(tcase, an_ordered_claim_sees_the_jobs_in_flight);
@@ -513,5 +541,6 @@ void add_queue_tests(Suite *suite) {
     tcase_add_test(tcase, the_window_follows_the_receiver);
     tcase_add_test(tcase, retry_after_silences_the_whole_endpoint);
     tcase_add_test(tcase, held_jobs_return_at_their_rate);
+    tcase_add_test(tcase, a_hot_subject_gets_slots_for_half_a_second);
     tcase_add_test(tcase, held_are_found_by_shard);
 }
