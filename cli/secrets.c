@@ -64,13 +64,14 @@ static void make_ed25519(struct buffer *private_text, struct buffer *public_text
 }
 
 // The first line of a file, or of standard input for "-".
-static bool read_secret_file(const char *path, struct buffer *text, struct error *ret_error) {
-    if (!text_file_read_line(path, MAX_OWN_SECRET_BYTES, text, ret_error)) {
+static bool read_secret_file(const char *path, enum kind_secret purpose, struct buffer *text, struct error *ret_error) {
+    size_t most = purpose == KIND_SECRET_AUTHORIZATION ? SEAL_TEXT_MAX_BYTES : MAX_OWN_SECRET_BYTES;
+    if (!text_file_read_line(path, most, text, ret_error)) {
         return error_set(ret_error, ret_error->code, "--secret-file %s", ret_error->text);
     }
     return text->length > 0 ||
-           error_set(ret_error, ERROR_USAGE, "--secret-file %s: its first line must be a secret of at most %d bytes",
-                     path, MAX_OWN_SECRET_BYTES);
+           error_set(ret_error, ERROR_USAGE, "--secret-file %s: its first line must be a secret of at most %zu bytes",
+                     path, most);
 }
 
 void secret_wipe(struct buffer *buffer) {
@@ -80,7 +81,7 @@ void secret_wipe(struct buffer *buffer) {
     buffer_free(buffer);
 }
 
-bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_secret *secret,
+bool new_secret_make(struct cli *cli, const struct seal_keys *keys, enum kind_secret purpose, struct new_secret *secret,
                      struct error *ret_error) {
     *secret = (struct new_secret){0};
     struct buffer *text = &secret->text;
@@ -89,7 +90,7 @@ bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_s
     if (path && ed25519) {
         return error_set(ret_error, ERROR_USAGE, "--secret-file and --ed25519 exclude each other");
     }
-    if (path && !read_secret_file(path, text, ret_error)) {
+    if (path && !read_secret_file(path, purpose, text, ret_error)) {
         return false;
     }
     if (ed25519) {

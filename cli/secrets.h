@@ -13,7 +13,8 @@ struct new_secret {
 };
 
 // From --ed25519 or --secret-file of the command. Wipe it in any case. ERROR_USAGE or ERROR_IO, never with the secret.
-bool new_secret_make(struct cli *cli, const struct seal_keys *keys, struct new_secret *secret, struct error *ret_error);
+bool new_secret_make(struct cli *cli, const struct seal_keys *keys, enum kind_secret purpose, struct new_secret *secret,
+                     struct error *ret_error);
 // Writes the unsealed stored form. It is empty if the database should generate the secret.
 void new_secret_plain(const struct new_secret *secret, struct buffer *ret_form);
 void new_secret_wipe(struct new_secret *secret);

@@ -235,8 +235,9 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
     }
     struct secret_place place;
     struct buffer form = {0};
-    bool ok = new_secret_make(cli, &keys, &secret, ret_error) && cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              secret_place_read(cli, cli->arguments[0], &place, ret_error);
+    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              secret_place_read(cli, cli->arguments[0], &place, ret_error) &&
+              new_secret_make(cli, &keys, place.secret, &secret, ret_error);
     if (ok && place.secret == KIND_SECRET_AUTHORIZATION && !option_value(cli, "secret-file")) {
         ok = error_set(ret_error, ERROR_USAGE,
                        "%s is an index or a broker: give its new authorization or password with --secret-file",

@@ -4,7 +4,7 @@
 #include "common/webhook/pem.h"
 #include <string.h>
 
-enum { PASSWORD_MOST_BYTES = 512, AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
+enum { AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
 
 static const char stand_in[] = "sealed:";
 
@@ -29,7 +29,8 @@ static bool read_nats_file(const char *path, json_object *options, struct buffer
     struct buffer text = {0}, jwt = {0};
     bool ok = text_file_read(path, CREDENTIALS_MOST_BYTES, &text, ret_error) &&
               ((block_read(buffer_cstr(&text), "BEGIN NATS USER JWT", &jwt) &&
-                block_read(text.bytes, "BEGIN USER NKEY SEED", ret_password)) ||
+                block_read(text.bytes, "BEGIN USER NKEY SEED", ret_password) &&
+                ret_password->length <= SEAL_TEXT_MAX_BYTES) ||
                error_set(ret_error, ERROR_USAGE,
                          "%s: expected a user's JWT and seed, as `nsc generate creds` writes them", path));
     json_object_object_add(options, "user", json_object_new_string(buffer_cstr(&jwt)));
@@ -56,10 +57,10 @@ static bool read_secret(struct credentials *credentials, struct cli *cli, json_o
     struct buffer *text = &credentials->secret.text;
     const char *nats_path = path_of(cli, "credentials-file");
     if (option_find(cli, "secret-file")) {
-        return new_secret_make(cli, &credentials->keys, &credentials->secret, ret_error);
+        return new_secret_make(cli, &credentials->keys, KIND_SECRET_SIGNING, &credentials->secret, ret_error);
     }
     if (!nats_path) {
-        return read_line(cli, "password-file", "the password", PASSWORD_MOST_BYTES, text, ret_error) &&
+        return read_line(cli, "password-file", "the password", SEAL_TEXT_MAX_BYTES, text, ret_error) &&
                read_line(cli, "authorization-file", "the header's value, such as 'ApiKey ...' or 'Bearer ...'",
                          AUTHORIZATION_MOST_BYTES, text, ret_error);
     }

@@ -5,6 +5,10 @@ create or replace function rowbell.secret_problem(secret text, signature text) r
 language sql immutable set search_path = pg_catalog, pg_temp
 return case
   when secret ~ '^sealed:[12]:[0-9a-f]{16}:[A-Za-z0-9+/]+=*$' and length(secret) <= 16384 then null
+  -- The limit is what common/webhook/seal.h can seal.
+  when signature = 'authorization' and secret ~ '^plain:.' then
+    case when octet_length(convert_to(secret, 'UTF8')) > 8198
+         then 'a password or an authorization has at most 8192 bytes' end
   when secret !~ '^plain:.' or length(secret) > 518 then
     'a secret is given as whsec_..., or stored as plain:... (at most 512 characters) or sealed:2:...'
   when signature <> 'standard' then null
