@@ -1,6 +1,6 @@
 #include "common/broker/broker.h"
 #include "common/base/memory.h"
-#include "common/broker/broker_driver.h"
+#include "common/broker/broker_send.h"
 #include <stdlib.h>
 
 enum { TIME_LEAST_MS = 1000 }; // with less, a time-out would say nothing about the broker
@@ -29,12 +29,7 @@ void broker_disconnect(struct broker *broker) {
 }
 
 static bool publish_batch(struct broker *broker, struct broker_batch *batch) {
-    const struct broker_driver *driver = drivers[broker->target->url.kind];
-    if (broker->client && !driver->is_usable(broker->client)) {
-        broker_disconnect(broker);
-    }
-    broker->client = broker->client ? broker->client : driver->open(batch);
-    return broker->client && (broker_left_ms(batch) == 0 || driver->publish(broker->client, batch));
+    return broker_send(drivers[broker->target->url.kind], &broker->client, batch);
 }
 
 void broker_publish(struct broker *broker, struct broker_message **messages, size_t count, uint64_t deadline_ms) {

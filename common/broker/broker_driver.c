@@ -15,6 +15,17 @@ int broker_left_ms(const struct broker_batch *batch) {
     return now_ms < batch->deadline_ms ? (int)(batch->deadline_ms - now_ms) : 0;
 }
 
+bool broker_drop_ended(struct broker_batch *batch) {
+    size_t before = batch->count;
+    batch->count = 0;
+    for (size_t i = 0; i < before; i++) {
+        if (batch->messages[i]->result == BROKER_OPEN) {
+            batch->messages[batch->count++] = batch->messages[i];
+        }
+    }
+    return batch->count < before;
+}
+
 void broker_fence_name(const struct broker_target *target, char ret_name[BROKER_FENCE_BYTES]) {
     snprintf(ret_name, BROKER_FENCE_BYTES, "rowbell-%s-%s", target->source, target->seal_id);
 }

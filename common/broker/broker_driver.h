@@ -8,10 +8,12 @@ enum { BROKER_PING_MS = 500 };
 
 struct broker_batch {
     const struct broker_target *target;
-    struct broker_message **messages; // all are open; a driver may reorder them
+    struct broker_message **messages; // all are open; a driver may change the list
     size_t count;
     uint64_t deadline_ms;
     struct broker_fault fault; // why a call failed
+    int hangups;    // with a fault: how often the broker closed a connection that had worked, instead of answering
+    bool oversized; // it said that it did so for the size of a message
 };
 
 struct broker_driver {
@@ -26,6 +28,8 @@ struct broker_driver {
 extern const struct broker_driver kafka_driver, nats_driver, redis_driver;
 
 int broker_left_ms(const struct broker_batch *batch); // 0 after the deadline
+// Leaves only the open messages in the batch, in their order. False if all were open.
+bool broker_drop_ended(struct broker_batch *batch);
 // Names the subscription to a broker that admits only its newest writer.
 enum { BROKER_FENCE_BYTES = 128 };
 void broker_fence_name(const struct broker_target *target, char ret_name[BROKER_FENCE_BYTES]);

@@ -30,7 +30,7 @@ struct broker_message {
     } headers[BROKER_HEADERS_MOST];
     int header_count;
     bool deletes;      // its subject is gone
-    bool is_first_try; // so if the broker knows the event already, somebody has asked to send it again
+    bool is_requested; // as in struct delivery: it must arrive even if the broker knows the event
 
     enum broker_result result;
     struct broker_fault *fault; // owned; with BROKER_FAILED and BROKER_REFUSED

@@ -1,9 +1,9 @@
 # A library of its own, so that relays and gateways load no broker's client.
 broker_sources = files('broker.c', 'broker_driver.c', 'broker_message.c', 'broker_target.c',
-  'redis/redis_driver.c', 'redis/redis_link.c')
+  'broker_identity.c', 'broker_send.c', 'redis/redis_driver.c', 'redis/redis_link.c')
 broker_arguments = []
 if rdkafka.found()
-  broker_sources += files('kafka/kafka_driver.c', 'kafka/kafka_producer.c')
+  broker_sources += files('kafka/kafka_driver.c', 'kafka/kafka_fence.c', 'kafka/kafka_producer.c')
   broker_arguments += '-DROWBELL_KAFKA=1'
 endif
 if nats.found()

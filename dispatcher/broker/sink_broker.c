@@ -303,7 +303,7 @@ static void brokers_send(void *arg, const struct delivery *delivery, sink_done *
     struct send send = {.done = done, .done_arg = done_arg};
     struct webhook_event event = delivery_as_event(delivery);
     broker_message_init(&send.message, &outlet->target, &event, delivery->event_seq);
-    send.message.is_first_try = delivery->is_first_try;
+    send.message.is_requested = delivery->is_requested;
     send.route = destinations_route(&outlet->destinations, &send.message, clock_ms());
     bool aside = (send.route == ROUTE_ASIDE || send.route == ROUTE_PROBE) && !outlet->destinations.shares_line;
     struct line *line = &outlet->lines[aside ? LINE_ASIDE : LINE_MAIN];

@@ -27,7 +27,7 @@ struct delivery {
     const struct subscription *subscription;
     int64_t event_seq;
     int attempt;             // 1 for the first
-    bool is_first_try;       // no attempt has failed or was lost since the job was made or requeued
+    bool is_requested;       // it may be a replay or a manual retry; a failure after a lost attempt looks the same
     const char *event_id;    // UUIDv7 text
     const char *type;        // "posts.update"
     const char *occurred_at; // RFC 3339, UTC, microseconds

@@ -1,10 +1,10 @@
-// kafka_driver: produces a batch and waits for its delivery reports. With `fence`, each attempt is a transaction, and
-// Kafka refuses the writes of a producer once a newer one has taken its transactional.id.
-#include "common/broker/kafka/kafka_producer.h"
+// kafka_driver: produces a batch and waits for its delivery reports. With `fence`, each attempt is a transaction.
+#include "common/broker/broker_send.h"
+#include "common/broker/kafka/kafka_fence.h"
 #include <string.h>
 #include <sys/param.h>
 
-enum { WAIT_STEP_MS = 100 };
+enum { MISHAPS_MOST = 3 };
 
 struct messages {
     struct broker_message **list;
@@ -44,7 +44,7 @@ static void judge(struct kafka_producer *producer, struct broker_message *messag
         broker_message_blame_destination(message, &fault);
     } else if (!is_about_content(code) && code != RD_KAFKA_RESP_ERR__PURGE_QUEUE &&
                code != RD_KAFKA_RESP_ERR__PURGE_INFLIGHT && code != RD_KAFKA_RESP_ERR__QUEUE_FULL &&
-               code != RD_KAFKA_RESP_ERR__STATE) {
+               code != RD_KAFKA_RESP_ERR__STATE && code != RD_KAFKA_RESP_ERR__FATAL) {
         broker_fault_set(&fault, code == RD_KAFKA_RESP_ERR__MSG_TIMED_OUT ? CLASS_TIMEOUT : CLASS_REJECTED,
                          "Kafka, topic %s: %s", message->topic, rd_kafka_err2str(code));
         fault.of_destination = is_about_topic(code);
@@ -96,26 +96,26 @@ static void blame_silent_topics(struct kafka_producer *producer, struct broker_b
     }
 }
 
+// False if Kafka keeps hanging up on messages that may be too large. librdkafka would send them until the deadline.
+static bool may_resend(const struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+    if (producer->hangups < BROKER_HANGUPS_MOST || !broker_send_is_large(messages.list, messages.count)) {
+        return true;
+    }
+    batch->hangups = producer->hangups;
+    return broker_fault_set(&batch->fault, CLASS_CONNECT, "Kafka closed the connection instead of answering");
+}
+
 // Afterwards no report is due, because the messages that they name are about to be freed.
-static bool await_reports(struct kafka_producer *producer, struct broker_batch *batch) {
-    while (rd_kafka_flush(producer->handle, MIN(broker_left_ms(batch), WAIT_STEP_MS)) == RD_KAFKA_RESP_ERR__TIMED_OUT) {
-        if (!kafka_producer_may_wait(producer, batch)) {
+static bool await_reports(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+    while (rd_kafka_flush(producer->handle, MIN(broker_left_ms(batch), KAFKA_WAIT_STEP_MS)) ==
+           RD_KAFKA_RESP_ERR__TIMED_OUT) {
+        if (!kafka_producer_may_wait(producer, batch) || !may_resend(producer, batch, messages)) {
             rd_kafka_purge(producer->handle, RD_KAFKA_PURGE_F_QUEUE | RD_KAFKA_PURGE_F_INFLIGHT);
-            rd_kafka_flush(producer->handle, WAIT_STEP_MS);
+            rd_kafka_flush(producer->handle, KAFKA_WAIT_STEP_MS);
             return false; // the producer is destroyed before it is polled again
         }
     }
-    return true;
-}
-
-static bool transaction_step(rd_kafka_error_t *error, struct broker_batch *batch) {
-    if (!error) {
-        return true;
-    }
-    broker_fault_set(&batch->fault, rd_kafka_error_is_retriable(error) ? CLASS_TIMEOUT : CLASS_REJECTED,
-                     "Kafka transaction: %s", rd_kafka_error_string(error));
-    rd_kafka_error_destroy(error);
-    return false;
+    return kafka_producer_lives(producer, &batch->fault); // a fatal error purges the messages too
 }
 
 // Moves the messages with this result to the front, and returns their number.
@@ -131,15 +131,34 @@ static size_t gather(struct messages messages, enum broker_result result) {
     return count;
 }
 
+// Gives the refusal of a transaction to the messages that it concerns. False if Kafka keeps refusing the producer.
+// Single refusals are normal: a refused request leaves a gap in the sequence numbers, which the next abort mends.
+static bool judge_transaction(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
+    rd_kafka_resp_err_t code = kafka_fence_refusal(producer, batch);
+    bool lacks_right = code == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED, one_topic = true, reported = false;
+    for (size_t i = 0; i < messages.count; i++) {
+        one_topic = one_topic && strcmp(messages.list[i]->topic, messages.list[0]->topic) == 0;
+        reported = reported || messages.list[i]->fault;
+    }
+    for (size_t i = 0; lacks_right && i < messages.count; i++) {
+        struct broker_message *message = messages.list[i];
+        if (message->result == BROKER_OPEN && (one_topic || kafka_producer_is_forbidden(producer, message->topic))) {
+            judge(producer, message, code, false);
+        }
+    }
+    bool explained = !code || lacks_right || reported || is_about_content(code);
+    producer->mishaps = explained ? 0 : producer->mishaps + 1;
+    return producer->mishaps < MISHAPS_MOST;
+}
+
 // A message of a transaction counts only with the commit.
 static bool transaction_end(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages,
                             bool ok) {
     size_t stored = gather(messages, BROKER_STORED);
-    int time_ms = MAX(broker_left_ms(batch), 1);
     bool commits = stored == messages.count;
-    ok = ok && transaction_step(commits ? rd_kafka_commit_transaction(producer->handle, time_ms)
-                                        : rd_kafka_abort_transaction(producer->handle, time_ms),
-                                batch);
+    producer->mishaps = commits ? 0 : producer->mishaps;
+    ok = ok && (commits ? kafka_fence_commit(producer, batch)
+                        : judge_transaction(producer, batch, messages) && kafka_fence_abort(producer, batch));
     for (size_t i = 0; i < stored && !(ok && commits); i++) {
         broker_message_end(messages.list[i], BROKER_OPEN, NULL);
     }
@@ -148,14 +167,15 @@ static bool transaction_end(struct kafka_producer *producer, struct broker_batch
 
 static bool attempt(struct kafka_producer *producer, struct broker_batch *batch, struct messages messages) {
     bool fence = batch->target->values.fence;
-    if (fence && !transaction_step(rd_kafka_begin_transaction(producer->handle), batch)) {
+    if (fence && !kafka_fence_begin(producer, batch)) {
         return false;
     }
+    producer->hangups = 0;
     producer->alone = messages.count == 1;
     for (size_t i = 0; i < messages.count && broker_left_ms(batch) > 0; i++) {
         produce(producer, messages.list[i], messages.tombstones);
     }
-    bool ok = await_reports(producer, batch);
+    bool ok = await_reports(producer, batch, messages);
     if (!ok) {
         blame_silent_topics(producer, batch, messages);
     }
@@ -171,7 +191,12 @@ static bool settle(struct kafka_producer *producer, struct broker_batch *batch, 
     if (!attempt(producer, batch, messages)) {
         return false;
     }
-    size_t open = messages.count > 1 ? gather(messages, BROKER_OPEN) : 0, half = open / 2;
+    size_t open = gather(messages, BROKER_OPEN), half = open / 2;
+    bool dropped = messages.count == 1 && open == 1 && producer->mishaps == 0;
+    if (dropped && broker_left_ms(batch) > 0) { // left open, it would come back at once
+        return broker_fault_set(&batch->fault, CLASS_REJECTED, "the Kafka client dropped a message for the topic %s",
+                                messages.list[0]->topic);
+    }
     return settle(producer, batch, (struct messages){messages.list, half, messages.tombstones}) &&
            settle(producer, batch, (struct messages){messages.list + half, open - half, messages.tombstones});
 }
@@ -192,21 +217,9 @@ static bool kafka_publish(void *client, struct broker_batch *batch) {
     return ok && settle(client, batch, deletes);
 }
 
-static bool take_fence(struct kafka_producer *producer, struct broker_batch *batch) {
-    do {
-        rd_kafka_error_t *error = rd_kafka_init_transactions(producer->handle, WAIT_STEP_MS);
-        if (!error || !rd_kafka_error_is_retriable(error)) {
-            return transaction_step(error, batch);
-        }
-        rd_kafka_error_destroy(error);
-        rd_kafka_poll(producer->handle, 0);
-    } while (kafka_producer_may_wait(producer, batch));
-    return false;
-}
-
 static void *kafka_open(struct broker_batch *batch) {
     struct kafka_producer *producer = kafka_producer_new(batch, on_report);
-    if (producer && batch->target->values.fence && !take_fence(producer, batch)) {
+    if (producer && batch->target->values.fence && !kafka_fence_take(producer, batch)) {
         kafka_producer_free(producer);
         return NULL;
     }
@@ -214,9 +227,7 @@ static void *kafka_open(struct broker_batch *batch) {
 }
 
 static bool kafka_is_usable(void *client) {
-    const struct kafka_producer *producer = client;
-    char fatal[8];
-    return !rd_kafka_fatal_error(producer->handle, fatal, sizeof fatal);
+    return kafka_producer_lives(client, &(struct broker_fault){0});
 }
 
 const struct broker_driver kafka_driver = {kafka_open, kafka_is_usable, kafka_publish, kafka_producer_free};

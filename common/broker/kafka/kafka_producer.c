@@ -1,6 +1,7 @@
 #include "common/broker/kafka/kafka_producer.h"
 #include "common/base/clock.h"
 #include "common/base/memory.h"
+#include "common/broker/broker_identity.h"
 #include <ctype.h>
 #include <errno.h>
 #include <json-c/json.h>
@@ -10,6 +11,8 @@
 enum {
     FIRST_CONTACT_MS = 3000,     // a new producer tries all addresses within this time
     SCRAM_FIXED_IN = 0x020601ff, // before 2.6.1, the nonce is repeated, which Kafka refuses since 3.8.1
+    REQUEST_PRODUCE = 0,
+    REQUEST_API_VERSIONS = 18, // the first on each connection
 };
 
 // A subscription's properties may replace those that common/rules/settings.h lists.
@@ -25,7 +28,7 @@ static const char *const defaults[][2] = {
     {"socket.keepalive.enable", "true"},
     {"socket.nagle.disable", "true"},
     {"ssl.endpoint.identification.algorithm", "https"},
-    {"log_level", "0"},
+    {"log_level", "3"}, // errors
 };
 
 // Runs on librdkafka's threads, for the addresses of the URL and for those that the brokers advertise.
@@ -64,8 +67,34 @@ static void on_error(rd_kafka_t *handle, int code, const char *reason, void *arg
     }
 }
 
+// Only the log names the topic for which a transaction is refused. All else comes as an error or a delivery report.
 static void on_log(const rd_kafka_t *handle, int level, const char *facility, const char *text) {
-    // What matters also comes as an error or a delivery report.
+    if (strcmp(facility, "ADDPARTS") == 0 &&
+        strstr(text, rd_kafka_err2str(RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED))) {
+        struct kafka_producer *producer = rd_kafka_opaque(handle);
+        pthread_mutex_lock(&producer->mutex);
+        buffer_text(&producer->forbidden, text);
+        pthread_mutex_unlock(&producer->mutex);
+    }
+}
+
+// Counts hang-ups, after which librdkafka sends again without a report. Requests that fail together count once.
+static rd_kafka_resp_err_t on_response(rd_kafka_t *handle, int fd, const char *node, int32_t node_id, int16_t request,
+                                       int16_t version, int32_t number, size_t size, int64_t time_us,
+                                       rd_kafka_resp_err_t code, void *arg) {
+    struct kafka_producer *producer = arg;
+    if (request == REQUEST_API_VERSIONS && !code) {
+        producer->greeted = true;
+    } else if (request == REQUEST_PRODUCE && (code == RD_KAFKA_RESP_ERR__TRANSPORT || code == RD_KAFKA_RESP_ERR__SSL)) {
+        producer->hangups += atomic_exchange(&producer->greeted, false);
+    }
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+// An interceptor can be added only here.
+static rd_kafka_resp_err_t on_new(rd_kafka_t *handle, const rd_kafka_conf_t *conf, void *arg, char *problem,
+                                  size_t size) {
+    return rd_kafka_interceptor_add_on_response_received(handle, "rowbell", on_response, arg);
 }
 
 // A NULL value leaves the default.
@@ -98,7 +127,6 @@ static bool set_security(rd_kafka_conf_t *conf, const struct broker_target *targ
            set(conf, "sasl.mechanism", mechanism, ret_fault) && set(conf, "sasl.username", values->user, ret_fault) &&
            set(conf, "sasl.password", target->password.bytes, ret_fault) &&
            set(conf, "ssl.ca.pem", target->authorities.bytes, ret_fault) &&
-           set(conf, "ssl.certificate.pem", values->client_certificate, ret_fault) &&
            set(conf, "ssl.key.pem", target->client_key.bytes, ret_fault);
 }
 
@@ -126,26 +154,46 @@ static bool configure(rd_kafka_conf_t *conf, const struct broker_target *target,
                                       set(conf, "transaction.timeout.ms", "15000", ret_fault)));
 }
 
-struct kafka_producer *kafka_producer_new(struct broker_batch *batch, kafka_report *on_report) {
-    struct kafka_producer *producer = memory_alloc(sizeof *producer);
-    producer->target = batch->target;
+bool kafka_producer_start(struct kafka_producer *producer, struct broker_batch *batch) {
+    if (producer->handle) {
+        rd_kafka_destroy(producer->handle);
+    }
+    producer->handle = NULL;
+    producer->spent = false;
+    producer->trouble.text[0] = '\0';
     producer->created_ms = clock_ms();
-    pthread_mutex_init(&producer->mutex, NULL);
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     rd_kafka_conf_set_opaque(conf, producer);
     rd_kafka_conf_set_connect_cb(conf, on_connect);
     rd_kafka_conf_set_error_cb(conf, on_error);
     rd_kafka_conf_set_log_cb(conf, on_log);
-    rd_kafka_conf_set_dr_msg_cb(conf, on_report);
-    char problem[400];
-    if (configure(conf, batch->target, &batch->fault)) {
+    rd_kafka_conf_set_dr_msg_cb(conf, producer->on_report);
+    rd_kafka_conf_interceptor_add_on_new(conf, "rowbell", on_new, producer);
+    struct broker_identity identity;
+    const char *path = broker_identity_open(&identity, batch->target);
+    if (configure(conf, batch->target, &batch->fault) && set(conf, "ssl.certificate.location", path, &batch->fault) &&
+        set(conf, "ssl.certificate.pem", path ? NULL : batch->target->values.client_certificate, &batch->fault)) {
+        char problem[400];
         producer->handle = rd_kafka_new(RD_KAFKA_PRODUCER, conf, problem, sizeof problem);
-        if (producer->handle) {
-            return producer;
+        if (!producer->handle) {
+            broker_fault_set(&batch->fault, CLASS_REJECTED, "the Kafka client cannot start: %s", problem);
         }
-        broker_fault_set(&batch->fault, CLASS_REJECTED, "the Kafka client cannot start: %s", problem);
     }
-    rd_kafka_conf_destroy(conf);
+    broker_identity_close(&identity);
+    if (!producer->handle) {
+        rd_kafka_conf_destroy(conf);
+    }
+    return producer->handle;
+}
+
+struct kafka_producer *kafka_producer_new(struct broker_batch *batch, kafka_report *on_report) {
+    struct kafka_producer *producer = memory_alloc(sizeof *producer);
+    producer->target = batch->target;
+    producer->on_report = on_report;
+    pthread_mutex_init(&producer->mutex, NULL);
+    if (kafka_producer_start(producer, batch)) {
+        return producer;
+    }
     kafka_producer_free(producer);
     return NULL;
 }
@@ -156,6 +204,7 @@ void kafka_producer_free(void *producer) {
         rd_kafka_destroy(own->handle);
     }
     pthread_mutex_destroy(&own->mutex);
+    buffer_free(&own->forbidden);
     free(own);
 }
 
@@ -168,14 +217,29 @@ void kafka_producer_begin(struct kafka_producer *producer) {
     producer->all_down = false;
     pthread_mutex_lock(&producer->mutex);
     producer->denial.text[0] = '\0';
+    buffer_free(&producer->forbidden);
     pthread_mutex_unlock(&producer->mutex);
+}
+
+bool kafka_producer_is_forbidden(struct kafka_producer *producer, const char *topic) {
+    char quoted[BROKER_TOPIC_MOST_BYTES + 3];
+    snprintf(quoted, sizeof quoted, "\"%s\"", topic);
+    pthread_mutex_lock(&producer->mutex);
+    bool found = strstr(buffer_cstr(&producer->forbidden), quoted);
+    pthread_mutex_unlock(&producer->mutex);
+    return found;
+}
+
+bool kafka_producer_lives(const struct kafka_producer *producer, struct broker_fault *ret_fault) {
+    char fatal[400];
+    return !rd_kafka_fatal_error(producer->handle, fatal, sizeof fatal) ||
+           broker_fault_set(ret_fault, CLASS_REJECTED, "Kafka has ended the producer: %s", fatal);
 }
 
 // A cluster that has answered gets all the time, because librdkafka follows a change of leaders by itself.
 bool kafka_producer_may_wait(struct kafka_producer *producer, struct broker_batch *batch) {
-    char fatal[400];
-    if (rd_kafka_fatal_error(producer->handle, fatal, sizeof fatal)) {
-        return broker_fault_set(&batch->fault, CLASS_REJECTED, "Kafka has ended the producer: %s", fatal);
+    if (!kafka_producer_lives(producer, &batch->fault)) {
+        return false;
     }
     bool troubled = producer->trouble.text[0] != '\0', refused = troubled && producer->trouble.class == CLASS_REJECTED;
     bool unreachable = !producer->reached && producer->all_down && clock_ms() > producer->created_ms + FIRST_CONTACT_MS;

@@ -5,6 +5,7 @@
 #include "common/base/json_read.h"
 #include "common/base/memory.h"
 #include "common/broker/broker_driver.h"
+#include "common/broker/broker_identity.h"
 #include "common/net/resolver.h"
 #include <inttypes.h>
 #include <nats/nats.h>
@@ -24,7 +25,7 @@ struct nats {
     natsConnection *connection;
     natsSubscription *replies; // to INBOX.NUMBER
     natsInbox *inbox;
-    uint64_t number; // of the first message of the batch
+    uint64_t number; // the batch's first; each message has two, the second for sending it again
 };
 
 static const char *reason_of(natsStatus status) {
@@ -69,7 +70,11 @@ static natsStatus set_tls(natsOptions *options, const struct broker_target *targ
         status = natsOptions_SetCATrustedCertificates(options, target->authorities.bytes);
     }
     if (status == NATS_OK && target->client_key.bytes) {
-        status = natsOptions_SetCertificatesChain(options, target->values.client_certificate, target->client_key.bytes);
+        struct broker_identity identity;
+        const char *path = broker_identity_open(&identity, target), *certificate = target->values.client_certificate;
+        status = path ? natsOptions_LoadCertificatesChain(options, path, path)
+                      : natsOptions_SetCertificatesChain(options, certificate, target->client_key.bytes);
+        broker_identity_close(&identity);
     }
     return status;
 }
@@ -156,11 +161,11 @@ static natsStatus set_header(natsMsg *out, const char *name, const char *value) 
 }
 
 // A stream drops a message whose Nats-Msg-Id it has seen lately. That stops the copy of a retry, and the late one of a
-// frozen dispatcher. A replay must arrive, so it is sent `again` without that header. Returns the answers to wait for.
+// frozen dispatcher. What must arrive anyway is sent `again` without it. Returns the answers to wait for.
 static int send_message(struct nats *nats, struct broker_batch *batch, size_t index, bool again) {
     struct broker_message *message = batch->messages[index];
     char reply[100], id[100];
-    snprintf(reply, sizeof reply, "%s.%" PRIu64, nats->inbox, nats->number + index);
+    snprintf(reply, sizeof reply, "%s.%" PRIu64, nats->inbox, nats->number + 2 * index + again);
     snprintf(id, sizeof id, "%s:%s", message->id, batch->target->seal_id);
     natsMsg *out = NULL;
     natsStatus status = natsMsg_Create(&out, message->topic, reply, message->value, (int)message->value_length);
@@ -170,7 +175,9 @@ static int send_message(struct nats *nats, struct broker_batch *batch, size_t in
     status = status || !message->key ? status : set_header(out, "key", message->key);
     status = status || again ? status : set_header(out, "Nats-Msg-Id", id);
     status = status ? status : natsConnection_PublishMsg(nats->connection, out);
-    if (status) {
+    if (status == NATS_CONNECTION_CLOSED || status == NATS_IO_ERROR || status == NATS_SSL_ERROR) {
+        status = NATS_OK; // await_answers learns why the connection has ended
+    } else if (status) {
         struct broker_fault fault;
         bool too_large = status == NATS_MAX_PAYLOAD;
         broker_fault_set(&fault, too_large ? CLASS_REJECTED : CLASS_CONNECT, "NATS: %s", reason_of(status));
@@ -181,14 +188,21 @@ static int send_message(struct nats *nats, struct broker_batch *batch, size_t in
 }
 
 // Returns by how much the number of answers to wait for changes. Other subscribers of a subject may answer too.
+//
+// Only a seq above 0 means "stored". A replicated stream of NATS 2.10 notes an id with the seq 0 before it stores the
+// message, and keeps that note if it then refuses it (processClusteredInboundMsg in jetstream_cluster.go).
 static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *answer) {
-    uint64_t index = strtoull(strrchr(natsMsg_GetSubject(answer), '.') + 1, NULL, 10) - nats->number;
+    uint64_t number = strtoull(strrchr(natsMsg_GetSubject(answer), '.') + 1, NULL, 10) - nats->number;
+    uint64_t index = number / 2;
     if (index >= batch->count || batch->messages[index]->result != BROKER_OPEN) {
         return 0;
     }
     struct broker_message *message = batch->messages[index];
     struct json_document *json = json_read(natsMsg_GetData(answer), (size_t)natsMsg_GetDataLength(answer), NULL);
     const struct json_value *root = json ? json_root(json) : NULL, *error = json_member(root, "error");
+    bool duplicate = json_is(json_member(root, "duplicate"), JSON_TRUE), had_id = number % 2 == 0;
+    int64_t seq = 0;
+    json_integer(json_member(root, "seq"), &seq);
     int change = -1;
     if (error) {
         struct broker_fault fault;
@@ -202,10 +216,14 @@ static int read_answer(struct nats *nats, struct broker_batch *batch, natsMsg *a
         broker_message_end(message, never ? BROKER_REFUSED : BROKER_FAILED, &fault);
     } else if (!json_member_text(root, "stream")) {
         change = natsMsg_IsNoResponders(answer) ? -1 : 0;
-    } else if (json_is(json_member(root, "duplicate"), JSON_TRUE) && message->is_first_try) {
-        change += broker_left_ms(batch) > 0 ? send_message(nats, batch, index, true) : 0;
-    } else {
+    } else if (duplicate && had_id && (seq <= 0 || message->is_requested)) {
+        change += broker_left_ms(batch) > 0 ? send_message(nats, batch, index, true) : 1;
+    } else if (seq > 0) {
         broker_message_end(message, BROKER_STORED, NULL);
+    } else {
+        struct broker_fault fault;
+        broker_fault_set(&fault, CLASS_REJECTED, "the NATS stream of %s answers without a seq", message->topic);
+        broker_message_blame_destination(message, &fault);
     }
     json_free(json);
     return change;
@@ -247,6 +265,8 @@ static bool await_answers(struct nats *nats, struct broker_batch *batch, int due
         } else if (natsConnection_GetLastError(nats->connection, &text) == NATS_NOT_PERMITTED) {
             return not_permitted(batch, text);
         } else if (status != NATS_TIMEOUT) {
+            batch->hangups = 1;
+            batch->oversized = text && strcasestr(text, "maximum payload");
             return broker_fault_set(&batch->fault, CLASS_CONNECT, "the connection to NATS was lost: %s",
                                     text && *text ? text : natsStatus_GetText(status));
         }
@@ -268,7 +288,7 @@ static bool nats_publish(void *client, struct broker_batch *batch) {
         due += send_message(nats, batch, i, false);
     }
     bool ok = await_answers(nats, batch, due);
-    nats->number += batch->count;
+    nats->number += 2 * batch->count;
     return ok;
 }
 

@@ -186,6 +186,7 @@ redisReply *redis_link_reply(struct redis_link *link, struct broker_batch *batch
         } else if (!reply && BIO_read_ex(link->bio, bytes, sizeof bytes, &count)) {
             redisReaderFeed(link->reader, bytes, count);
         } else if (!reply) {
+            batch->hangups = !BIO_should_retry(link->bio);
             ok = await_retry(link, batch, batch->deadline_ms);
         }
     }
