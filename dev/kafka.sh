@@ -106,7 +106,7 @@ END
     for ((id = 1; id <= count; id++)); do kafka_wait "$directory" $id; done
 }
 
-# kafka_security DIRECTORY: makes a certificate, and prints the settings of TLS and SASL.
+# kafka_security DIRECTORY: makes a certificate, and prints the settings of TLS, SASL, rights and the size of a request.
 kafka_security() {
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=kafka -addext subjectAltName=IP:127.0.0.1 \
         -keyout "$1/key.pem" -out "$1/ca.pem" 2>/dev/null
@@ -114,6 +114,12 @@ kafka_security() {
     cat <<END
 ssl.keystore.type=PEM
 ssl.keystore.location=$1/key.pem
+ssl.client.auth=requested
+ssl.truststore.type=PEM
+ssl.truststore.location=$1/ca.pem
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+allow.everyone.if.no.acl.found=true
+socket.request.max.bytes=1200000
 sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512
 listener.name.sasl_ssl.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_rowbell="kafka-secret";
 listener.name.sasl_ssl.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;

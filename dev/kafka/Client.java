@@ -22,6 +22,13 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.clients.producer.RecordMetadata;
 import org.apache.kafka.common.TopicPartition;
+import org.apache.kafka.common.acl.AccessControlEntry;
+import org.apache.kafka.common.acl.AclBinding;
+import org.apache.kafka.common.acl.AclOperation;
+import org.apache.kafka.common.acl.AclPermissionType;
+import org.apache.kafka.common.resource.PatternType;
+import org.apache.kafka.common.resource.ResourcePattern;
+import org.apache.kafka.common.resource.ResourceType;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
@@ -59,6 +66,7 @@ public class Client {
         return switch (request.get("action").asText()) {
             case "create" -> create(topic, request.get("partitions").asInt(), request.get("settings"));
             case "describe" -> describe(topic);
+            case "forbid" -> forbid(topic);
             case "produce" -> produce(topic, request.get("keys"));
             case "size" -> consumer.endOffsets(partitions(topic)).values().stream().mapToLong(Long::longValue).sum();
             case "read" -> read(topic);
@@ -78,6 +86,14 @@ public class Client {
         return admin.describeTopics(List.of(topic)).allTopicNames().get().get(topic).partitions().stream()
             .map(partition -> Map.of("leader", partition.leader() == null ? -1 : partition.leader().id(), "inSync", partition.isr().size()))
             .toList();
+    }
+
+    private Object forbid(String topic) throws Exception {
+        var resource = new ResourcePattern(ResourceType.TOPIC, topic, PatternType.LITERAL);
+        var all = new AccessControlEntry("User:*", "*", AclOperation.ALL, AclPermissionType.ALLOW);
+        var except = new AccessControlEntry("User:ANONYMOUS", "*", AclOperation.WRITE, AclPermissionType.DENY);
+        admin.createAcls(List.of(new AclBinding(resource, all), new AclBinding(resource, except))).all().get();
+        return true;
     }
 
     private Object produce(String topic, JsonNode keys) throws Exception {

@@ -35,6 +35,14 @@ export class KafkaClient {
     }
 
     /**
+     * Lets nobody write to a topic without a login or a certificate. It holds once the topic is created afterwards.
+     * @param {string} topic
+     */
+    async forbid(topic) {
+        await this.#ask('forbid', topic);
+    }
+
+    /**
      * @param {string} topic
      * @returns {Promise<{ leader: number, inSync: number }[]>} for each partition
      */

@@ -7,6 +7,7 @@ if rdkafka.found() and nats.found()
       'world.c',
       'test_access.c',
       'test_destinations.c',
+      'test_drivers.c',
       'test_faults.c',
       'test_messages.c',
       'test_settings.c',

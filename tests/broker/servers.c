@@ -27,6 +27,13 @@ void server_prepare(void) {
           server.folder);
 }
 
+void server_prepare_chain(void) {
+    shell("by=client; for name in middle leaf; do openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 "
+          "-nodes -subj /CN=$name -CA $by.pem -CAkey $by.key -keyout $name.key -out $name.pem 2>/dev/null; by=$name; "
+          "done; cat leaf.pem middle.pem >chain.pem",
+          server.folder);
+}
+
 // ---- starting
 
 static void spawn(const char *program, const char *flag, const char *base, const char *configuration) {

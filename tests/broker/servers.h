@@ -28,6 +28,8 @@ extern struct server {
 // Makes server.folder, with a certificate for 127.0.0.1 and its key: server.pem, server.key, and client.pem,
 // client.key.
 void server_prepare(void);
+// Adds chain.pem and leaf.key: a certificate, and the intermediate authority between it and client.pem.
+void server_prepare_chain(void);
 // `configuration` is added to that of NATS or Redis, and may be NULL. It must leave the test a way in: without a login,
 // or with nats/user.creds in server.folder.
 void server_start(enum broker_kind kind, const char *configuration);

@@ -32,6 +32,23 @@ START_TEST(a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed) {
     expect_text(err, "which would be sent the password");
 }
 
+START_TEST(a_password_has_up_to_8192_bytes) {
+    char password[8193] = "";
+    memset(password, 'p', sizeof password - 1);
+    server_start(BROKER_REDIS, NULL);
+    server_redis("ACL SETUSER app on >%s ~* +@all", password);
+    ADD("--type", "posts.*", "--user", "app", "--password-file", file_with("password", password));
+    ck_assert_str_eq(
+        sql_error(conn, "select rowbell.set_broker('bus', jsonb_build_object('password', repeat('é', 4097)))"),
+        "22023");
+    setenv("ROWBELL_SECRET_KEY", KEY, 1);
+    expect_status(RUN("subscription", "rotate-secret", "bus", "--secret-file", in_folder("password")), 0);
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    expect_complete_and_ordered();
+}
+
 START_TEST(nats_takes_a_signature_and_names_a_forbidden_subject) {
     server_start(BROKER_NATS, NATS_USERS("{nkey: " PUBLIC_KEY ", permissions: {publish: rowbell.posts}}"));
     ADD("--type", "posts.*", "--user", PUBLIC_KEY, "--mechanism", "nkey", "--password-file", file_with("seed", SEED));
@@ -63,7 +80,8 @@ START_TEST(tls_checks_the_authority_and_the_name_and_shows_a_certificate) {
     const char *scheme = _i == BROKER_NATS ? "tls" : "rediss";
     int port = _i == BROKER_NATS ? server.port : server.tls_port;
     snprintf(server.url, sizeof server.url, "%s://127.0.0.1:%d", scheme, port);
-    ADD("--type", "posts.*", "--client-certificate", in_folder("client.pem"), "--client-key", in_folder("client.key"));
+    server_prepare_chain();
+    ADD("--type", "posts.*", "--client-certificate", in_folder("chain.pem"), "--client-key", in_folder("leaf.key"));
     expect_status(RUN("subscription", "test", "bus", LOOPBACK), 1);
     expect_text(out, "self-signed certificate");
     expect_status(RUN("subscription", "test", "bus", LOOPBACK, "--ca-file", in_folder("server.pem")), 0);
@@ -115,6 +133,7 @@ void access_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "access", false);
     add_long_loop_test(tcase, a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed, BROKER_NATS,
                        BROKER_REDIS + 1);
+    add_long_test(tcase, a_password_has_up_to_8192_bytes);
     tcase_add_test(tcase, nats_takes_a_signature_and_names_a_forbidden_subject);
     tcase_add_test(tcase, a_nats_operator_takes_a_credentials_file);
     add_long_loop_test(tcase, tls_checks_the_authority_and_the_name_and_shows_a_certificate, BROKER_NATS,

@@ -32,6 +32,21 @@ START_TEST(an_outage_holds_the_jobs_says_why_and_keeps_their_order) {
     expect_complete_and_ordered();
 }
 
+START_TEST(nats_takes_a_replay_that_has_failed_twice) {
+    server_start(BROKER_NATS, NULL);
+    ADD("--type", "posts.*");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    int64_t before = sql_int(conn, "select count(*) from got");
+    server_cut();
+    expect_status(RUN("replay", "bus", "--since", "1h", "--again"), 0);
+    sql_wait(conn, HANG_MS, "select count(*) from rowbell.jobs_waiting where attempts > uncounted");
+    server_mend();
+    wait_delivered();
+    ck_assert_int_gt(sql_int(conn, "select count(*) from got"), before);
+}
+
 START_TEST(order_holds_through_takeovers_and_changes_of_leader) {
     server_start(_i, NULL);
     ADD("--type", "posts.*");
@@ -275,6 +290,7 @@ void faults_tests(Suite *suite) {
     add_long_loop_test(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order, BROKER_NATS, BROKER_REDIS + 1);
     tcase = broker_case(suite, "faults", true);
     add_long_test(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order);
+    tcase_add_test(tcase, nats_takes_a_replay_that_has_failed_twice);
     ADD_FOR_EACH_BROKER(tcase, order_holds_through_takeovers_and_changes_of_leader);
     ADD_FOR_EACH_BROKER(tcase, a_missing_destination_holds_the_jobs_and_names_it);
     tcase_add_test(tcase, a_dispatcher_has_no_session_for_brokers_until_there_is_one);

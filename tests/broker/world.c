@@ -102,6 +102,7 @@ static void add_tests(Suite *suite) {
     faults_tests(suite);
     destinations_tests(suite);
     waves_tests(suite);
+    drivers_tests(suite);
     access_tests(suite);
     settings_tests(suite);
 }

@@ -124,6 +124,34 @@ test('a missing topic with a backlog holds up no other, with or without a fence'
   }
 });
 
+test('a forbidden topic is named and holds up no other, with or without a fence', async t => {
+  const site = await Site.open(t);
+  for (const [name, ...flags] of [['rights'], ['rights-fenced', '--fence']]) {
+    await kafka.forbid(`${name}.audit`);
+    for (const topic of ['audit', 'order']) await kafka.create(`${name}.${topic}`);
+    await site.subscribe(name, PLAIN, '--topic', `${name}.{aggregate}`, ...flags);
+  }
+  await site.record(...Array.from({ length: 1200 }, (_, i) => [`${i % 2 ? 'order' : 'audit'}/${i}`]));
+  for (const name of ['rights', 'rights-fenced']) {
+    await eventually(async () => assert.equal(new Set(await idsIn(`${name}.order`)).size, 600));
+    await eventually(() => site.holds(name, 600, /topic rights.*audit: Broker: Topic authorization failed/));
+  }
+});
+
+test('a message for which Kafka closes the connection is poisoned alone, with or without a fence', async t => {
+  const site = await Site.open(t);
+  await site.sql('update rowbell.installation set event_bytes = 4000000');
+  for (const [name, ...flags] of [['huge'], ['huge-fenced', '--fence']]) {
+    await kafka.create(name);
+    await site.subscribe(name, PLAIN, '--topic', name, ...flags);
+  }
+  const text = i => 'x'.repeat(i === 7 ? 1_500_000 : i * 1000);
+  const events = await site.record(...Array.from({ length: 30 }, (_, i) => [`order/${i}`, { text: text(i) }]));
+  const [large] = events.splice(7, 1);
+  await site.settles([large.version, large.version]);
+  for (const name of ['huge', 'huge-fenced']) assert.deepEqual(new Set(await idsIn(name)), new Set(idsOf(events)));
+});
+
 async function oversizedStory(t, topic, ...flags) {
   const site = await Site.open(t);
   await kafka.create(topic, 1, { 'max.message.bytes': 100_000 });
@@ -161,6 +189,21 @@ test('TLS needs a trusted certificate for the name in the URL', async t => {
   await site.holds('unknown', 1, /certificate verify failed/);
   await site.holds('misnamed', 1, /certificate verify failed/);
   await eventually(async () => assert.deepEqual(await idsIn('tls'), idsOf(events)));
+});
+
+test('a client certificate is sent with its chain', async t => {
+  const site = await Site.open(t);
+  const folder = dirname(given('CA'));
+  const issue = 'openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes';
+  execFileSync('sh', ['-ec', `${issue} -subj /CN=middle -CA ca.pem -CAkey key.pem -keyout middle.key -out middle.pem
+    ${issue} -subj /CN=leaf -CA middle.pem -CAkey middle.key -keyout leaf.key -out chain.pem
+    cat middle.pem >>chain.pem`], { cwd: folder, stdio: 'pipe' });
+  await kafka.forbid('chain');
+  await kafka.create('chain');
+  await site.subscribe('orders', TLS, '--topic', 'chain', '--ca', given('CA'),
+    '--client-certificate', `${folder}/chain.pem`, '--client-key', `${folder}/leaf.key`);
+  await site.record(['order/1']);
+  await site.settles();
 });
 
 test('SASL PLAIN: a wrong password holds the jobs and says so; they flow with the right one', async t => {
