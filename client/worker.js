@@ -349,13 +349,17 @@ class Worker {
     this.asked += most;
     if (borrowed) this.borrowedRounds++;
     else this.ownRound = true;
-    try {
-      const session = borrowed ? this.pool : (this.connection.client ?? (await this.connection.open()));
+    /** @param {Session} session */
+    const exchange = async (session) => {
       if (!borrowed && this.extendWanted) await this.extendLeases(session);
       if (results.failed.length > 0) await database.fail(session, results.failed);
       if (results.released.length > 0) await database.release(session, results.released);
       if (most > 0 && !this.stopping) await this.completeAndFetch(session, results.done, most);
       else if (results.done.length > 0) await database.complete(session, results.done);
+    };
+    try {
+      if (borrowed) await database.borrow(this.pool, exchange);
+      else await exchange(this.connection.client ?? (await this.connection.open()));
       this.retryMs = RETRY_FIRST_MS;
     } catch (error) {
       if (!borrowed) this.connection.close();

@@ -5,8 +5,10 @@
 //
 // Statements have no names, because a transaction pooler may send each to another session.
 
+import { clearTimeout, setTimeout } from "node:timers";
+
 /** @import { Client, Pool, PoolClient } from "pg" */
-/** @typedef {Client | Pool} Session */
+/** @typedef {Client | PoolClient} Session */
 /** @typedef {{ token: string, error: string, delayMs: number | null, final: boolean }} Failure */
 /**
  * @typedef {[token: string, id: string, type: string, subject: string, scope: string | null, json: string, attempt: string,
@@ -14,6 +16,7 @@
  */
 
 const ANSWER_MS = 15_000; // then the connection counts as dead
+const URL_PASSWORD = /^[^/]*\/\/[^/:]*:[^/]+@|[?&]password=/;
 const AS_TEXT = { getTypeParser: () => (/** @type {string} */ text) => text }; // the application may have replaced the parsers
 
 // The server gives up before we do. Otherwise a fetch that waited for a lock would lease jobs to nobody.
@@ -24,14 +27,27 @@ const FAIL = `select rowbell.worker_fail(f.token, f.error, f.delay_ms * interval
   from unnest($1::uuid[], $2::text[], $3::float8[], $4::boolean[]) as f (token, error, delay_ms, final)`;
 
 /**
- * @param {Session | PoolClient} session
+ * Rejects if there is no answer in time. Before 8.13, pg ignores the query_timeout of a single query.
+ * @template Answer
+ * @param {Promise<Answer>} answer
+ * @returns {Promise<Answer>}
+ */
+function inTime(answer) {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error("Query read timeout")), ANSWER_MS); // in the words of pg
+    answer.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+/**
+ * @param {Session} session
  * @param {string} text
  * @param {unknown[]} [values]
  * @returns {Promise<any[]>}
  */
 async function query(session, text, values) {
-  const config = { text, values, rowMode: "array", types: AS_TEXT, query_timeout: ANSWER_MS };
-  return (await session.query(config)).rows;
+  const config = { text, values, rowMode: "array", types: AS_TEXT, query_timeout: ANSWER_MS }; // not the pool's limit
+  return (await inTime(session.query(config))).rows;
 }
 
 /** @param {string[]} tokens */
@@ -93,7 +109,7 @@ export async function inTransaction(pool, work) {
   const onError = () => (broken = true); // without a listener, a closed connection would end the process
   client.on("error", onError);
   try {
-    await client.query("begin");
+    await query(client, "begin");
     const result = await work(client);
     await client.query("commit");
     return result;
@@ -111,6 +127,44 @@ export async function inTransaction(pool, work) {
  * @type {(client: PoolClient, token: string) => Promise<unknown>}
  */
 export const completeStrictly = (client, token) => query(client, "select rowbell.worker_complete($1)", [uuids([token])]);
+
+/**
+ * Runs `work` on a client of the pool. After an error the client is closed, because it may still await an answer.
+ * @type {(pool: Pool, work: (session: Session) => Promise<void>) => Promise<void>}
+ */
+export async function borrow(pool, work) {
+  const connecting = pool.connect();
+  const client = await inTime(connecting).catch((error) => {
+    connecting.then((late) => late.release()).catch(() => {});
+    throw error;
+  });
+  let broken = true;
+  const onError = () => {}; // the statement fails too; without a listener, the process would end
+  client.on("error", onError);
+  try {
+    await work(client);
+    broken = false;
+  } finally {
+    client.release(broken);
+    client.off("error", onError);
+  }
+}
+
+/**
+ * Makes a client with the settings of the pool. In pg a URL replaces the password even if it has none, so the same user
+ * gets the pool's back. That may be a function which makes a token.
+ * @type {(pool: Pool, directUrl: string | undefined) => Client}
+ */
+function clientBeside(pool, directUrl) {
+  const { Client, options } = /** @type {any} */ (pool);
+  const config = { ...options, password: options.password }; // the pool hides the password from a spread
+  config.connectionTimeoutMillis ||= ANSWER_MS;
+  const pooled = new Client(config);
+  if (!directUrl) return pooled;
+  const direct = new Client({ ...config, connectionString: directUrl });
+  if (direct.user === pooled.user && !URL_PASSWORD.test(directUrl)) direct.password = options.password || direct.password;
+  return direct;
+}
 
 /** True if a query would not wait for a client. @param {Pool} pool */
 export const hasSpareClient = (pool) => !pool.ending && pool.waitingCount === 0 && (pool.idleCount > 0 || pool.totalCount < pool.options.max);
@@ -134,12 +188,9 @@ export class OwnConnection {
   }
 
   async open() {
-    const { Client, options } = /** @type {any} */ (this.pool);
-    const config = { ...options, password: options.password }; // the pool hides the password from a spread
-    config.connectionTimeoutMillis ||= ANSWER_MS;
-    if (this.directUrl) config.connectionString = this.directUrl;
+    const { options } = /** @type {any} */ (this.pool);
     /** @type {Client & { processID?: number }} */
-    const client = (this.client = new Client(config));
+    const client = (this.client = clientBeside(this.pool, this.directUrl));
     client.on("error", (error) => {
       if (this.client !== client) return;
       this.close();
@@ -150,7 +201,7 @@ export class OwnConnection {
     this.hasConnected = true;
 
     // The application's hooks may set the role that owns the subscription.
-    await options.onConnect?.(client);
+    await inTime(Promise.resolve(options.onConnect?.(client)));
     this.pool.emit("connect", client);
     client.once("end", () => this.pool.emit("remove", client));
 

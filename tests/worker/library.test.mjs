@@ -1,9 +1,12 @@
 // rowbell/worker against a real server.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import pg from 'pg';
+import oldestPg from 'pg-oldest';
 import { PermanentError, Postpone, startWorker } from '../../client/worker.js';
+import { borrow, complete } from '../../client/worker_database.js';
 import { psql, root, until } from '../docs/world.mjs';
 import { LONG } from '../support/long.mjs';
 import { ATTEMPTS, ERRORS, HANG, JOBS, numbers, poolerStart, queue, serverStop } from './queue.mjs';
@@ -13,8 +16,8 @@ const LISTENERS = `select count(*)::int from pg_stat_activity where datname = cu
 const GREETINGS = 'select count(*)::int from greetings';
 const LEASED = 'select count(lease_until)::int from rowbell.jobs';
 
-function work(q, handlers, options = {}, poolOptions = {}) {
-  const pool = new pg.Pool({ connectionString: q.url, ...poolOptions });
+function work(q, handlers, options = {}, poolOptions = {}, { Pool } = pg) {
+  const pool = new Pool({ connectionString: q.url, ...poolOptions });
   const errors = [];
   const worker = startWorker(pool, 'w', handlers, { onError: error => errors.push(error), ...options });
   q.atEnd(async () => {
@@ -266,6 +269,43 @@ test('library: its own connection gets the password and the hooks of the pool', 
   pool.on('connect', client => client.query(`select set_config('application_name', current_setting('application_name') || ' second', false)`));
   await q.untilIs(ATTEMPTS, 'delivered');
   assert.equal(await q.value(`select count(*)::int from pg_stat_activity where application_name = 'first second'`), 1);
+});
+
+test('library: a directUrl without a password gets the function of the pool, for the same user', { ...HANG, ...LONG }, async t => {
+  const q = await queue(t);
+  const { hostname: host, port, username: user, password: secret, pathname } = new URL(q.url);
+  for (const driver of [pg, oldestPg]) {
+    for (const [login, expected] of [[user, true], [`${user}:${secret}`, false], ['nobody', false]]) {
+      const password = async () => secret;
+      const given = [];
+      class Client extends driver.Client {
+        connect() {
+          given.push(this.password);
+          return login === 'nobody' ? Promise.reject(new Error('no such user')) : super.connect();
+        }
+      }
+      const directUrl = `postgres://${login}@${host}:${port}${pathname}`;
+      const worker = work(q, { mail() {} }, { directUrl }, { connectionString: undefined, user, password, Client }, driver);
+      await until('it connects', () => given.length > 0);
+      assert.equal(given[0] === password, expected, login);
+      if (expected) await q.add(['1']).then(() => q.untilIs(JOBS, null));
+      await worker.stop();
+    }
+  }
+});
+
+test('library: with the oldest pg that it allows, it gives up a silent connection', { ...HANG, ...LONG }, async t => {
+  const manifest = folder => JSON.parse(readFileSync(`${root}${folder}/package.json`, 'utf8'));
+  assert.equal(`>=${manifest('tests/node_modules/pg-oldest').version}`, `${manifest('client').peerDependencies.pg}.0`);
+  const q = await queue(t);
+  const silence = client => client.connection.stream.removeAllListeners('data');
+  const { pool, errors } = work(q, { mail: greet }, {}, {}, oldestPg);
+  await new Promise(resolve => pool.once('connect', client => resolve(silence(client))));
+  await assert.rejects(borrow(pool, client => complete((silence(client), client), [])), /Query read timeout/);
+  assert.equal(pool.totalCount, 0);
+  await q.add(['1']);
+  await q.untilIs(GREETINGS, 1);
+  assert.match(errors[0].message, /Query read timeout/);
 });
 
 test('library: jobs share statements, and each runs once among several workers', HANG, async t => {
