@@ -14,6 +14,7 @@ static const struct field {
     {INDEX_FIELD_SEQ, "rowbell_seq", "long", ""},
 };
 enum { FIELD_COUNT = sizeof fields / sizeof *fields };
+enum { MAPPING_DEPTH_MOST = 512 }; // each level of a document is two of its mapping
 
 void index_fields_write(unsigned set, struct buffer *json) {
     const char *comma = "";
@@ -39,9 +40,15 @@ static bool is_right(const struct field *field, struct json_object *mapping) {
     return type && strcmp(type, field->type) == 0 && !member(mapping, "normalizer") && !member(mapping, "null_value");
 }
 
+// Finds a field in a whole mapping, or in that of single fields.
+static struct json_object *mapping_of(struct json_object *mappings, const char *name) {
+    struct json_object *properties = member(mappings, "properties");
+    return member(properties ? properties : member(member(mappings, name), "mapping"), name);
+}
+
 static bool judge_index(struct json_object *mappings, struct index_fields *judged) {
     for (const struct field *field = fields; field < fields + FIELD_COUNT; field++) {
-        struct json_object *mapping = member(member(member(mappings, field->name), "mapping"), field->name);
+        struct json_object *mapping = mapping_of(mappings, field->name);
         if (!mapping) {
             judged->missing |= field->bit;
         } else if (!is_right(field, mapping)) {
@@ -52,7 +59,9 @@ static bool judge_index(struct json_object *mappings, struct index_fields *judge
 }
 
 bool index_fields_judge(const char *answer, struct index_fields *ret_fields) {
-    struct json_object *root = json_tokener_parse(answer);
+    struct json_tokener *tokener = json_tokener_new_ex(MAPPING_DEPTH_MOST);
+    struct json_object *root = json_tokener_parse_ex(tokener, answer, -1);
+    json_tokener_free(tokener);
     struct index_fields judged = {0};
     bool good = json_object_is_type(root, json_type_object);
     if (good) {

@@ -11,5 +11,6 @@ struct index_fields {
 
 // Appends the mapping of a set of fields, as JSON.
 void index_fields_write(unsigned set, struct buffer *json);
-// Judges the answer to GET INDEX/_mapping/field. For an alias, it judges all its indexes. False: not such an answer.
+// Judges the answer to GET INDEX/_mapping or INDEX/_mapping/field. For an alias, it judges all its indexes.
+// False: not such an answer.
 bool index_fields_judge(const char *answer, struct index_fields *ret_fields);

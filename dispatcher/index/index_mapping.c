@@ -1,4 +1,4 @@
-// Elasticsearch reference: "Get field mapping API", "Create index API", "Update mapping API".
+// Elasticsearch reference: "Get field mapping API", "Get mapping API", "Create index API", "Update mapping API".
 #include "dispatcher/index/index_mapping.h"
 #include "common/base/memory.h"
 #include "dispatcher/index/index_fields.h"
@@ -14,6 +14,7 @@ struct check {
     const char *table;
     struct buffer index;
     bool read_again;
+    bool reads_whole;      // the engine cannot show single fields
     struct buffer warning; // empty: none
     index_mapping_done *done;
     void *arg;
@@ -58,6 +59,11 @@ static void check_send(struct check *check, struct index_request *request, http_
     }
 }
 
+// True if a status says that the engine has no such request. Elastic Cloud Serverless answers 410.
+static bool lacks_api(int status) {
+    return status == 405 || status == 410 || status == 501;
+}
+
 // Returns true for a success. Otherwise it ends the check.
 static bool accept_answer(struct check *check, const struct http_outcome *http) {
     struct index_answer_texts texts;
@@ -66,7 +72,7 @@ static bool accept_answer(struct check *check, const struct http_outcome *http) 
     if (outcome.verdict == VERDICT_DELIVERED) {
         return true;
     }
-    if (status == 403 || status == 404 || status == 405) { // a credential or a proxy may allow only documents
+    if (status == 403 || status == 404 || lacks_api(status)) { // a credential or a proxy may allow only documents
         if (check->warning.length == 0) {
             buffer_format(&check->warning,
                           "index %s: the mapping of rowbell_scope cannot be read or set (%d), so a filter on it may "
@@ -112,6 +118,11 @@ static void on_read(void *arg, const struct http_outcome *http) {
         mapping_put(check, true, INDEX_FIELDS_ALL);
         return;
     }
+    if (http->failure == HTTP_OK && (lacks_api(http->status) || http->status == 400) && !check->reads_whole) {
+        check->reads_whole = true;
+        mapping_read(check);
+        return;
+    }
     if (!accept_answer(check, http)) {
         return;
     }
@@ -137,9 +148,10 @@ static void on_read(void *arg, const struct http_outcome *http) {
     }
 }
 
+// It asks for our own fields first, because a whole mapping can be large.
 static void mapping_read(struct check *check) {
     struct index_request request = {.get = true};
-    buffer_format(&request.path, "/%s/_mapping/field/rowbell_*", check->index.bytes);
+    buffer_format(&request.path, "/%s/_mapping%s", check->index.bytes, check->reads_whole ? "" : "/field/rowbell_*");
     check_send(check, &request, on_read);
 }
 

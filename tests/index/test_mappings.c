@@ -81,6 +81,27 @@ START_TEST(a_credential_without_the_mapping_privileges_still_writes) {
 }
 END_TEST
 
+// As Elastic Cloud Serverless. The mapping is deeper than json-c reads by default.
+START_TEST(an_engine_without_field_mappings_is_judged_by_the_whole_one) {
+    PGconn *conn = fresh();
+    struct search_fake *fake = add_tenants(conn);
+    search_fake_call(
+        fake, "PUT", "/posts",
+        sql_text(
+            conn,
+            "select '{\"mappings\":{\"properties\":{\"rowbell_scope\":{\"type\":\"text\"},\"a\":' "
+            "|| repeat('{\"properties\":{\"a\":', 13) || '{\"type\":\"long\",\"meta\":{\"a\":\"b\"}}' || repeat('}', 29)"));
+    search_fake_refuse(fake, "/_mapping/field/", 410);
+    index_tenants(conn, fake);
+    ck_assert_ptr_nonnull(strstr(sql_text(conn, FINDING), "rowbell_scope is not mapped as an exact keyword"));
+
+    const char *out, *err;
+    search_fake_call(fake, "DELETE", "/posts", "");
+    ck_assert_msg(program_run("rowbell", WITH("index", "rebuild", "opensearch"), &out, &err) == 0, "%s", err);
+    check_exact(conn, fake);
+}
+END_TEST
+
 START_TEST(a_change_checks_an_index_that_an_upgrade_has_marked) {
     PGconn *conn = fresh();
     struct search_fake *fake = add_tenants(conn);
@@ -102,5 +123,6 @@ void mappings_tests(Suite *suite) {
     add_sampled_loop_test(tcase, a_filter_on_the_scope_is_exact, 0, 2);
     add_long_loop_test(tcase, a_wrong_mapping_of_the_scope_is_reported_until_its_remedy, 0, 2);
     tcase_add_test(tcase, a_credential_without_the_mapping_privileges_still_writes);
+    add_long_test(tcase, an_engine_without_field_mappings_is_judged_by_the_whole_one);
     tcase_add_test(tcase, a_change_checks_an_index_that_an_upgrade_has_marked);
 }

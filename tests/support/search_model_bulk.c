@@ -319,6 +319,10 @@ static struct search_answer answer_index(struct search_model *model, const char 
     if (strcmp(route, "GET /_mapping/field/rowbell_*") == 0) {
         return index->closed ? search_model_reply(404, "{}") : get_field_mappings(index);
     }
+    if (strcmp(route, "GET /_mapping") == 0) {
+        return search_model_reply(200, "{\"%s\":{\"mappings\":{\"properties\":%s}}}", name,
+                                  json_object_to_json_string(index->fields));
+    }
     if (strcmp(route, "PUT /_mapping") == 0) {
         return put_mapping(index, body);
     }
