@@ -46,6 +46,10 @@ begin
   end if;
 end $$;
 
+-- A new installation has no timeline yet (cli/migrate/migration_sql.c).
+update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
+update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
+
 -- Since version 12, search_documents calls search_documents_of with the caller's rights.
 do $$
 declare

@@ -1,6 +1,7 @@
 #include "cli/migrate/migration_sql.h"
 #include "cli/line/arguments.h"
 #include "cli/line/parameters.h"
+#include <string.h>
 
 // While we wait for a table lock, other sessions queue behind us, including the application's writers. The timeout is
 // shorter than the default deadlock_timeout, so PostgreSQL cancels us and not them. It also leaves time for our work: a
@@ -74,9 +75,22 @@ void migration_sql_renewal_begin(struct buffer *sql, bool roles) {
     buffer_format(sql, "%s%s", migration_sql_lock_timeout, roles ? "set local role rowbell_owner;\n" : "");
 }
 
+// The first migration calls WAL functions that Aurora refuses, and its checksum forbids an edit. So it runs with an
+// empty timeline, which upgrade_after.sql fills in.
+static void append_file(struct buffer *sql, const struct migration_step *step) {
+    static const char timeline[] = "substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8)";
+    const char *text = step->file->bytes, *call = step->version == 1 ? strstr(text, timeline) : NULL;
+    if (call) { // padded, so that the position of an error stays that in the file
+        buffer_format(sql, "%.*s%-*s%s", (int)(call - text), text, (int)strlen(timeline), "''",
+                      call + strlen(timeline));
+    } else {
+        buffer_append(sql, text, step->file->length);
+    }
+}
+
 // Names and digests come from this program's own files.
 void migration_sql_step(struct buffer *sql, const struct migration_step *step) {
-    buffer_append(sql, step->file->bytes, step->file->length);
+    append_file(sql, step);
     if (step->kind == MIGRATION_TABLES) {
         buffer_format(sql,
                       "insert into rowbell.migrations (name, version, compatible_from, checksum)\n"

@@ -10,7 +10,7 @@ begin
   perform rowbell.published_follow();
   update rowbell.installation i
      set timeline = h.timeline, system_identifier = h.system_identifier
-    from (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline, c.system_identifier
+    from (select rowbell.timeline() as timeline, c.system_identifier
             from pg_control_system() c) h
    where (i.timeline, i.system_identifier) is distinct from (h.timeline, h.system_identifier);
   if not found then

@@ -8,7 +8,7 @@ begin
     return;
   end if;
   insert into rowbell.installation (timeline, system_identifier)
-    select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), c.system_identifier from pg_control_system() c;
+    select rowbell.timeline(), c.system_identifier from pg_control_system() c;
   perform rowbell.caller_key_make();
   insert into rowbell.stream_keys default values;
   insert into rowbell.publish_defaults (webhook) select (note ->> 'webhook_default')::boolean where note ->> 'webhook_default' is not null

@@ -50,7 +50,7 @@ end;
 create or replace function rowbell.inactive_slots() returns table (slot name, wal_bytes numeric)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
-  select s.slot_name, case when pg_is_in_recovery() then pg_last_wal_replay_lsn() else pg_current_wal_lsn() end - s.restart_lsn
+  select s.slot_name, rowbell.wal_position() - s.restart_lsn
     from pg_replication_slots s
    where not s.active and s.restart_lsn is not null;
 end;

@@ -221,10 +221,40 @@ START_TEST(raises_take_turns_and_never_go_back) { // a number that is given out 
 }
 END_TEST
 
+// As Aurora does, unless wal_level is logical.
+START_TEST(a_server_that_refuses_wal_functions_takes_a_restart_for_a_failover) {
+    const char *out, *err;
+    fixture_empty_database();
+    PGconn *admin = fixture_admin(), *conn = fixture_connect();
+    sql_run(admin, "alter function pg_current_wal_lsn rename to hidden_lsn; "
+                   "create function pg_catalog.pg_current_wal_lsn() returns pg_lsn language plpgsql "
+                   "as 'begin raise object_not_in_prerequisite_state; end'");
+    ck_assert_msg(program_run("rowbell", WITH("migrate", "--no-roles"), &out, &err) == 0, "%s", err);
+    ck_assert_str_eq(sql_text(conn, "select rowbell.wal_position()"), "");
+    sql_run(conn,
+            "create table posts (id int primary key); select rowbell.publish('posts'); insert into posts values (1)");
+    ck_assert_msg(program_run("rowbell-relay", WITH("--once"), &out, &err) == 0, "%s", err);
+    ck_assert_msg(program_run("rowbell-dispatcher", WITH("--once", "--lanes", "sse"), &out, &err) == 0, "%s", err);
+    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.stream_log where key = '1'"), 1);
+
+    sql_run(conn,
+            "select rowbell.add_index('out', '{*}', null, '{\"target\": \"opensearch\", \"url\": \"https://a\"}')");
+    ck_assert_int_eq(sql_int(conn, FOLLOW), 0);
+    ck_assert_int_lt(sql_int(conn, LAST_SEQ), INT64_C(4294967296));
+    sql_run(admin, "alter function pg_postmaster_start_time rename to hidden_start; "
+                   "create function pg_catalog.pg_postmaster_start_time() returns timestamptz "
+                   "return hidden_start() + '1 s'");
+    conn = fixture_connect();
+    ck_assert_int_eq(sql_int(conn, FOLLOW), 1);
+    ck_assert_int_eq(sql_int(conn, FOLLOW), 0);
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *failover = suite_case(suite, "failover", 240);
     tcase_add_loop_test(failover, a_failover_that_loses_commits_rebuilds_the_index, 0, 2);
     tcase_add_test(failover, a_failover_is_followed_once);
+    add_long_test(failover, a_server_that_refuses_wal_functions_takes_a_restart_for_a_failover);
     tcase_add_test(failover, raises_take_turns_and_never_go_back);
 }
 

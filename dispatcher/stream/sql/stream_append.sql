@@ -15,7 +15,7 @@ with stream as materialized (
                     where g.stream_id = @stream_id::int order by g.position desc limit 1), 0) as newest,
          (date_part('epoch', clock_timestamp()) * 1000000)::bigint as now_us
     from rowbell.streams t
-   cross join (select substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8) as timeline,
+   cross join (select rowbell.timeline() as timeline,
                       (pg_control_system()).system_identifier) h
    where t.id = @stream_id::int
      and (select s.state = 'active' from rowbell.subscriptions s where s.id = t.subscription_id)

@@ -40,7 +40,7 @@ mark as (
   select @stream_id::int,
          greatest(n.position + 1, (extract(epoch from clock_timestamp()) * 1000000)::bigint)
            + case when (t.timeline, t.system_identifier)
-                       is distinct from (substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8), c.system_identifier)
+                       is distinct from (rowbell.timeline(), c.system_identifier)
                   then 60000000 else 0 end,
          coalesce(n.position, 0), g.event_seq, '*', '', null, 'damaged'
     from gone g

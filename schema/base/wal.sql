@@ -1,0 +1,25 @@
+-- The only callers of PostgreSQL's WAL functions, which a hosted service may refuse (docs/hosted.md).
+
+-- Returns how far this server has written or replayed the WAL, or NULL if it does not tell.
+create or replace function rowbell.wal_position() returns pg_lsn
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if pg_is_in_recovery() then
+    return pg_last_wal_replay_lsn();
+  end if;
+  return pg_current_wal_lsn();
+exception
+  when object_not_in_prerequisite_state or feature_not_supported or insufficient_privilege or undefined_function then
+    return null;
+end $$;
+
+-- Returns a text that changes when commits may have been lost: the WAL timeline. If the server does not tell it, the
+-- time of its start stands in. Then a restart counts as a failover, which costs work but misses none.
+create or replace function rowbell.timeline() returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  return substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8);
+exception
+  when object_not_in_prerequisite_state or feature_not_supported or insufficient_privilege or undefined_function then
+    return 'started ' || extract(epoch from pg_postmaster_start_time());
+end $$;
