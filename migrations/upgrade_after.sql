@@ -71,6 +71,10 @@ update rowbell.event_types t set owner = pg_get_userbyid(c.relowner)
 -- Before version 39, references had no author, and kept the defaults of secrets.
 select rowbell.references_upgrade();
 
+-- Before version 39, {type} gave backfills topics of their own. Such a broker keeps them.
+select rowbell.backfill_topic_warn(s) from rowbell.subscriptions s
+ where s.kind = 'broker' and current_setting('rowbell.upgraded_from')::int < 39;
+
 -- Earlier versions kept no note of the types for a dump without data.
 select rowbell.structure_note();
 

@@ -60,6 +60,7 @@ function_files = files(
   'subscriptions/row_values.sql',
   'subscriptions/condition_types.sql',
   'subscriptions/flaws.sql',
+  'subscriptions/backfill_topics.sql',
   'subscriptions/value_shapes.sql',
   'subscriptions/formats.sql',
   'subscriptions/seal.sql',

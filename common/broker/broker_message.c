@@ -1,6 +1,7 @@
 #include "common/broker/broker_message.h"
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
+#include "common/broker/broker_row.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,6 +12,10 @@ struct span {
     const char *text;
     size_t length;
 };
+
+static struct span span_of(const char *text) {
+    return (struct span){text, strlen(text)};
+}
 
 static bool starts_with(const char *text, const char *start) {
     return strncmp(text, start, strlen(start)) == 0;
@@ -28,13 +33,31 @@ static const char *key_of(const char *subject) {
     return slash ? slash + 1 : subject;
 }
 
-// The type without its last part. Backfills and tests have types of their own, but belong with their table's changes.
-static struct span table_of(const struct webhook_event *event) {
-    const char *dot = strrchr(event->type, '.');
-    if (event->subject && (starts_with(event->type, "rowbell.backfill.") || strcmp(event->type, "rowbell.test") == 0)) {
-        return aggregate_of(event->subject);
+// What the placeholders of a topic stand for.
+struct names {
+    struct span type, table, aggregate, key;
+};
+
+// The table is the type without its last part. Backfills and tests have types of their own, but belong with their
+// table's changes. The result may point into `texts`.
+static struct names names_of(const struct broker_target *target, const struct webhook_event *event,
+                             struct buffer *texts) {
+    const char *subject = event->subject ? event->subject : "", *dot = strrchr(event->type, '.');
+    struct names names = {
+        .type = span_of(event->type), .aggregate = aggregate_of(subject), .key = span_of(key_of(subject))};
+    if (broker_row_is_backfill(event)) {
+        broker_row_write_table(texts, event);
+        size_t length = texts->length;
+        buffer_text(texts, ".create");
+        names.table = (struct span){texts->bytes, length};
+        names.type = target->values.backfill_with_creates ? span_of(buffer_cstr(texts)) : names.type;
+    } else if (event->subject && strcmp(event->type, "rowbell.test") == 0) {
+        names.table = names.aggregate;
+    } else {
+        names.table = dot ? (struct span){event->type, (size_t)(dot - event->type)} : names.type;
+        names.aggregate = strchr(subject, '/') ? names.aggregate : names.table;
     }
-    return (struct span){event->type, dot ? (size_t)(dot - event->type) : strlen(event->type)};
+    return names;
 }
 
 // Users' text must not add a wildcard or an empty token, and a key must not add a token at all. Kafka has no escape.
@@ -58,17 +81,15 @@ static void write_part(struct buffer *topic, enum broker_kind kind, struct span 
     }
 }
 
-static void write_topic(struct buffer *topic, const struct broker_target *target, const struct webhook_event *event,
-                        bool with_key) {
-    const char *subject = event->subject ? event->subject : "", *key = with_key ? key_of(subject) : "";
+static void write_topic(struct buffer *topic, const struct broker_target *target, const struct names *names) {
     const struct {
         const char *name;
         struct span value;
         bool has_tokens;
-    } parts[] = {{"{type}", {event->type, strlen(event->type)}, true},
-                 {"{table}", table_of(event), true},
-                 {"{aggregate}", strchr(subject, '/') ? aggregate_of(subject) : table_of(event), false},
-                 {"{key}", {key, strlen(key)}, false}};
+    } parts[] = {{"{type}", names->type, true},
+                 {"{table}", names->table, true},
+                 {"{aggregate}", names->aggregate, false},
+                 {"{key}", names->key, false}};
     const size_t count = sizeof parts / sizeof *parts;
     for (const char *at = target->topic; *at;) {
         size_t i = *at == '{' ? 0 : count;
@@ -82,6 +103,18 @@ static void write_topic(struct buffer *topic, const struct broker_target *target
             buffer_char(topic, *at++);
         }
     }
+}
+
+// Appends two strings: the topic, and the topic without its key.
+static void append_topics(struct buffer *texts, const struct broker_target *target, const struct webhook_event *event) {
+    struct buffer name_texts = {0};
+    struct names names = names_of(target, event, &name_texts);
+    write_topic(texts, target, &names);
+    buffer_char(texts, '\0');
+    names.key.length = 0;
+    write_topic(texts, target, &names);
+    buffer_char(texts, '\0');
+    buffer_free(&name_texts);
 }
 
 // ---- the message
@@ -106,11 +139,12 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
                          const struct webhook_event *event, int64_t version) {
     const char *format = target->values.format, *dot = strrchr(event->type, '.');
     bool debezium = format && strcmp(format, "debezium") == 0;
-    *message = (struct broker_message){.deletes = event->subject && dot && strcmp(dot, ".delete") == 0};
+    *message = (struct broker_message){.deletes = event->subject && dot && strcmp(dot, ".delete") == 0 &&
+                                                  !broker_row_is_collection(event)};
     struct buffer *texts = &message->texts;
-    write_topic(texts, target, event, true);
-    buffer_char(texts, '\0');
-    write_topic(texts, target, event, false);
+    append_topics(texts, target, event);
+    struct json_span row_version = broker_row_version(event);
+    buffer_append(texts, row_version.text ? row_version.text : "", row_version.length);
     buffer_char(texts, '\0');
     buffer_int(texts, version);
     buffer_char(texts, '\0');
@@ -127,7 +161,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     const char *at = texts->bytes; // it no longer moves
     message->topic = next_string(&at);
     message->destination = next_string(&at);
-    const char *version_text = next_string(&at);
+    const char *row_version_text = next_string(&at), *version_text = next_string(&at);
     message->id = next_string(&at);
     const char *type = next_string(&at), *traceparent = next_string(&at), *key = next_string(&at);
     message->key = event->subject ? key : NULL;
@@ -139,6 +173,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     add_header(message, "type", type);
     add_header(message, "content-type", webhook_body_type(format));
     add_header(message, "traceparent", event->traceparent ? traceparent : NULL);
+    add_header(message, "row-version", row_version.text ? row_version_text : NULL);
 
     if (strlen(message->topic) > BROKER_TOPIC_MOST_BYTES) {
         struct broker_fault fault;
@@ -146,6 +181,10 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
                          message->topic);
         broker_message_end(message, BROKER_REFUSED, &fault);
     }
+}
+
+bool broker_header_needs_value(const struct broker_header *header) {
+    return strcmp(header->name, "content-type") == 0 && strcmp(header->value, webhook_body_type("cloudevents")) == 0;
 }
 
 void broker_message_close(struct broker_message *message) {

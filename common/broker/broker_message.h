@@ -4,7 +4,7 @@
 #include "common/rules/states.h"
 #include "common/webhook/webhook_body.h"
 
-enum { BROKER_HEADERS_MOST = 6, BROKER_TOPIC_MOST_BYTES = 249 };
+enum { BROKER_HEADERS_MOST = 7, BROKER_TOPIC_MOST_BYTES = 249 };
 
 enum broker_result {
     BROKER_OPEN,    // no answer yet
@@ -41,6 +41,8 @@ struct broker_message {
 void broker_message_init(struct broker_message *message, const struct broker_target *target,
                          const struct webhook_event *event, int64_t version);
 void broker_message_close(struct broker_message *message);
+// True if a tombstone must not have this header: it tells readers of CloudEvents that the value is an event.
+bool broker_header_needs_value(const struct broker_header *header);
 // Sets the result. `fault` is copied, and may be NULL.
 void broker_message_end(struct broker_message *message, enum broker_result result, const struct broker_fault *fault);
 // Sets BROKER_FAILED, with a copy of the fault that is marked of_destination.

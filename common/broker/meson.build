@@ -1,6 +1,6 @@
 # A library of its own, so that relays and gateways load no broker's client.
 broker_sources = files('broker.c', 'broker_driver.c', 'broker_message.c', 'broker_target.c',
-  'broker_identity.c', 'broker_send.c', 'redis/redis_driver.c', 'redis/redis_link.c')
+  'broker_identity.c', 'broker_row.c', 'broker_send.c', 'redis/redis_driver.c', 'redis/redis_link.c')
 broker_arguments = []
 if rdkafka.found()
   broker_sources += files('kafka/kafka_driver.c', 'kafka/kafka_fence.c', 'kafka/kafka_producer.c')

@@ -78,6 +78,8 @@ begin atomic
      '{"type": "boolean", "traits": []}'),
     ('topic', '{kafka, nats, redis}',
      '{"type": "text", "traits": ["trimmed"]}'),
+    ('backfill_with_creates', '{kafka, nats, redis}',
+     '{"type": "boolean", "traits": ["transient", "set_only"]}'),
     ('user', '{kafka, nats, redis}',
      '{"type": "text", "traits": ["trimmed"]}'),
     ('mechanism', '{kafka}',

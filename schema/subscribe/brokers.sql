@@ -69,6 +69,8 @@ begin
            'ca and client_certificate need TLS: begin the URL with kafkas://, tls:// or rediss://'
          when settings -> 'fence' = 'true' and settings -> 'properties' ->> 'enable.idempotence' = 'false' then
            'fence needs enable.idempotence'
+         when jsonb_typeof(changes -> 'backfill_with_creates') not in ('boolean', 'null') then
+           'backfill_with_creates must be true or false'
          -- A role that may change the URL is not always allowed to know the password.
          when was.secrets <> '{}' and not changes ?| '{secret,password}'
               and rowbell.url_origin(was.settings ->> 'url') <> rowbell.url_origin(url) then

@@ -192,7 +192,9 @@ begin
 
   case was.kind
   when 'webhook' then perform rowbell.webhook_check(called, was, wanted, changes);
-  when 'broker' then perform rowbell.broker_check(called, caller, was, wanted, changes, planning);
+  when 'broker' then
+    perform rowbell.broker_check(called, caller, was, wanted, changes, planning);
+    wanted.settings := rowbell.backfill_topic_settings(was.settings, wanted.settings, changes);
   when 'worker' then wanted := rowbell.worker_checked(caller, wanted, changes, planning);
   when 'index' then wanted := rowbell.index_checked(called, caller, was, wanted, changes, planning);
   end case;

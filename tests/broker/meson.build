@@ -6,6 +6,7 @@ if rdkafka.found() and nats.found()
       'servers.c',
       'world.c',
       'test_access.c',
+      'test_copies.c',
       'test_destinations.c',
       'test_drivers.c',
       'test_faults.c',

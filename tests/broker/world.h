@@ -32,6 +32,7 @@ TCase *broker_case(Suite *suite, const char *name,
 #define ADD_FOR_EACH_BROKER(tcase, test) tcase_add_loop_test(tcase, test, BROKER_KAFKA, BROKER_REDIS + 1)
 
 void messages_tests(Suite *suite);
+void copies_tests(Suite *suite);
 void faults_tests(Suite *suite);
 void destinations_tests(Suite *suite);
 void waves_tests(Suite *suite);

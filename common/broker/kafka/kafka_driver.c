@@ -60,7 +60,9 @@ static void on_report(rd_kafka_t *handle, const rd_kafka_message_t *report, void
 static void produce(struct kafka_producer *producer, struct broker_message *message, bool tombstone) {
     rd_kafka_headers_t *headers = rd_kafka_headers_new(BROKER_HEADERS_MOST);
     for (int i = 0; i < message->header_count; i++) {
-        rd_kafka_header_add(headers, message->headers[i].name, -1, message->headers[i].value, -1);
+        if (!tombstone || !broker_header_needs_value(&message->headers[i])) {
+            rd_kafka_header_add(headers, message->headers[i].name, -1, message->headers[i].value, -1);
+        }
     }
     rd_kafka_resp_err_t code = rd_kafka_producev(
         producer->handle, RD_KAFKA_V_TOPIC(message->topic), RD_KAFKA_V_MSGFLAGS(RD_KAFKA_MSG_F_COPY),

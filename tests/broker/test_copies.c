@@ -1,0 +1,140 @@
+// What a consumer needs to keep a copy of a table: the order of a row's states, and all of them in one topic.
+#include "common/broker/broker_message.h"
+#include "tests/broker/world.h"
+#include <string.h>
+
+#define VERSION "000000000000002a-0001-0000000000"
+#define ADDRESS(key) "\"key\": \"" key "\", \"version\": \"" VERSION "\""
+
+static const char *header_of(const struct broker_message *message, const char *name) {
+    for (int i = 0; i < message->header_count; i++) {
+        if (strcmp(message->headers[i].name, name) == 0) {
+            return message->headers[i].value;
+        }
+    }
+    return "";
+}
+
+START_TEST(only_changes_have_a_row_version_and_only_rows_a_tombstone) {
+    static const struct {
+        const char *type, *subject, *data, *version;
+        bool is_body, deletes;
+    } cases[] = {
+        {"a.delete", "a/1", "{" ADDRESS("1") "}", VERSION, false, true},
+        {"a.delete", "a/1", "{\"table\":\"a\",\"key\":\"1\"}", "", false, true},
+        {"a.delete", "a", "{\"table\":\"a\",\"key\":\"\"}", "", false, false},
+        {"a/b.delete", "t1.a/b", "{" ADDRESS("") "}", VERSION, false, false},
+        {"a.delete", "a", "{\"record\": null, \"rowbell\": {" ADDRESS("") "}}", VERSION, true, false},
+        {"a.update", "a/1", "{\"new\": {\"version\": [\"}\\\"\\\\\"], \"key\": \"\"}, " ADDRESS("1") "}", VERSION,
+         false, false},
+        {"rowbell.backfill.done", "a", "{\"version\": \"" VERSION "\"}", VERSION, false, false},
+        // domain events
+        {"b.update", "a/1", "{" ADDRESS("1") "}", "", false, false},
+        {"a.paid", "a/1", "{" ADDRESS("1") "}", "", false, false},
+        {"b.update", "b/1", "{\"key\": \"1\", \"version\": \"3\"}", "", false, false},
+        {"b.delete", "b/1", "{\"key\": \"\"}", "", false, true},
+        {"b.delete", "b", "[\"key\", \"\"]", "", false, true},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct webhook_event event = {
+            .type = cases[i].type, .subject = cases[i].subject, .data = cases[i].data, .is_body = cases[i].is_body};
+        struct broker_message message;
+        broker_message_init(&message, &(struct broker_target){.topic = "t"}, &event, 1);
+        ck_assert_msg(strcmp(header_of(&message, "row-version"), cases[i].version) == 0, "version of case %zu", i);
+        ck_assert_msg(message.deletes == cases[i].deletes, "tombstone of case %zu", i);
+        broker_message_close(&message);
+    }
+}
+
+START_TEST(a_backfill_has_the_topic_of_its_creates_with_every_placeholder) {
+    static const struct webhook_event events[] = {
+        {.type = "a.\"b.create", .subject = "t.1.a.\"b/7", .data = "{}"},
+        {.type = "rowbell.backfill.read", .subject = "t.1.a.\"b/7", .data = "{\"table\": \"a.\\\"b\"}"},
+        {.type = "rowbell.backfill.read", .subject = "t.1.a.\"b/7", .data = "{\"table\": {\"name\": \"a.\\\"b\"}}"},
+        {.type = "rowbell.backfill.done", .subject = "t.1.a.\"b", .data = "{\"table\": \"a.\\\"b\"}"},
+    };
+    struct broker_target target = {.topic = "{table}-{type}-{aggregate}", .values.backfill_with_creates = true};
+    struct broker_message message;
+    for (size_t i = 0; i < sizeof events / sizeof *events; i++) {
+        broker_message_init(&message, &target, &events[i], 1);
+        ck_assert_str_eq(message.topic, "a._b-a._b.create-t.1.a._b");
+        broker_message_close(&message);
+    }
+    target.values.backfill_with_creates = false;
+    broker_message_init(&message, &target, &events[1], 1);
+    ck_assert_str_eq(message.topic, "a._b-rowbell.backfill.read-t.1.a._b");
+    broker_message_close(&message);
+}
+
+// The trigger's update is captured before the insert that fired it.
+START_TEST(the_highest_row_version_has_the_newest_values) {
+    static const char *const formats[] = {"cloudevents", "hasura", "supabase"};
+    server_start(_i, NULL);
+    sql_run(conn, "insert into posts values ('p0'); delete from rowbell.events; grant select on posts to public; "
+                  "select rowbell.set_published('posts', '{\"include\": [\"title\"]}'); "
+                  "create function entitle() returns trigger language plpgsql as "
+                  "  $$ begin update posts set title = 'newest' where id = new.id; return null; end $$; "
+                  "create trigger entitle after insert on posts for each row execute function entitle()");
+    ADD("--type", "posts.*", "--include", "title", "--format", formats[_i], "--topic", "rowbell.{type}", "--backfill");
+    start_fleet();
+    sql_wait(conn, HANG_MS, "select not exists (select from rowbell.backfills)");
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    expect_sql("select headers ->> 'type' from got where key = 'posts/p1' "
+               "order by headers ->> 'row-version' collate \"C\" desc limit 1",
+               "posts.update");
+    expect_sql("select count(*) from got where headers ->> 'row-version' is distinct from "
+               "coalesce(value::jsonb -> 'rowbell', value::jsonb -> 'data') ->> 'version'",
+               "0");
+    expect_sql("select string_agg(distinct topic, ' ') from got where headers ->> 'type' ~ 'backfill'",
+               "rowbell.posts.create");
+}
+
+START_TEST(a_tombstone_has_the_row_version_of_its_delete_and_a_truncate_has_none) {
+    server_start(BROKER_KAFKA, NULL);
+    sql_run(conn, "select rowbell.set_published('posts', '{\"include\": [\"title\"]}')");
+    ADD("--type", "posts.delete", "--include", "title", "--tombstones", "--format", "cloudevents");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1'), ('p2'); delete from posts where id = 'p1'; truncate posts");
+    wait_delivered();
+    expect_sql("select string_agg(distinct key, ' ' order by key) from got where value is not null", "posts posts/p1");
+    expect_sql("select string_agg(distinct concat_ws(' ', t.key, t.headers ->> 'content-type', "
+               "                  t.headers ->> 'row-version' = d.value::jsonb #>> '{data,version}'), ';') "
+               "  from got t join got d using (key) where t.value is null and d.value is not null",
+               "posts/p1 t");
+}
+
+#define WITH_CREATES "select settings ? 'backfill_with_creates' from rowbell.subscriptions where name = 'bus'"
+
+START_TEST(an_older_topic_keeps_its_backfills_apart_and_warns) {
+    const char *file = file_with("rowbell.yaml", "subscriptions:\n  bus: {kind: redis, url: 'redis://127.0.0.1', "
+                                                 "types: [posts.*], topic: 'a.{type}'}\n");
+    expect_status(RUN("apply", "--file", file), 0);
+    sql_run(conn, "select rowbell.set_broker('bus', '{\"rate\": 5}')");
+    expect_status(RUN("apply", "--file", file), 0);
+    expect_sql(WITH_CREATES, "t");
+    expect_status(RUN("plan", "--file", file), 0);
+    expect_text(out, "nothing to change");
+
+    sql_run(fixture_admin(), "update rowbell.subscriptions set settings = settings - 'backfill_with_creates'");
+    sql_run(conn, "select rowbell.set_broker('bus', '{\"rate\": 5, \"topic\": \"a.{type}\"}')");
+    expect_status(RUN("apply", "--file", file), 0);
+    expect_sql(WITH_CREATES, "f");
+    expect_status(RUN("backfill", "bus", "--no-wait"), 0);
+    expect_text(err, "goes to the topic a.rowbell.backfill.read");
+    expect_status(RUN("subscription", "set", "bus", "--backfill-with-creates"), 0);
+    expect_sql(WITH_CREATES, "t");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.set_broker('bus', '{\"backfill_with_creates\": 7}')"), "22023");
+    sql_run(conn, "select rowbell.set_broker('bus', '{\"backfill_with_creates\": false}')");
+    expect_sql(WITH_CREATES, "f");
+}
+
+void copies_tests(Suite *suite) {
+    TCase *tcase = suite_case(suite, "copies_rules", 10);
+    tcase_add_test(tcase, only_changes_have_a_row_version_and_only_rows_a_tombstone);
+    tcase_add_test(tcase, a_backfill_has_the_topic_of_its_creates_with_every_placeholder);
+    tcase = broker_case(suite, "copies", true);
+    ADD_FOR_EACH_BROKER(tcase, the_highest_row_version_has_the_newest_values);
+    tcase_add_test(tcase, a_tombstone_has_the_row_version_of_its_delete_and_a_truncate_has_none);
+    tcase_add_test(tcase, an_older_topic_keeps_its_backfills_apart_and_warns);
+}
