@@ -162,7 +162,9 @@ function clientBeside(pool, directUrl) {
   const pooled = new Client(config);
   if (!directUrl) return pooled;
   const direct = new Client({ ...config, connectionString: directUrl });
-  if (direct.user === pooled.user && !URL_PASSWORD.test(directUrl)) direct.password = options.password || direct.password;
+  if (direct.user === pooled.user && !URL_PASSWORD.test(directUrl)) {
+    direct.password = options.password || direct.password;
+  }
   return direct;
 }
 

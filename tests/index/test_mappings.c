@@ -87,10 +87,9 @@ START_TEST(an_engine_without_field_mappings_is_judged_by_the_whole_one) {
     struct search_fake *fake = add_tenants(conn);
     search_fake_call(
         fake, "PUT", "/posts",
-        sql_text(
-            conn,
-            "select '{\"mappings\":{\"properties\":{\"rowbell_scope\":{\"type\":\"text\"},\"a\":' "
-            "|| repeat('{\"properties\":{\"a\":', 13) || '{\"type\":\"long\",\"meta\":{\"a\":\"b\"}}' || repeat('}', 29)"));
+        sql_text(conn, "select '{\"mappings\":{\"properties\":{\"rowbell_scope\":{\"type\":\"text\"},\"a\":' "
+                       "|| repeat('{\"properties\":{\"a\":', 13) || '{\"type\":\"long\",\"meta\":{\"a\":\"b\"}}' "
+                       "|| repeat('}', 29)"));
     search_fake_refuse(fake, "/_mapping/field/", 410);
     index_tenants(conn, fake);
     ck_assert_ptr_nonnull(strstr(sql_text(conn, FINDING), "rowbell_scope is not mapped as an exact keyword"));

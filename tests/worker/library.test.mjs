@@ -271,7 +271,7 @@ test('library: its own connection gets the password and the hooks of the pool', 
   assert.equal(await q.value(`select count(*)::int from pg_stat_activity where application_name = 'first second'`), 1);
 });
 
-test('library: a directUrl without a password gets the function of the pool, for the same user', { ...HANG, ...LONG }, async t => {
+test('library: a directUrl without a password gets that of the pool', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   const { hostname: host, port, username: user, password: secret, pathname } = new URL(q.url);
   for (const driver of [pg, oldestPg]) {
@@ -285,7 +285,8 @@ test('library: a directUrl without a password gets the function of the pool, for
         }
       }
       const directUrl = `postgres://${login}@${host}:${port}${pathname}`;
-      const worker = work(q, { mail() {} }, { directUrl }, { connectionString: undefined, user, password, Client }, driver);
+      const settings = { connectionString: undefined, user, password, Client };
+      const worker = work(q, { mail() {} }, { directUrl }, settings, driver);
       await until('it connects', () => given.length > 0);
       assert.equal(given[0] === password, expected, login);
       if (expected) await q.add(['1']).then(() => q.untilIs(JOBS, null));
