@@ -39,6 +39,7 @@ begin
       select f.oid::regprocedure as signature, f.proname from pg_proc f
        where f.pronamespace = 'rowbell'::regnamespace
          and f.proname = any ('{
+           values_members, values_of_job, values_read, values_shaped, values_share,
            publish_keep_values, timers_claim, timers_fire_claimed, timers_step}') loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_39');
   end loop;
