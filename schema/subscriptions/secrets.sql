@@ -70,7 +70,7 @@ begin
   found_row := rowbell.subscription_find(caller, name, true);
   if found_row.id is null or rowbell.kind_secret(found_row.kind) is null
      or found_row.settings ->> 'target' = 'postgres' then
-    raise exception 'rowbell.rotate_secret: there is no webhook or index of a search engine named %',
+    raise exception 'rowbell.rotate_secret: there is no webhook, broker or index of a search engine named %',
       coalesce(quote_literal(name), 'NULL') using errcode = 'undefined_object';
   end if;
   if rowbell.kind_secret(found_row.kind) = 'authorization' then
