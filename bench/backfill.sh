@@ -1,19 +1,24 @@
 #!/usr/bin/env bash
 # A backfill with values to a webhook: its time and memory at two sizes, and the p99 of another webhook beside it.
-# [--rows N] of the smaller table (1000000), and ten times as many; [--seconds N] without a backfill (30); [--rate N] live events a second (200).
+# [--rows N] of the smaller table (100000); [--sizes 1|2] with 2, also ten times as many (2); [--seconds N] without a backfill (30);
+# [--rate N] live events a second (200); [--beside DIRECTORY] another build, which then backfills the smaller table too.
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-rows=1000000 seconds=30 rate=200
+rows=100000 sizes=2 seconds=30 rate=200 beside=''
 while [ $# -gt 0 ]; do
     case $1 in
     --rows) rows=$2 ;;
+    --sizes) sizes=$2 ;;
+    --beside) beside=$2 ;;
     --seconds) seconds=$2 ;;
     --rate) rate=$2 ;;
     *) die "there is no option $1" 2 ;;
     esac
     shift 2
 done
+[[ $sizes = [12] ]] || die '--sizes is 1 or 2' 2
+[ -z "$beside" ] || [ -x "$beside/cli/rowbell" ] || die "there is no build in $beside" 2
 packages_need node
 node=$(node_find)
 # shellcheck disable=SC2119 # it takes the server's settings, not ours
@@ -23,11 +28,16 @@ bench_start
 background+=($!)
 until [ -s "$run/port" ]; do kill -0 $!; done
 url=http://127.0.0.1:$(cat "$run/port")
-sql "create table live (id bigserial primary key); select rowbell.publish('live');
-     select rowbell.add_webhook('other', '$url/other', '{live.*}', null, '{\"allow_http\": true}')" >/dev/null
 echo 'insert into live default values;' >"$run/write.sql"
-"$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level error &
-background+=($!)
+
+# live_start: adds the other webhook to the database, and starts a relay; sets relay.
+live_start() {
+    sql "create table live (id bigserial primary key); select rowbell.publish('live');
+         select rowbell.add_webhook('other', '$url/other', '{live.*}', null, '{\"allow_http\": true}')" >/dev/null
+    "$build_directory/relay/rowbell-relay" --database-url "$database_url" --log-level error &
+    relay=$!
+    background+=("$relay")
+}
 
 now() { sql 'select clock_timestamp()'; }
 # private_kb PID: its memory without files and shared buffers.
@@ -91,12 +101,33 @@ backfill() {
     report "$2 rows"
 }
 
-measure sleep "$seconds"
-report 'no backfill'
-alone=$p99
-backfill small "$rows"
-small_took=$took small_p99=$p99 small_kb=$((dispatcher_kb + backend_kb))
-backfill large $((rows * 10))
-ratio backfill_others_p99 "$(divide "$small_p99" "$alone")"
-ratio backfill_time_tenfold "$(divide "$took" "$small_took")"
-ratio backfill_memory_tenfold "$(divide $((dispatcher_kb + backend_kb)) "$small_kb")"
+# smaller: measures without a backfill, and then with that of the smaller table; sets others_p99, their ratio.
+smaller() {
+    local alone
+    live_start
+    measure sleep "$seconds"
+    report 'no backfill'
+    alone=$p99
+    backfill small "$rows"
+    others_p99=$(divide "$p99" "$alone")
+}
+
+smaller
+small_took=$took small_kb=$((dispatcher_kb + backend_kb))
+ratio backfill_others_p99 "$others_p99"
+if [ "$sizes" = 2 ]; then
+    backfill large $((rows * 10))
+    ratio backfill_time_tenfold "$(divide "$took" "$small_took")"
+    ratio backfill_memory_tenfold "$(divide $((dispatcher_kb + backend_kb)) "$small_kb")"
+fi
+if [ -n "$beside" ]; then
+    kill "$relay"
+    wait "$relay" || true
+    pg_stop "$run" immediate
+    printf '\n%s\n' "$beside"
+    build_directory=$beside
+    bench_server "$run/beside"
+    smaller
+    ratio backfill_others_p99_beside "$others_p99"
+    ratio backfill_vs_beside "$(divide "$took" "$small_took")"
+fi
