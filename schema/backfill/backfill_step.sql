@@ -42,18 +42,23 @@ end;
 --
 -- Jobs are claimed in order, so a live event waits for the rows that were queued before it. Therefore only one step is
 -- queued at a time, and steps shrink until the receiver takes one within a second. Waiting for an empty queue instead
--- would starve the backfill of a busy subscription.
+-- would starve the backfill of a busy subscription. So would small steps that each wait for a backlog of live jobs:
+-- a step has at least one row for ten of those. Jobs that only follow another of their subject are no sign of failure.
 create or replace function rowbell.backfill_room(backfill rowbell.backfills, walk rowbell.index_walks) returns int
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   least_rows  constant int := 5;
   most_failed constant int := 1000;
+  most_looked constant int := 10000;
+  live_jobs   int;
 begin
   -- Unlike `=`, `= any` keeps subscription_id in the order, so only one index fits (docs/decisions/0006-plans.md).
-  if (select count(*) from (select from rowbell.jobs_waiting j
-                             where j.subscription_id = any (array[backfill.subscription_id])
-                               and j.event_seq > walk.version_mark and j.state <> 'cancelled'
-                             order by j.subscription_id, j.event_seq limit most_failed) few) = most_failed then
+  if (select count(*) from (
+        select from (select j.blocked from rowbell.jobs_waiting j
+                      where j.subscription_id = any (array[backfill.subscription_id])
+                        and j.event_seq > walk.version_mark and j.state <> 'cancelled'
+                      order by j.subscription_id desc, j.event_seq desc limit most_looked) newest
+         where not newest.blocked limit most_failed) few) = most_failed then
     perform rowbell.backfill_wait(backfill.subscription_id,
                                   format('%s jobs or more that are waiting, held or poisoned', most_failed));
     return 0;
@@ -67,7 +72,11 @@ begin
     perform rowbell.backfill_wait(backfill.subscription_id, 'the receiver to take its jobs');
     return 0;
   end if;
-  return least(backfill.step_rows, ceil(backfill.rate / 4));
+  select count(*) into live_jobs
+    from (select from rowbell.jobs j
+           where j.subscription_id = backfill.subscription_id
+             and j.event_seq > greatest(backfill.last_seq, walk.version_mark) limit most_looked) newer;
+  return least(greatest(backfill.step_rows, live_jobs / 10), ceil(backfill.rate / 4));
 end $$;
 
 -- Ends a walk with the event rowbell.backfill.done, once none of its rows has an open or poisoned job. So that event

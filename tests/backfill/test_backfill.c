@@ -97,6 +97,24 @@ START_TEST(live_events_wait_for_few_rows) {
     EXPECT(admin, "5", JOB_COUNT);
 }
 
+// The receiver is always 1,000 live jobs behind, so the steps have shrunk. Or those jobs follow one of their subject.
+START_TEST(live_events_do_not_starve_it) {
+    existing_orders("", 2000);
+    worker("w", "a", NOW ", `ordered`: true");
+    step_until_detail("w", "%receiver%");
+    for (int round = 1; round <= 2; round++) {
+        sql_run(admin,
+                "delete from rowbell.jobs; update rowbell.backfills set step_rows = 5;"
+                "do $$ begin for n in 1 .. 1000 loop update orders set total = -n where id = 2; end loop; end $$");
+        fan_out();
+        if (_i == 1) {
+            sql_run(admin, "select rowbell.jobs_set_aside(array_agg(ctid), 'held', behind => true) from rowbell.jobs");
+        }
+        step_until("select waits_for <> 'a lock' from rowbell.backfills");
+        ck_assert_int_eq(sql_int(one, SENT), 20 + round * (_i == 0 ? 100 : 5));
+    }
+}
+
 START_TEST(a_failing_receiver_stops_the_walk) {
     existing_orders("", 20000);
     worker("w", "a", NOW);
@@ -253,6 +271,7 @@ void backfill_tests(Suite *suite) {
     tcase_add_loop_test(tests, a_prepared_transaction_delays_only_the_walks_of_its_database, 0, 2);
     tcase_add_test(tests, a_poisoned_row_raises_an_alert);
     tcase_add_test(tests, live_events_wait_for_few_rows);
+    add_long_loop_test(tests, live_events_do_not_starve_it, 0, 2);
     add_long_test(tests, a_failing_receiver_stops_the_walk);
     tcase_add_test(tests, the_end_waits_for_every_row_and_counts_those_that_were_not_sent);
     tcase_add_test(tests, it_keeps_its_rate_and_can_be_paused_and_cancelled);
