@@ -50,16 +50,18 @@ end $$;
 update rowbell.streams set timeline = rowbell.timeline() where timeline = '';
 update rowbell.installation set timeline = rowbell.timeline() where timeline = '';
 
--- Since version 12, search_documents calls search_documents_of with the caller's rights.
+-- From a version on, those who call one function need another too. Logins that were granted their rights by hand get it here.
 do $$
 declare
-  grantee regrole;
+  needed record;
 begin
-  for grantee in
-      select a.grantee from pg_proc f cross join aclexplode(f.proacl) a
-       where f.oid = 'rowbell.search_documents'::regproc and a.grantee not in (0, f.proowner)
-         and current_setting('rowbell.upgraded_from')::int < 12 loop
-    execute format('grant execute on function rowbell.search_documents_of to %s', grantee);
+  for needed in
+      select n.added, a.grantee::regrole
+        from (values (12, 'search_documents', 'search_documents_of'), (39, 'condition_on_values', 'condition_verdicts'),
+                     (39, 'values_to_send', 'values_of_jobs'), (39, 'values_bytes', 'values_sizes')) as n (version, known, added)
+        join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
+       where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop
+    execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);
   end loop;
 end $$;
 

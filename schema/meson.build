@@ -57,12 +57,14 @@ function_files = files(
   'subscriptions/conditions.sql',
   'subscriptions/value_sources.sql',
   'subscriptions/value_heirs.sql',
+  'subscriptions/value_reading.sql',
   'subscriptions/row_values.sql',
   'subscriptions/condition_types.sql',
   'subscriptions/flaws.sql',
   'subscriptions/backfill_topics.sql',
   'subscriptions/value_shapes.sql',
   'subscriptions/formats.sql',
+  'subscriptions/value_delivery.sql',
   'subscriptions/seal.sql',
   'subscriptions/secrets.sql',
 
@@ -103,6 +105,7 @@ function_files = files(
 
   'workers/worker_finish.sql',
   'workers/worker_fetch.sql',
+  'workers/worker_values.sql',
   'workers/worker_next.sql',
 
   'timers/cron.sql',

@@ -32,6 +32,15 @@ examined as materialized (
            where not m.all_simple) l
    where l.bytes_before < 1048576
 ),
+on_values as (
+  -- The verdicts of the conditions that read row values, with one call for each subscription.
+  select jsonb_object_agg(b.subscription_id || ' ' || v.seq, v.verdict) as by_job
+    from (select w.subscription_id, array_agg(c.seq) as seqs
+            from wanting w join examined c on c.type_id = w.type_id and c.scope = w.scope
+           where w.on_values and not w.aside group by w.subscription_id) b
+   cross join rowbell.condition_verdicts(b.subscription_id, b.seqs) v
+   where v.verdict is not null
+),
 verdicts as materialized (
   select x.seq, x.domain_type, x.subscription_id, x.kind, x.state, x.verdict, x.ordered_by,
          -- Coalescing: within the batch, the latest event of a subject stands for those before it.
@@ -45,7 +54,7 @@ verdicts as materialized (
                  case when c.op is null then c.type_id end as domain_type,
                  case when w.condition is null then 'true'
                       when w.aside then '"aside"'
-                      when w.on_values then rowbell.condition_on_values(w.subscription_id, c.seq)
+                      when w.on_values then (select o.by_job from on_values o) -> (w.subscription_id || ' ' || c.seq)
                       when @alone::boolean then rowbell.condition_alone(c.data, w.condition)
                       else jsonb_path_query_first_tz(c.data, w.condition, '{}', true) end as verdict
             from wanting w

@@ -66,9 +66,9 @@ grant execute on function rowbell.condition_alone(jsonb, jsonpath), rowbell.cond
   rowbell.condition_examine(bigint, int, text[]), rowbell.condition_put_aside(text), rowbell.alert(text, text, jsonb) to rowbell_relay;
 grant execute on function rowbell.events_start to rowbell_relay;
 -- No role is granted event_values. These functions give a verdict, or one subscription's share.
-grant execute on function rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
+grant execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
 grant execute on function rowbell.condition_lacks to rowbell_operator;
-grant execute on function rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
+grant execute on function rowbell.values_of_jobs, rowbell.values_sizes, rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
 grant execute on function rowbell.notify(text, text) to rowbell_relay, rowbell_dispatcher;
 

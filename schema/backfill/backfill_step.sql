@@ -238,7 +238,7 @@ begin
     select coalesce(array_agg(seq order by seq) filter (where verdict = 'true' or verdict is null), '{}'),
            array_agg(seq) filter (where verdict <> 'true'), array_agg(seq) filter (where verdict is null)
       into seqs, unwanted, poisoned
-      from unnest(seqs) as seq cross join rowbell.condition_on_values(target.id, seq) as verdict;
+      from rowbell.condition_verdicts(target.id, seqs);
     delete from rowbell.event_values v where v.event_seq = any (unwanted);
     delete from rowbell.events e where e.seq = any (unwanted);
   end if;

@@ -77,9 +77,6 @@ begin
       using errcode = 'program_limit_exceeded',
             hint = 'Record what happened and to what, and let receivers fetch the rest; '
                    'or raise rowbell.installation.event_bytes.';
-  elsif rowbell.json_is_deep(data) then
-    raise warning '%: the data of % has more than 1000 levels: a subscription with context cannot get it',
-      called, quote_literal(type);
   end if;
 end $$;
 

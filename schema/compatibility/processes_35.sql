@@ -1,4 +1,4 @@
--- Functions that only the processes of schema 35 call (previous_release.txt). They run with the caller's rights.
+-- Functions that only the processes of schema 35 call (previous_release.txt).
 
 -- Runs rowbell.timers_step without an upper bound.
 create or replace function rowbell.fire_timers(
@@ -19,3 +19,17 @@ create or replace function rowbell.index_walk_save(
 returns rowbell.index_walks
 language sql
 return rowbell.walk_save(subscription, name, mark, phase, after_key, rows_done, refused);
+
+-- Calls rowbell.values_of_jobs for one job.
+create or replace function rowbell.values_to_send(subscription_id int, seq bigint, attempt int)
+returns table (data text, is_body boolean, traceparent text, denied text)
+language sql stable security definer rows 1 set search_path = pg_catalog, pg_temp
+begin atomic
+  select v.data, v.is_body, v.traceparent, v.denied
+    from rowbell.values_of_jobs(subscription_id, array[seq], array[attempt]) v;
+end;
+
+-- Calls rowbell.values_sizes for one event.
+create or replace function rowbell.values_bytes(seq bigint) returns int
+language sql stable security definer set search_path = pg_catalog, pg_temp
+return (rowbell.values_sizes(array[seq]) -> seq::text)::int;

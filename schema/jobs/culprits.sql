@@ -51,8 +51,8 @@ begin
           convert_to(concat(e.subject, e.key, case when pg_column_size(e.data) <= 33554432 then e.data end), 'UTF8')
      from rowbell.events e where e.seq = job.event_seq;
   if takes_values then
-    perform rowbell.values_bytes(job.event_seq), convert_to(concat(v.data, v.traceparent, v.denied), 'UTF8')
-       from rowbell.values_to_send(job.subscription_id, job.event_seq, job.attempts + 1) v;
+    perform rowbell.values_sizes(array[job.event_seq]), convert_to(concat(v.data, v.traceparent, v.denied), 'UTF8')
+       from rowbell.values_of_jobs(job.subscription_id, array[job.event_seq], array[job.attempts + 1]) v;
   end if;
   if clock_timestamp() > began + :JOB_SLOW_MS * interval '1 millisecond' then
     raise exception 'the claim of one job takes too long' using errcode = 'query_canceled';

@@ -90,12 +90,16 @@ begin
                           where r.type_id = l.type_id and r.subscription_id = target.id
                             and (r.scope is null or r.scope = split_part(coalesce(l.scope, ''), chr(31), 1)
                                  or l.scope = '*'))
-             and case when target.condition is null then true
-                      when on_values then rowbell.condition_on_values(target.id, l.seq) is not distinct from 'true'
+             and case when target.condition is null or on_values then true
                       else rowbell.condition_alone(coalesce(l.data, rowbell.event_address(
                              (select t.type from rowbell.event_types t where t.id = l.type_id), l.key, l.op)),
                              target.condition) is not distinct from 'true' end)
     into last_seq, looked_at, wanted from looked l;
+  if on_values then   -- in batches of a relay's size, because the values of a batch are held at once
+    wanted := array(select v.seq from generate_series(1, cardinality(wanted), 200) as first
+                     cross join rowbell.condition_verdicts(target.id, wanted[first:first + 199]) v
+                     where v.verdict = 'true' order by v.seq);
+  end if;
   queued := coalesce(cardinality(wanted), 0);
   if queued > 0 and dry_run is not true then
     queued := rowbell.replay_seqs(target, wanted, again, rate, greatest(start_at, now()));

@@ -3,7 +3,7 @@
 -- common/webhook/webhook_body.c.
 
 -- Returns the body of a row change in the subscription's format, supabase or hasura. `data` comes from
--- rowbell.values_of_job. Members that the other product lacks go into the member `rowbell`.
+-- rowbell.values_delivered. Members that the other product lacks go into the member `rowbell`.
 create or replace function rowbell.format_body(
   target rowbell.subscriptions, event rowbell.events, data jsonb, relation oid, attempt int)
 returns jsonb

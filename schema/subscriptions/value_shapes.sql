@@ -84,28 +84,35 @@ declare
   item_type constant oid := rowbell.type_base(coalesce(rowbell.type_element(type), type));
   shape     jsonb;
 begin
-  if item_type < 16384 and not rowbell.type_contains(item_type, '{interval,money}') then
-    return value;
-  end if;
   shape := rowbell.shape_of_texts(value, case jsonb_typeof(value) when 'array' then item_type else type end);
   return case when rowbell.json_is_deep(shape) or rowbell.json_digits(shape, 65536) > 65536 then value else shape end;
 exception when data_exception or program_limit_exceeded or feature_not_supported then
   return value;
 end $$;
 
--- Returns the data of a row change of this table, with `old` and `new` in those shapes.
-create or replace function rowbell.values_shaped(data jsonb, relation oid) returns jsonb
+-- Returns the types of those of a table's included columns that capture may store in another shape, by their names.
+create or replace function rowbell.shape_types(relation oid, columns text[]) returns jsonb
 language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
 declare
   publication constant rowbell.published := rowbell.published_of(relation);
-  member      record;
+begin
+  return (select coalesce(jsonb_object_agg(name, a.atttypid), '{}')
+            from unnest(columns) as name cross join rowbell.included_column(publication, name) as source
+            join pg_attribute a on a.attrelid = relation and a.attname = source
+           cross join rowbell.type_base(coalesce(rowbell.type_element(a.atttypid), a.atttypid)) as item_type
+           where item_type >= 16384 or rowbell.type_contains(item_type, '{interval,money}'));
+end $$;
+
+-- Returns the data of a row change, with `old` and `new` in the shapes of to_jsonb. `types` comes from shape_types.
+create or replace function rowbell.values_shaped(data jsonb, types jsonb) returns jsonb
+language plpgsql stable strict set search_path = pg_catalog, pg_temp as $$
+declare
+  member record;
 begin
   for member in
-      select side, v.key, rowbell.shape_of_value(v.value, a.atttypid) as shape
-        from unnest('{old,new}'::text[]) as side cross join jsonb_each(data -> side) v
-       cross join rowbell.included_column(publication, v.key) as source
-        join pg_attribute a on a.attrelid = relation and a.attname = source
-       where jsonb_typeof(v.value) in ('string', 'array') loop
+      select side, t.key, rowbell.shape_of_value(data #> array[side, t.key], t.value::oid) as shape
+        from jsonb_each_text(types) t cross join unnest('{old,new}'::text[]) as side
+       where jsonb_typeof(data #> array[side, t.key]) in ('string', 'array') loop
     data := jsonb_set(data, array[member.side, member.key], member.shape);
   end loop;
   return data;

@@ -24,14 +24,14 @@ return (stored).columns[:cardinality(coalesce((stored).new, (stored).old))];
 
 -- Returns the origin of an event's stored values (rowbell.values_label). Those of schema 35 have none.
 create or replace function rowbell.values_origin(stored rowbell.event_values) returns int[]
-language sql immutable
+language sql stable
 return (stored).columns[cardinality(coalesce((stored).new, (stored).old)) + 1]::int[];
 
 -- Returns the place in `earlier` of the column that has this place in `later`, or NULL if that is not known.
 create or replace function rowbell.values_same_column(
   earlier rowbell.event_values, later rowbell.event_values, place int)
 returns int
-language sql immutable
+language sql stable
 return case when (earlier).published_id is distinct from (later).published_id then null
             when (rowbell.values_origin(earlier))[1] = (rowbell.values_origin(later))[1]
               then array_position((rowbell.values_origin(earlier))[2:], (rowbell.values_origin(later))[place + 1])
@@ -69,12 +69,14 @@ begin
   end loop;
 end $$;
 
--- Reduces an event's stored values to those that a role wants and may read, under the wanted names. `needed` has the
--- columns on which a missing right is a fault, and is NULL if the event has no wanted value. A value is only left out
--- if its column is gone, or if its name means another column now.
+-- Finds the stored values that a role wants and may read. A value is only left out if its column is gone, or if its
+-- name means another column now.
+--   names   their wanted names
+--   places  their places in the stored arrays; NULL if `names` has all stored names, in their order
+--   needed  the columns on which a missing right is a fault; NULL if the event has no wanted value
 create or replace function rowbell.values_share(
   reader name, relation oid, wanted text[], stored rowbell.event_values,
-  out columns text[], out old jsonb[], out new jsonb[], out unchanged text[], out needed text[])
+  out names text[], out places int[], out needed text[])
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   role      constant oid := to_regrole(quote_ident(reader));
@@ -82,29 +84,19 @@ declare
   value     record;
 begin
   if reads_all and wanted <@ rowbell.values_names(stored) then
-    columns := stored.columns;
-    old := stored.old;
-    new := stored.new;
-    unchanged := stored.unchanged;
+    names := rowbell.values_names(stored);
     needed := '{}';
     return;
   end if;
-  columns := '{}';
-  unchanged := '{}';
-  old := stored.old[:0];   -- a side that is missing stays NULL
-  new := stored.new[:0];
+  names := '{}';
   for value in select * from rowbell.values_find(stored, wanted) loop
     needed := coalesce(needed, '{}') || case when value.source = value.meant then array[value.source::text] end;
     continue when reads_all is not true and not exists (
       select from pg_attribute a
        where a.attrelid = relation and a.attname = value.source
          and has_column_privilege(role, relation, a.attnum, 'select'));
-    columns := columns || value.name;
-    old := old || stored.old[value.place:value.place];
-    new := new || stored.new[value.place:value.place];
-    if stored.columns[value.place] = any (stored.unchanged) then
-      unchanged := unchanged || value.name;
-    end if;
+    names := names || value.name;
+    places := places || value.place;
   end loop;
 end $$;
 

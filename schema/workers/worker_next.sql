@@ -26,7 +26,7 @@ begin
   end if;
 end $$;
 
--- Returns the whole row of a subscription, for values_of_job. Only its owner may fetch row values, not an operator.
+-- Returns the whole row of a subscription, for worker_read. Only its owner may fetch row values, not an operator.
 create or replace function rowbell.worker_reader(caller name, worker_id int) returns rowbell.subscriptions
 language plpgsql as $$
 declare
@@ -106,7 +106,7 @@ begin
     return false;
   end if;
   if reader.id is not null then
-    perform rowbell.values_of_job(reader, (rowbell.job_made_up(null)).event_seq);
+    perform rowbell.values_delivered(reader, array[(rowbell.job_made_up(null)).event_seq]);
   end if;
   perform rowbell.culprit_set_aside(j, 'running', state, message) from rowbell.jobs j where j.ctid = locked;
   perform rowbell.lastval_put(kept);
@@ -151,6 +151,10 @@ declare
   filled  float8 := 0;
   job     tid;
   lost    int;        -- the job's attempts that were lost in a row
+  seq     bigint;
+  more    int;
+  batch   record;     -- from worker_read
+  known   bigint[];   -- its seqs
   denied  text;
 begin
   if (qty between 1 and 1000) is not true then
@@ -180,8 +184,8 @@ begin
   end if;
 
   -- Lock them, oldest first. The loop reads each event straight into the columns of the result.
-  for job, lost, token, attempt, id, type, subject, scope, data, occurred_at in
-      select j.ctid, j.lost + j.expired::int, rowbell.worker_token(worker.id, j.event_seq, stamp),
+  for job, seq, lost, token, attempt, id, type, subject, scope, data, occurred_at in
+      select j.ctid, j.event_seq, j.lost + j.expired::int, rowbell.worker_token(worker.id, j.event_seq, stamp),
              rowbell.job_next_attempt(j.attempts), rowbell.event_id(e.occurred_at, j.event_seq),
              e.type, e.subject, e.scope, coalesce(e.data, rowbell.event_address(e.type, e.key, e.op)), e.occurred_at
         from (select k.ctid, k.event_seq, k.lease_until is not null as expired, k.lost, k.attempts from rowbell.jobs k
@@ -194,7 +198,14 @@ begin
                              from rowbell.events v where v.seq = j.event_seq offset 0) e on true loop
     begin   -- this block only reads, so it takes no transaction id
       if worker.takes_values and id is not null then
-        select v.data, v.denied into data, denied from rowbell.values_of_job(reader, rowbell.event_seq(id)) v;
+        if array_position(known, seq) is null then
+          more := rowbell.worker_lookahead(qty, cardinality(taken), filled);
+          batch := rowbell.worker_read(reader, seq, case when more = 0 then '{}'
+                                       else rowbell.worker_upcoming(worker.id, seq, more, heads, clock) end);
+          known := batch.seqs;
+        end if;
+        data := batch.payloads[array_position(known, seq)];
+        denied := batch.denials[array_position(known, seq)];
       end if;
       filled := filled + rowbell.worker_job_share(lost, data, subject);
     exception when others then

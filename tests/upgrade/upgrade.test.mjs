@@ -83,6 +83,15 @@ test('another owner of an indexed table is trusted only on request', LONG, async
   await assertAllDelivered(shop);
 });
 
+test('without roles, a login that read the values of one job may read those of a batch', LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['without roles']);
+  await shop.sql('postgres', `create role fleet; grant usage on schema rowbell to fleet;
+    grant execute on function rowbell.values_to_send, rowbell.values_bytes, rowbell.condition_on_values to fleet`);
+  await shop.rowbell('admin', migrateLine(shop));
+  await shop.sql('postgres', `set role fleet;
+    select rowbell.values_of_jobs(0, '{0}', '{1}'), rowbell.values_sizes('{0}'), rowbell.condition_verdicts(0, '{0}')`);
+});
+
 test('without roles, a group that a login only switches to keeps what it was granted by hand', LONG, async t => {
   const shop = await openShop(t, FIRST, MODES['without roles']);
   await shop.sql('postgres', `create role web; create role authenticator login noinherit in role web;

@@ -1,6 +1,7 @@
 #include "tests/values/world.h"
 
 static void add_tests(Suite *suite) {
+    value_batch_tests(suite);
     value_bound_tests(suite);
     value_capture_tests(suite);
     value_column_tests(suite);

@@ -4,6 +4,7 @@ test_programs += {'values-e2e': {
   'sources': files(
     'main.c',
     'world.c',
+    'test_batches.c',
     'test_bounds.c',
     'test_capture.c',
     'test_columns.c',

@@ -30,17 +30,23 @@ START_TEST(json_of_over_1000_levels_is_left_out) {
     }
 }
 
-START_TEST(deep_data_is_recorded_and_poisons_only_a_job_with_context) {
+START_TEST(deep_data_gets_its_context_as_far_as_the_stack_allows) {
     set_up("{}");
-    sql_run(one, text("select rowbell.add_worker('audit', '{mail}', 't', %s)", json("`context`: true")));
-    sql_run(
-        one,
-        text("select rowbell.record('mail', 'deep', %s::jsonb, 't'), rowbell.record('mail', 'flat', %s::jsonb, 't')",
-             nested(5000), nested(1000)));
+    sql_run(one, text("select rowbell.add_worker('audit', '{mail}', 't', %s)",
+                      json("`context`: true, `condition`: `$.context.user == 7`")));
+    sql_run(one,
+            text("set rowbell.context = '{\"user\": 7}';"
+                 "select rowbell.record('mail', 'deep', %s::jsonb, 't'), rowbell.record('mail', 'flat', '{}', 't')",
+                 nested(5000)));
+    if (_i == 1) {
+        sql_run(fixture_admin(), text("alter database %s set max_stack_depth = 200", PQdb(admin)));
+    }
     fan_out();
     EXPECT(one, "2", "select count(*) from rowbell.worker_fetch('w', 9, '1 hour')");
-    EXPECT(one, "{flat}", "select array_agg(subject) from rowbell.worker_fetch('audit', 9, '1 hour')");
-    EXPECT(admin, "1", "select count(*) from rowbell.job_states where state = 'poisoned'");
+    EXPECT(one, _i ? "{flat7}" : "{deep7,flat7}",
+           "select array_agg(subject || (data #>> '{context,user}')) from rowbell.worker_fetch('audit', 9, '1 hour')");
+    EXPECT(admin, _i ? "the data has too many levels to add the context" : "",
+           "select min(rowbell.condition_lacks(subscription_id, event_seq)) from rowbell.jobs_waiting");
 }
 
 START_TEST(a_text_in_a_context_is_no_exponent) {
@@ -185,7 +191,7 @@ void value_bound_tests(Suite *suite) {
     TCase *bounds = suite_case(suite, "bounds", 600);
     tcase_add_test(bounds, json_of_over_1000_levels_is_left_out);
     tcase_add_test(bounds, shapes_equal_to_jsonb_and_run_no_check_of_a_domain);
-    add_long_test(bounds, deep_data_is_recorded_and_poisons_only_a_job_with_context);
+    add_long_loop_test(bounds, deep_data_gets_its_context_as_far_as_the_stack_allows, 0, 2);
     add_long_test(bounds, a_text_in_a_context_is_no_exponent);
     add_long_test(bounds, money_keeps_its_amount_in_a_currency_without_cents);
 

@@ -17,6 +17,7 @@ const char *body_at(struct receiver *receiver, int index, const char *path);
 
 #define JOBS(name, expected) ck_assert_str_eq(jobs(name), expected)
 
+void value_batch_tests(Suite *suite);
 void value_bound_tests(Suite *suite);
 void value_capture_tests(Suite *suite);
 void value_column_tests(Suite *suite);

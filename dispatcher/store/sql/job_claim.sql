@@ -10,7 +10,7 @@
 --   uncounted, lost, lost_alone                as in rowbell.jobs
 --   too_large                                  the size of data that cannot be delivered, else NULL
 --   throttled_long                             the first 429 is further back than @throttle_ms
---   is_body, traceparent, denied               for @readers, from rowbell.values_to_send; its data replaces op and data
+--   is_body, traceparent, denied               for @readers, from rowbell.values_of_jobs; its data replaces op and data
 -- If attempts is 0, this subscription's jobs from event_seq on did not fit.
 -- A claim that finds an expired lease records the attempt that held it as lost.
 -- Only the owner of the shard claims, so rows are not locked before they are updated: a lock of its own

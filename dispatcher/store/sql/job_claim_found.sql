@@ -9,13 +9,18 @@
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
 -- A webhook in @readers waits until the caller has its present version. Else new columns could go to its former URL.
 -- rowbell.job_try_claim must read and write what this does, or it cannot find the job that fails it.
+value_sizes as (
+  select rowbell.values_sizes(array_agg(f.event_seq)) as by_seq
+    from found f where @readers::jsonb ? f.subscription_id::text
+),
 sized as materialized (
   select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
              + coalesce(pg_column_size(v.key), 0)
-             + case when @readers::jsonb ? f.subscription_id::text then rowbell.values_bytes(v.seq) else 0 end as bytes,
+             + case when @readers::jsonb ? f.subscription_id::text
+                    then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
@@ -53,13 +58,19 @@ claimed as (
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning f.expired, j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
-            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data
+            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data, f.place
 ),
 noted as (
   insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, alone)
   select c.subscription_id, c.event_seq, c.attempts - 1, c.uncounted >= c.attempts, now(), 'lost', c.lease_token % 2 = 1
     from claimed c
    where c.expired
+),
+valued as (
+  select b.subscription_id, v.*
+    from (select c.subscription_id, array_agg(c.event_seq) as seqs, array_agg(c.attempts::int) as attempts
+            from claimed c where @readers::jsonb ? c.subscription_id::text group by c.subscription_id) b
+   cross join rowbell.values_of_jobs(b.subscription_id, b.seqs, b.attempts) v
 ),
 \ir job_claim_types.sql
 select c.subscription_id, c.event_seq, c.attempts,
@@ -75,12 +86,12 @@ select c.subscription_id, c.event_seq, c.attempts,
             and a.status = 429
             and a.started_at < now() - @throttle_ms::bigint * interval '1 millisecond') as throttled_long,
        c.is_body, c.traceparent, c.denied
-  -- The inner offset 0 keeps the test of @readers before the call of values_to_send.
-  -- The outer offset 0 makes PostgreSQL convert the data to text only once.
-  from (select k.*, coalesce(v.data, k.data::text) as text, v.is_body, v.traceparent, v.denied
-          from claimed k
-          left join lateral (select * from rowbell.values_to_send(k.subscription_id, k.event_seq, k.attempts)
-                              where @readers::jsonb ? k.subscription_id::text offset 0) v on true
+  -- A full join is never a nested loop, which would read `valued` again for each job.
+  -- The offset 0 makes PostgreSQL convert the data to text only once.
+  from (select o.*, coalesce(o.value_text, o.data::text) as text
+          from (select k.*, v.data as value_text, v.is_body, v.traceparent, v.denied
+                  from claimed k full join valued v on v.subscription_id = k.subscription_id and v.seq = k.event_seq
+                 order by k.place, k.event_seq) o
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,

@@ -1,0 +1,88 @@
+// Values are read for many jobs at once, and each job still gets what it would get alone.
+#include "tests/values/world.h"
+
+#define STATUS "`include`: [`status`]"
+#define HOOK "(select id from rowbell.subscriptions where name = 'hook')"
+#define SEQS "array(select event_seq from rowbell.jobs where subscription_id = " HOOK ")"
+#define BATCH "rowbell.values_of_jobs(" HOOK ", " SEQS ", " SEQS "::int[])"
+
+// Returns how often a query calls a function. The session is new, so it has counted nothing else.
+static int64_t calls(const char *function, const char *query) {
+    PGconn *conn = open_session(app_url);
+    sql_run(conn, text("begin; %s", query));
+    int64_t count = sql_int(conn, text("select pg_stat_get_xact_function_calls('rowbell.%s'::regproc)", function));
+    sql_run(conn, "rollback");
+    return count;
+}
+
+static void count_calls(void) {
+    sql_run(fixture_admin(),
+            text("alter database %s set track_functions = pl;"
+                 "grant select on rowbell.jobs, rowbell.subscriptions to public;"
+                 "grant execute on function rowbell.values_of_jobs, rowbell.condition_verdicts to public",
+                 PQdb(admin)));
+}
+
+START_TEST(rights_are_checked_once_for_a_batch) {
+    orders(STATUS);
+    webhook("hook", receiver_start(), STATUS ", `condition`: `$.new.status != null`");
+    worker("w", "a", STATUS);
+    sql_run(admin, "insert into orders select i, 'a', i from generate_series(1, 50) i; update orders set total = 1");
+    fan_out();
+    count_calls();
+    ck_assert_int_eq(calls("columns_denied", "select from " BATCH), 1);
+    ck_assert_int_eq(calls("columns_denied", "select from rowbell.condition_verdicts(" HOOK ", " SEQS ")"), 1);
+    ck_assert_int_eq(calls("columns_denied", "select from rowbell.worker_fetch('w', 100)"), 3);
+    EXPECT(one, "100",
+           "select count(*) from rowbell.worker_fetch('w', 100) where data #> '{new,status}' = data -> 'key'");
+}
+
+START_TEST(a_fetch_reads_few_values_that_do_not_fit) {
+    orders(STATUS);
+    worker("w", "a", STATUS ", `shapes`: `postgres`"); // which makes a call for each job
+    sql_run(admin, "insert into orders select i, 'a', repeat('x', 60000) from generate_series(1, 60) i");
+    fan_out();
+    count_calls();
+    ck_assert_int_eq(calls("values_shaped", "select from rowbell.worker_fetch('w', 1000)"), 18);
+    EXPECT(one, "17", "select count(*) from rowbell.worker_fetch('w', 1000)");
+}
+
+// The events differ in their table, their scope, their columns, and in whether a name has changed its column since.
+START_TEST(no_job_gets_the_rights_of_another_in_its_batch) {
+    orders(STATUS);
+    sql_run(admin, text("create table closed (like orders including all); grant select on closed to %s;"
+                        "select rowbell.publish_table('closed', %s)",
+                        PQuser(one), json(STATUS ", `scope`: `tenant`")));
+    sql_run(one, text("select rowbell.add_webhook('hook', '%s', '{orders.*,closed.*}', 'a', %s)",
+                      receiver_url(receiver_start()), json(STATUS ", `allow_http`: true, `format`: `hasura`")));
+    sql_run(admin, "insert into orders select i, 'a', 'v' || i, 0, 'secret' from generate_series(1, 4) i;"
+                   "insert into closed values (5, 'a', 'secret');"
+                   "alter table orders rename status to state; alter table orders rename note to status;"
+                   "insert into orders values (6, 'a', 'v6', 0, 'secret');"
+                   "alter table orders rename status to note; alter table orders rename state to status;"
+                   "delete from orders where id = 1");
+    fan_out();
+    // The first two have no origin, like those of schema 35.
+    sql_run(admin, text("revoke select on orders, closed from %1$s; grant select (status) on orders to %1$s;"
+                        "update rowbell.event_values v set columns = columns[:1] from rowbell.events e"
+                        " where e.seq = v.event_seq and e.op = 'create' and e.key in ('1', '2');"
+                        "update rowbell.published set reused_seq = (select min(event_seq) from rowbell.event_values);"
+                        "update rowbell.events set scope = 'b' where key = '4'",
+                        PQuser(one)));
+    EXPECT(
+        admin, "- v2 v3 scope closed - v1",
+        "select string_agg(coalesce(substring(data from 'v[0-9]|secret'), substring(denied from 'scope|closed'), '-'),"
+        "                  ' ' order by seq) from " BATCH);
+    EXPECT(admin, "7",
+           "select count(*) from " BATCH " b, rowbell.values_to_send(" HOOK ", b.seq, b.seq::int) a"
+           " where (b.data, b.is_body, b.denied) is not distinct from (a.data, a.is_body, a.denied)");
+    sql_run(admin, "update rowbell.events set fanout = '{}'");
+    EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");
+}
+
+void value_batch_tests(Suite *suite) {
+    TCase *batches = suite_case(suite, "batches", 600);
+    tcase_add_test(batches, rights_are_checked_once_for_a_batch);
+    tcase_add_test(batches, no_job_gets_the_rights_of_another_in_its_batch);
+    add_long_test(batches, a_fetch_reads_few_values_that_do_not_fit);
+}
