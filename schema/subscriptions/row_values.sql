@@ -8,7 +8,7 @@
 -- the condition reads a side as a whole. The last two alternatives of the pattern skip string literals, and tests for
 -- whether a side is present.
 create or replace function rowbell.condition_reads(condition jsonpath) returns table (side text, name text)
-language sql immutable strict
+language sql immutable   -- a strict function would not be inlined, and be planned at each call
 begin atomic
   select coalesce(m[1], m[3], m[5], 'any'), coalesce(m[2], m[4])::jsonb #>> '{}'
     from regexp_matches(condition::text,

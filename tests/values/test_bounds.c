@@ -45,7 +45,7 @@ START_TEST(deep_data_gets_its_context_as_far_as_the_stack_allows) {
     EXPECT(one, "2", "select count(*) from rowbell.worker_fetch('w', 9, '1 hour')");
     EXPECT(one, _i ? "{flat7}" : "{deep7,flat7}",
            "select array_agg(subject || (data #>> '{context,user}')) from rowbell.worker_fetch('audit', 9, '1 hour')");
-    EXPECT(admin, _i ? "the data has too many levels to add the context" : "",
+    EXPECT(fixture_connect(), _i ? "the data has too many levels to add the context" : "",
            "select min(rowbell.condition_lacks(subscription_id, event_seq)) from rowbell.jobs_waiting");
 }
 
