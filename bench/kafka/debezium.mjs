@@ -16,6 +16,7 @@ const TUNINGS = {
 
 export class Debezium {
     name = 'Debezium';
+    parts = ['writers', 'latency', 'drain'];
     server = given('POSTGRES_LOGICAL');
     directory = `${given('DIRECTORY')}/logical`;
     /** @type {import('./processes.mjs').Child[]} */

@@ -16,11 +16,13 @@ import { Rowbell } from './rowbell.mjs';
  * @typedef {'defaults' | 'latency' | 'throughput'} Tuning
  * @typedef {object} System
  * @property {string} name
+ * @property {string[]} parts those that it takes part in
  * @property {string} server the URL of its PostgreSQL
  * @property {string} directory which holds that server's files
  * @property {import('./processes.mjs').Child[]} processes
  * @property {(aggregate: string, key: string, payload: string) => string} record PL/pgSQL that writes an event, from three expressions
  * @property {(sql: Sql) => Promise<void>} install
+ * @property {(table: string, topic: string, columns: string[]) => void} [capture] for the part values
  * @property {(tuning: Tuning, sql: Sql) => Promise<void>} resume
  * @property {(sql: Sql) => Promise<void>} pause
  * @property {() => Promise<void>} close
@@ -34,18 +36,24 @@ const STEADY_RATE = 1000;
 const WARM_UP_SECONDS = 4;
 const WARM_UP_EVENTS = 100_000;
 const BACKLOG_TRANSACTION = 100;
+const BURST = 4;
+const COLUMNS = ['customer', 'status', 'total', 'quantity', 'paid_at'];
+const PARTS = ['writers', 'latency', 'drain', 'bursts', 'hot_key', 'values'];
+const SYSTEMS = given('BINARIES_BESIDE') ? ['rowbell', 'beside', 'debezium'] : ['rowbell', 'debezium'];
 
 const { values } = parseArgs({
     options: {
         events: { type: 'string', default: '1000000' },
+        'hot-events': { type: 'string', default: '3000' },
         keys: { type: 'string', default: '10000' },
         seconds: { type: 'string', default: '10' },
-        only: { type: 'string', default: 'writers,latency,drain' },
-        systems: { type: 'string', default: 'rowbell,debezium' },
+        only: { type: 'string', default: PARTS.join(',') },
+        systems: { type: 'string', default: SYSTEMS.join(',') },
         heap: { type: 'string', default: '2g' },
     },
 });
 const events = Math.ceil(positive('events', values.events));
+const hotEvents = Math.ceil(positive('hot-events', values['hot-events']));
 const keys = Math.ceil(positive('keys', values.keys));
 const seconds = Math.ceil(positive('seconds', values.seconds));
 
@@ -58,8 +66,10 @@ function chosen(option, known) {
     if (names.some((name) => !known.includes(name))) throw new Error(`--${option} ${values[option]}: choose among ${known.join(', ')}`);
     return names;
 }
-const parts = chosen('only', ['writers', 'latency', 'drain']);
-const systems = chosen('systems', ['rowbell', 'debezium']).map((name) => (name === 'rowbell' ? new Rowbell() : new Debezium(values.heap)));
+const parts = chosen('only', PARTS);
+const systems = chosen('systems', SYSTEMS)
+    .map((name) => (name === 'debezium' ? new Debezium(values.heap) : new Rowbell(name === 'beside')))
+    .filter((system) => system.parts.some((part) => parts.includes(part)));
 
 /** About 250 bytes. @param {string} n @param {string} key */
 const payload = (n, key) => `jsonb_build_object('n', ${n}, 'at', (date_part('epoch', clock_timestamp()) * 1e6)::bigint, 'order', ${key},
@@ -78,15 +88,6 @@ const application = (system) => `
         update orders set payments = payments + 1 where id = key;
         n := nextval('numbers');
         ${system.record('aggregate', 'key', payload('n', 'key'))};
-    end $$;
-    -- Each of two sessions writes half of the keys, so that a key's events commit in the order of n.
-    create procedure fill(aggregate text, events int, half int) language plpgsql as $$
-    begin
-        for low in 1..events by ${2 * BACKLOG_TRANSACTION} loop
-            ${system.record('aggregate', `n % ${keys}`, payload('n', `(n % ${keys})`))}
-               from generate_series(low, least(low + ${2 * BACKLOG_TRANSACTION - 1}, events)) n where n % ${keys} % 2 = half;
-            commit;
-        end loop;
     end $$`;
 
 const kafka = new KafkaClient(given('CLASSPATH'), given('KAFKA'));
@@ -95,7 +96,7 @@ const pidIn = (file) => Number.parseInt(readFileSync(file, 'utf8'));
 /** @param {string} aggregate */
 const topicOf = (aggregate) => `outbox.event.${aggregate}`;
 /** @type {Record<string, Record<string, any>[]>} */
-const tables = { drain: [], latency: [], writers: [], delivery: [] };
+const tables = { drain: [], latency: [], writers: [], backlog: [], delivery: [] };
 let topics = 0;
 
 class Run {
@@ -113,20 +114,35 @@ class Run {
         await this.session.connect();
         await this.system.install(this.sql);
         await this.sql(application(this.system));
+        const wanted = new Set(parts.filter((part) => this.system.parts.includes(part)));
         // The writers come first: they warm up the JVM.
-        if (parts.includes('writers')) await this.writers();
-        if (parts.includes('latency')) {
+        if (wanted.delete('writers')) await this.writers();
+        if (wanted.delete('latency')) {
             await this.latency('defaults');
             await this.latency('latency');
         }
-        if (parts.includes('drain')) {
-            await this.drain(Math.min(events, WARM_UP_EVENTS));
-            tables.drain.push(await this.drain(events));
-        }
+        if (wanted.size > 0) await this.backlogs(wanted);
         await this.system.close();
         await this.session.end();
         tables.delivery.push(this.delivery);
         process.kill(pidIn(`${this.system.directory}/pg/postmaster.pid`), 'SIGQUIT'); // its vacuum must not disturb the next system
+    }
+
+    /** @param {Set<string>} wanted */
+    async backlogs(wanted) {
+        const { name } = this.system;
+        /** @type {(what: string, figures: object) => void} */
+        const note = (what, figures) => tables.backlog.push({ backlog: `${what}, ${name}`, ...figures });
+        await this.drainEvents(Math.min(events, WARM_UP_EVENTS), `n % ${keys}`);
+        if (wanted.has('drain') || wanted.has('bursts')) {
+            tables.drain.push({ drain: name, ...(await this.drainEvents(events, `n % ${keys}`)) });
+        }
+        if (wanted.has('bursts')) note('bursts', await this.drainEvents(events, `(n - 1) / ${BURST} % ${keys}`));
+        if (wanted.has('hot_key')) note('one key', await this.drainEvents(hotEvents, '0'));
+        if (wanted.has('values')) {
+            note('addresses', await this.drainRows([]));
+            note('values', await this.drainRows(COLUMNS));
+        }
     }
 
     // Each part has a topic of its own, and numbers its events from 1.
@@ -141,8 +157,8 @@ class Run {
      * @param {string} aggregate
      * @param {number} count
      */
-    async tally(aggregate, count, warmUp = 0) {
-        const tally = await kafka.tally(topicOf(aggregate), count, warmUp);
+    async tally(aggregate, count, warmUp = 0, counter = 'n') {
+        const tally = await kafka.tally(topicOf(aggregate), count, warmUp, counter);
         this.delivery.committed += count;
         this.delivery.arrived += tally.arrived;
         this.delivery.lost += count - tally.arrived;
@@ -210,19 +226,61 @@ class Run {
         await this.system.pause(this.sql);
     }
 
-    /** @param {number} count */
-    async drain(count) {
+    /**
+     * @param {number} count
+     * @param {string} key the expression for the key of event n
+     */
+    async drainEvents(count, key) {
         const aggregate = await this.newAggregate();
+        await this.fill(count, key, this.system.record(`'${aggregate}'`, 'key', payload('n', 'key')));
+        return this.drain(aggregate, count, 'n');
+    }
+
+    /**
+     * Drains the inserts into a published table.
+     * @param {string[]} columns whose values the messages have
+     */
+    async drainRows(columns) {
+        const table = await this.newAggregate();
+        await this.sql(`create table ${table} (id int primary key, customer text, status text, total numeric,
+                                               quantity int, paid_at timestamptz)`);
+        this.system.capture?.(table, topicOf(table), columns);
+        await this.fill(events, 'n', `insert into ${table} select n, md5(n::text), 'paid', n % 50000 * 0.01, 2, now()`);
+        return this.drain(table, events, 'key');
+    }
+
+    /**
+     * Makes a backlog. Each of two sessions writes half of the keys, so that a key's events commit in the order of n.
+     * @param {number} count
+     * @param {string} key the expression for the key of event n
+     * @param {string} statement which writes the events from the columns n and key, without its FROM
+     */
+    async fill(count, key, statement) {
         await Promise.all([0, 1].map(async (half) => {
             const writer = new pg.Client(this.url);
             await writer.connect();
             await writer.query('set synchronous_commit = off');
-            await writer.query(`call fill('${aggregate}', ${count}, ${half})`);
+            await writer.query(`do $$ begin
+                for low in 1..${count} by ${2 * BACKLOG_TRANSACTION} loop
+                    ${statement}
+                       from generate_series(low, least(low + ${2 * BACKLOG_TRANSACTION - 1}, ${count})) n,
+                            lateral (select ${key} as key) k
+                      where key % 2 = ${half};
+                    commit;
+                end loop;
+            end $$`);
             await writer.end();
         }));
         await this.sql('vacuum analyze');
         await this.sql('checkpoint');
+    }
 
+    /**
+     * @param {string} aggregate
+     * @param {number} count
+     * @param {string} counter the field that numbers the messages
+     */
+    async drain(aggregate, count, counter) {
         let before = this.cpu();
         let backends = 0;
         await this.system.resume('throughput', this.sql);
@@ -237,9 +295,9 @@ class Run {
         });
         const cpu = this.cpuSince(before, count);
         const memory = sum(this.system.processes.map((child) => mebibytes(child.pid, 'VmHWM')));
-        const tally = await this.tally(aggregate, count);
+        const tally = await this.tally(aggregate, count, 0, counter);
         await this.system.pause(this.sql);
-        return { 'drain': this.system.name, 'events/s': tally.arrived / tally.seconds, ...cpu, 'peak MiB': memory, 'backends MiB': backends };
+        return { 'events/s': tally.arrived / tally.seconds, ...cpu, 'peak MiB': memory, 'backends MiB': backends };
     }
 }
 
@@ -259,7 +317,18 @@ function compare(name, table, merit) {
     const [ours, theirs] = ['Rowbell', 'Debezium'].map((system) => tables[table].findLast((row) => row[table].startsWith(system)));
     if (ours && theirs) printRatio(name, merit(ours) / merit(theirs));
 }
-compare('kafka_vs_debezium', 'drain', (row) => row['events/s']);
+
+const rates = new Map([...tables.drain, ...tables.backlog].map((row) => [row.drain ?? row.backlog, row['events/s']]));
+for (const [name, measured, base] of [
+    ['kafka_vs_debezium', 'Rowbell', 'Debezium'],
+    ['kafka_vs_debezium_beside', 'beside', 'Debezium'],
+    ['kafka_vs_beside', 'Rowbell', 'beside'],
+    ['kafka_bursts', 'bursts, Rowbell', 'Rowbell'],
+    ['kafka_hot_key', 'one key, Rowbell', 'one key, beside'],
+    ['kafka_values', 'values, Rowbell', 'addresses, Rowbell'],
+]) {
+    if (rates.has(measured) && rates.has(base)) printRatio(name, rates.get(measured) / rates.get(base));
+}
 compare('kafka_memory_vs_debezium', 'drain', (row) => 1 / row['peak MiB']);
 compare('kafka_cpu_vs_debezium', 'drain', (row) => 1 / (row['connector µs'] + row['PostgreSQL µs']));
 compare('kafka_p99_vs_debezium', 'latency', (row) => 1 / row['p99 ms']);

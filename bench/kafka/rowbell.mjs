@@ -9,12 +9,20 @@ const TUNINGS = {
 };
 
 export class Rowbell {
-    name = 'Rowbell';
-    server = given('POSTGRES');
-    directory = given('DIRECTORY');
     /** @type {import('./processes.mjs').Child[]} */
     processes = [];
-    #database = ['--database-url', `${this.server}/bench`];
+    #binaries;
+    #database;
+
+    /** @param {boolean} beside whether this is the build that --beside names */
+    constructor(beside) {
+        this.name = beside ? 'beside' : 'Rowbell';
+        this.parts = beside ? ['drain', 'hot_key'] : ['writers', 'latency', 'drain', 'bursts', 'hot_key', 'values'];
+        this.server = given(beside ? 'POSTGRES_BESIDE' : 'POSTGRES');
+        this.directory = given('DIRECTORY') + (beside ? '/beside' : '');
+        this.#binaries = given(beside ? 'BINARIES_BESIDE' : 'BINARIES');
+        this.#database = ['--database-url', `${this.server}/bench`];
+    }
 
     /** @type {import('./main.mjs').System['record']} */
     record = (aggregate, key, payload) => `perform rowbell.record('order.paid', ${aggregate} || '/' || ${key}, ${payload})`;
@@ -22,16 +30,41 @@ export class Rowbell {
     /** @type {import('./main.mjs').System['install']} */
     async install(sql) {
         await sql(`select rowbell.declare_type('order.paid', webhook => true)`);
-        execFileSync(`${given('BINARIES')}/cli/rowbell`, ['subscription', 'add', 'kafka', 'orders', `kafka://${given('KAFKA')}`,
-            '--type', 'order.*', '--format', 'debezium', '--property', 'compression.type=lz4', ...this.#database], { stdio: 'pipe' });
+        this.#subscribe('orders', ['--type', 'order.*', '--format', 'debezium']);
+    }
+
+    /**
+     * Sends the changes of a table to a topic.
+     * @param {string} table
+     * @param {string} topic
+     * @param {string[]} columns whose values the messages have
+     */
+    capture(table, topic, columns) {
+        const include = columns.length > 0 ? ['--include', columns.join(',')] : [];
+        this.#command(['publish', table, ...include]);
+        this.#subscribe(table, ['--type', `${table}.*`, '--topic', topic, ...include]);
+    }
+
+    /**
+     * @param {string} name
+     * @param {string[]} options
+     */
+    #subscribe(name, options) {
+        this.#command(['subscription', 'add', 'kafka', name, `kafka://${given('KAFKA')}`,
+            '--property', 'compression.type=lz4', ...options]);
+    }
+
+    /** @param {string[]} words */
+    #command(words) {
+        execFileSync(`${this.#binaries}/cli/rowbell`, [...words, ...this.#database], { stdio: 'pipe' });
     }
 
     /** @type {import('./main.mjs').System['resume']} */
     async resume(tuning) {
         const common = [...this.#database, ...TUNINGS[tuning]];
         this.processes = [
-            start('relay', `${given('BINARIES')}/relay/rowbell-relay`, common),
-            start('dispatcher', `${given('BINARIES')}/dispatcher/rowbell-dispatcher`, [...common, '--lanes', 'broker', '--allow-egress', '127.0.0.1']),
+            start('relay', `${this.#binaries}/relay/rowbell-relay`, common),
+            start('dispatcher', `${this.#binaries}/dispatcher/rowbell-dispatcher`, [...common, '--lanes', 'broker', '--allow-egress', '127.0.0.1']),
         ];
     }
 

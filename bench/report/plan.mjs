@@ -23,7 +23,7 @@ export const RUNS = {
     values: { extra: true, command: 'values', smoke: '--rounds 1 --seconds 1' },
     partition: { extra: true, command: 'partition', smoke: '--events 1000' },
     apply: { extra: true, command: 'apply', smoke: '--tables 10' },
-    kafka: { extra: true, command: 'kafka', smoke: '--events 10000 --seconds 1' },
+    kafka: { extra: true, command: 'kafka', smoke: '--events 10000 --hot-events 200 --seconds 1' },
     backfill: { extra: true, command: 'backfill', smoke: '--rows 300 --seconds 3' },
     timers: { extra: true, command: 'timers', smoke: '--future 1000 --burst 500 --seconds 1' },
     fanout_more: { extra: true, command: 'fanout --only subscriptions,requeued,backlog', smoke: '--rounds 1 --events 1000 --backlog 10000' },

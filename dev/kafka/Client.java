@@ -70,7 +70,7 @@ public class Client {
             case "produce" -> produce(topic, request.get("keys"));
             case "size" -> consumer.endOffsets(partitions(topic)).values().stream().mapToLong(Long::longValue).sum();
             case "read" -> read(topic);
-            case "tally" -> tally(topic, request.get("count").asInt(), request.get("warmUp").asInt());
+            case "tally" -> tally(topic, request.get("count").asInt(), request.get("warmUp").asInt(), request.get("counter").asText());
             default -> throw new IllegalArgumentException("there is no such action");
         };
     }
@@ -139,16 +139,17 @@ public class Client {
         return messages;
     }
 
-    // A JSON parser would take the cores from what is measured.
+    // A JSON parser would take the cores from what is measured. The number may be quoted, and is 0 if it is missing.
     private static long number(String json, String name) {
-        int start = json.indexOf('"' + name + "\":") + name.length() + 3;
-        while (json.charAt(start) == ' ') start++;
+        int start = json.indexOf('"' + name + "\":");
+        if (start < 0) return 0;
+        while (!Character.isDigit(json.charAt(start))) start++;
         int end = start;
         while (Character.isDigit(json.charAt(end))) end++;
         return Long.parseLong(json, start, end, 10);
     }
 
-    private Object tally(String topic, int count, int warmUp) throws Exception {
+    private Object tally(String topic, int count, int warmUp, String counter) throws Exception {
         rewind(topic);
         var seen = new BitSet();
         var newest = new HashMap<String, Integer>();
@@ -160,7 +161,7 @@ public class Client {
             if (!records.isEmpty()) heard = Instant.now();
             long micros = heard.getEpochSecond() * 1_000_000 + heard.getNano() / 1000;
             for (var record : records) {
-                int n = (int) number(record.value(), "n");
+                int n = (int) number(record.value(), counter);
                 if (n < 1 || n > count) throw new IllegalStateException("nobody wrote " + record.value());
                 if (seen.get(n)) {
                     duplicates++;

@@ -80,10 +80,11 @@ export class KafkaClient {
      * to the last. The percentiles are milliseconds since each value's "at" (microseconds), without the first `warmUp` messages.
      * @param {string} topic
      * @param {number} count
+     * @param {string} counter a field to read instead of "n"
      * @returns {Promise<Tally>}
      */
-    tally(topic, count, warmUp = 0) {
-        return this.#ask('tally', topic, { count, warmUp });
+    tally(topic, count, warmUp = 0, counter = 'n') {
+        return this.#ask('tally', topic, { count, warmUp, counter });
     }
 
     /**
