@@ -40,15 +40,19 @@ end $$;
 -- The trigger function of step 2; its argument is the tag. It runs with the writer's rights, because a partition's
 -- bounds may call the application's functions. If the writer cannot name these, the note stays.
 -- The row trigger names this function too: PostgreSQL requires EXECUTE on it of each role that adds a partition.
+-- A SET clause would slow each update, so it pins the search_path only when there is a note.
 create or replace function rowbell.capture_moves() returns trigger
-language plpgsql set search_path = pg_catalog, pg_temp as $$
+language plpgsql as $$
 declare
-  entry text;
+  path  pg_catalog.text;
+  entry pg_catalog.text;
   shown boolean;
 begin
-  if current_setting('rowbell.marks', true) not like '%@%' then
+  if pg_catalog.current_setting('rowbell.marks', true) operator(pg_catalog.!~~) '%@%' then
     return old;
   end if;
+  path := pg_catalog.current_setting('search_path');
+  perform pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
   entry := substring(current_setting('rowbell.marks', true), format(';%s:[^;]*', tg_argv[0]));
   if entry like '%@%' then
     begin
@@ -62,6 +66,7 @@ begin
                        true)
       where shown;
   end if;
+  perform set_config('search_path', path, true);
   return old;
 end $$;
 

@@ -405,6 +405,10 @@ static const struct {
     {MERGE("p_3", "(21, 26)") MOVE, "update * -"},
     {"insert into p values (27, 'a');" MERGE("p", "(27, 2)") MOVE, "create a 27, update * -"},
     {"savepoint s;" MERGE("p", "(1, 12)") MOVE "; rollback to s; update p set v = 1 where id = 1", "update a 1"},
+    {("create function split_part(text, text, int) returns text return 'wrong';"
+      "set local search_path = public, pg_catalog; update p set id = 12 where id = 1; delete from p where id = 12;"
+      "reset search_path"),
+     "delete a 1, create a 12, delete a 12"},
     {"alter table p rename id to n; update p set n = 12 where n = 1", "delete a 1, create a 12"},
 };
 
