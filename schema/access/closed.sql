@@ -84,6 +84,9 @@ grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbe
 grant execute on function rowbell.job_fail, rowbell.job_note_fault, rowbell.job_try_claim, rowbell.job_rehearse, rowbell.job_made_up,
   rowbell.job_may_cause, rowbell.job_screen, rowbell.culprit_delay, rowbell.culprit_report, rowbell.culprit_move,
   rowbell.culprit_set_aside, rowbell.jobs_screen_claims, rowbell.screened_up_to, rowbell.jobs_promote to public;
+-- These only render their arguments. A dispatcher's login from before the upgrade reaches them.
+grant execute on function rowbell.column_text, rowbell.plain_key, rowbell.plain_scope, rowbell.column_value,
+  rowbell.scope_of_rare to public;
 -- These only compute.
 grant execute on function rowbell.event_kind, rowbell.event_table, rowbell.event_address, rowbell.fill,
   rowbell.error_spares_no_row, rowbell.error_spares_no_table to public;

@@ -24,13 +24,22 @@ return (array[
   'rowbell.lastval_8'::regclass, 'rowbell.lastval_9'::regclass, 'rowbell.lastval_10'::regclass, 'rowbell.lastval_11'::regclass,
   'rowbell.lastval_12'::regclass, 'rowbell.lastval_13'::regclass, 'rowbell.lastval_14'::regclass, 'rowbell.lastval_15'::regclass])[1 + pg_backend_pid() % 16];
 
--- Sets the session's lastval(); does nothing for NULL. The value stays private: other sessions see the sequence at 1. This is one
--- expression so that PostgreSQL inlines it. The nesting of the calls fixes their order.
--- `holder` is lastval_sequence(). This form stays because older capture functions call it while an upgrade commits.
+-- Sets the session's lastval(). The value stays private: other sessions see the sequence at 1. This is one expression
+-- so that PostgreSQL inlines it. The nesting of the calls fixes their order. `holder` is lastval_sequence().
+create or replace function rowbell.lastval_set(kept bigint, holder regclass) returns bigint
+language sql volatile
+return setval(holder, 1, setval(holder, kept, nextval(holder) is not null) is null);
+
+-- Sets lastval() to what a table's trigger has saved after this prefix, if it has.
+create or replace function rowbell.lastval_restore(prefix text) returns bigint
+language sql volatile
+return case when starts_with(current_setting('rowbell.lastval', true), prefix) then rowbell.lastval_set(
+  substr(current_setting('rowbell.lastval'), length(prefix) + 1)::bigint, rowbell.lastval_sequence()) end;
+
+-- Sets lastval(); does nothing for NULL. This form stays because older capture functions call it while an upgrade commits.
 create or replace function rowbell.lastval_put(kept bigint, holder regclass) returns bigint
 language sql volatile
-return case when kept is not null then
-  setval(holder, case when setval(holder, case when nextval(holder) is not null then kept end) is not null then 1 end, false) end;
+return case when kept is not null then rowbell.lastval_set(kept, holder) end;
 
 create or replace function rowbell.lastval_put(kept bigint) returns bigint
 language sql volatile

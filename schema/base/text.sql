@@ -30,12 +30,21 @@ create or replace function rowbell.scope_digest(value text) returns text
 language sql immutable strict parallel safe
 return 'sha256:' || encode(sha256(convert_to(value, 'UTF8')), 'hex');
 
+-- Decides for the values that scope_of cannot pass at a glance. Each statement that inlines scope_of pays for each of
+-- its operators, but nothing for those here.
+create or replace function rowbell.scope_of_rare(value text) returns text
+language plpgsql immutable strict parallel safe set search_path = pg_catalog, pg_temp as $$
+begin
+  return case when octet_length(value) > 256 or strpos(value collate "C", chr(31)) > 0
+                or octet_length(value) = 71 and starts_with(value collate "C", 'sha256:')
+              then rowbell.scope_digest(value) else nullif(value collate "C", '*') end;
+end $$;
+
+-- Returns the stored form of a scope.
 create or replace function rowbell.scope_of(value text) returns text
 language sql immutable parallel safe
-return case when value in ('', '*') then null
-            when octet_length(value) > 256 or strpos(value collate "C", chr(31)) > 0 then rowbell.scope_digest(value)
-            when octet_length(value) = 71 and starts_with(value collate "C", 'sha256:') then rowbell.scope_digest(value)
-            else value end;
+return case when octet_length(value) > 256 or value collate "C" like any (array['*', 'sha256:%', '%' || chr(31) || '%'])
+            then rowbell.scope_of_rare(value) else nullif(value, '') end;
 
 -- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
 -- subscription must name them. It is not STRICT, so that the planner can inline it.

@@ -55,7 +55,12 @@ create or replace function rowbell.capture_event_key_sql(publication rowbell.pub
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   key_sql constant text := rowbell.capture_key_sql(publication.relation, publication.key, alias);
+  type    constant oid := (select a.atttypid from pg_attribute a
+                            where a.attrelid = publication.relation and array[a.attname] = publication.key);
 begin
+  if rowbell.capture_plain_type(type) then   -- the same as below, with a smaller parse tree
+    return format('rowbell.plain_event_key(%s.%I, %s)', alias, publication.key[1], type);
+  end if;
   return (select coalesce('case when ' || string_agg(format('rowbell.type_is(case when false then %s.%I end, %s)',
                                                             alias, a.attname, a.atttypid), ' and ' order by a.attnum)
                           || format(' or rowbell.key_fits(%1$s) then %1$s end', key_sql), key_sql)
@@ -127,32 +132,39 @@ create or replace function rowbell.capture_rows_sql(publication rowbell.publishe
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   side      constant text := case event_op when 'delete' then 'old' else 'new' end;
-  unfit_sql constant text := rowbell.capture_unfit_sql(publication, rowbell.capture_alias());
-  sides     constant text := format($sql$
-    with sides as (%s)
-    insert into rowbell.events (type_id, scope, key, op, subject)$sql$, rowbell.capture_side_sql(publication, side));
-  rows_sql  constant text := format($sql$
-    select %s, s.scope, s.key, %L, %s from sides s where not s.gone$sql$,
-    rowbell.capture_type_id(publication, event_op), event_op, rowbell.capture_subject_sql(publication, 's.key'));
+  alias     constant text := rowbell.capture_alias();
+  unfit_sql constant text := rowbell.capture_unfit_sql(publication, alias);
+  key_sql   constant text := rowbell.capture_event_key_sql(publication, alias);
+  template  text := $sql$
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select {type}, {scope}, {key}, {op}, {subject} from "rowbell${side}" as {row}{where alive};$sql$;
 begin
-  if unfit_sql is null or event_op = 'update' then
-    return sides || rows_sql || ';';
-  end if;
-  return rowbell.fill($sql$
+  if unfit_sql is not null and event_op <> 'update' then
+    template := $sql$
     select true into unfit from "rowbell${side}" as {row} where {unfit} limit 1;
-    if found then{insert rows} and rowbell.key_fits(s.key)
+    if found then
+    with sides as ({sides})
+    insert into rowbell.events (type_id, scope, key, op, subject)
+    select {type}, s.scope, s.key, {op}, {name} || '/' || s.key from sides s
+     where not s.gone and rowbell.key_fits(s.key)
     union all
     select distinct {type}, s.scope, null, {op}, {name} from sides s
      where not s.gone and rowbell.key_fits(s.key) is not true;
-    else{insert rows};
-    end if;$sql$,
+    else$sql$ || template || $sql$
+    end if;$sql$;
+  end if;
+  return rowbell.fill(template,
     'side', side,
-    'row', rowbell.capture_alias(),
+    'row', alias,
     'unfit', unfit_sql,
-    'insert rows', sides || rows_sql,
+    'sides', rowbell.capture_side_sql(publication, side),
     'type', rowbell.capture_type_id(publication, event_op)::text,
+    'scope', rowbell.capture_scope_sql(publication, alias),
+    'key', key_sql,
     'op', quote_nullable(event_op),
-    'name', quote_nullable(rowbell.published_subject(publication)));
+    'subject', rowbell.capture_subject_sql(publication, key_sql),
+    'name', quote_nullable(rowbell.published_subject(publication)),
+    'where alive', ' where not ' || nullif(rowbell.capture_gone_sql(publication, alias), 'false'));
 end $$;
 
 -- Writes a condition that is true if a row exists before and after an UPDATE, at the same address, and its key fits.
@@ -161,11 +173,10 @@ returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select concat_ws(' and ',
-                   format('row(%s)::record *= row(%s)::record',
-                          string_agg(format('%s.%I', old_row, a.attname), ', ' order by a.attnum),
-                          string_agg(format('%s.%I', new_row, a.attname), ', ' order by a.attnum)),
-                   'not ' || rowbell.capture_gone_sql(publication, old_row),
-                   'not ' || rowbell.capture_gone_sql(publication, new_row),
+                   string_agg(format('rowbell.same_bytes(%s.%3$I, %2$s.%3$I)', old_row, new_row, a.attname),
+                              ' and ' order by a.attnum),
+                   'not ' || nullif(rowbell.capture_gone_sql(publication, old_row), 'false'),
+                   'not ' || nullif(rowbell.capture_gone_sql(publication, new_row), 'false'),
                    'not ' || rowbell.capture_unfit_sql(publication, new_row))
             from pg_attribute a
            where a.attrelid = (publication).relation
@@ -231,11 +242,20 @@ begin
     rowbell.capture_type_id(publication, event_op), event_op, rowbell.published_subject(publication)));
 end $$;
 
+-- Writes the statement that records nothing if the trigger's table is no part of the publication. The published table
+-- is recognized by its name. A partition, a child or a renamed table needs a lookup.
+create or replace function rowbell.capture_stranger_sql(publication rowbell.published) returns text
+language sql stable
+return format($sql$
+    exit recording when not (rowbell.capture_is_ours(%s, %s) and (tg_table_name, tg_table_schema) = (%s)
+                             or rowbell.capture_covers(%1$s, tg_relid));$sql$,
+  (publication).id, rowbell.capture_type_id(publication, 'create'), rowbell.capture_name_sql((publication).relation));
+
 -- Writes the statements that record one event for the whole collection, in all of its scopes. They handle TRUNCATE, and
 -- for a table that is captured as a collection, every kind of statement (see publish_triggers).
 create or replace function rowbell.capture_truncate_sql(publication rowbell.published) returns text
 language sql stable
-return format($sql$
+return rowbell.capture_stranger_sql(publication) || format($sql$
     if tg_op = 'TRUNCATE' and rowbell.truncate_is_covered(%s, tg_relid, tg_when) then
       return old;
     end if;$sql$, (publication).id) || rowbell.capture_context_sql(publication, rowbell.fill($sql$
@@ -272,8 +292,7 @@ create or replace function rowbell.capture_end_sql(publication rowbell.published
 language sql stable
 return concat(
   case when rowbell.keeps_lastval((publication).relation, (publication).lastval) then format($sql$
-    kept := nullif(split_part(current_setting('rowbell.lastval', true), ':%s:', 2), '')::bigint;
-    kept := rowbell.lastval_put(kept);$sql$, (publication).id) end,
+    kept := rowbell.lastval_restore(':%s:');$sql$, (publication).id) end,
   case when (select i.wake from rowbell.installation i) = 'notify' then $sql$
     if rowbell.relays_sleep() then
       perform rowbell.wake_relay();
@@ -281,10 +300,14 @@ return concat(
 
 -- Writes the statements that record the events of an INSERT, UPDATE or DELETE. Of the publication `given`, they capture
 -- what the table's columns allow.
+--
+-- PL/pgSQL prepares each expression that it reaches once in each transaction, and keeps its plan for the session. So
+-- the usual statement passes one test, which stands for all the exceptions.
 create or replace function rowbell.capture_events_sql(given rowbell.published, event_op text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   present  constant rowbell.published := rowbell.published_to_capture(given, rowbell.table_columns(given.relation));
+  includes constant boolean := given.include is not null;
   rows_sql text;   -- NULL: there are no events for rows
 begin
   if cardinality(present.key) > 0 and rowbell.capture_has_values(present) then
@@ -294,26 +317,35 @@ begin
     rows_sql := case event_op when 'update' then rowbell.capture_updated_rows_sql(present)
                               else rowbell.capture_rows_sql(present, event_op) end;
   end if;
-  if given.include is not null and rows_sql is not null then   -- only the pairing writes the journal
-    rows_sql := format($sql$
-    if noting then%s
-    else%s
-    end if;$sql$, rowbell.capture_value_pairing_sql(present, event_op), rows_sql);
-  end if;
-  return rowbell.fill(case when given.include is null then $sql$
-    if {check} is null$sql$ else $sql${overlap}
-    label := {check};
-    if label is null$sql$ end || $sql$ then{adapt}{rows}
-    else{scopes}
-    end if;{moved rows}$sql$,
-    'overlap', rowbell.capture_overlap_sql(given, event_op),
-    'moved rows', case when event_op = 'update' and rowbell.is_partitioned(given.relation)
-                       then rowbell.capture_moved_sql(given) end,
-    'check', rowbell.capture_check_sql(given),
+  return rowbell.fill($sql${label}
+  <<changes>> begin
+  if tg_relid <> rowbell.capture_expected({id}, {create type}, {table}, {needs})
+     or current_setting('rowbell.capture', true) = 'collection'{or accompanied} then{stranger}{overlap}
+    if {check} is null then{adapt}
+    exit changes;{collection}{journal}
+    end if;
+  end if;{usual}
+  end changes;{moved rows}$sql$,
+    'label', case when includes then format($sql$
+  label := %s;$sql$, rowbell.capture_check_sql(given)) end,
+    'id', given.id::text,
+    'create type', rowbell.capture_type_id(given, 'create')::text,
+    'table', rowbell.capture_name_sql(given.relation),
+    'needs', rowbell.capture_needs_sql(given),
+    'or accompanied', case when includes then ' or accompanied' end,
+    'stranger', rowbell.capture_stranger_sql(given),
+    'overlap', case when includes then rowbell.capture_overlap_sql(given, event_op) end,
+    'check', case when includes then 'label' else rowbell.capture_check_sql(given) end,
     'adapt', rowbell.capture_adapt_sql(given, event_op),
-    'rows', $sql$
-    elsif current_setting('rowbell.capture', true) is distinct from 'collection' then$sql$ || rows_sql,
-    'scopes', rowbell.capture_scopes_sql(present, event_op));
+    'collection', case when rows_sql is not null then format($sql$
+    elsif current_setting('rowbell.capture', true) = 'collection' then%s
+    exit changes;$sql$, rowbell.capture_scopes_sql(present, event_op)) end,
+    'journal', case when includes and rows_sql is not null then format($sql$
+    elsif noting then%s
+    exit changes;$sql$, rowbell.capture_value_pairing_sql(present, event_op)) end,   -- only the pairing writes it
+    'usual', coalesce(rows_sql, rowbell.capture_scopes_sql(present, event_op)),
+    'moved rows', case when event_op = 'update' and rowbell.is_partitioned(given.relation)
+                       then rowbell.capture_moved_sql(given) end);
 end $$;
 
 -- Writes the body of a table's capture function. `op` is one of rowbell.capture_kinds().
@@ -322,27 +354,19 @@ language plpgsql stable set search_path = pg_catalog, pg_temp
 set standard_conforming_strings = on set plan_cache_mode = force_generic_plan as $$
 declare
   tracked constant boolean := op <> 'truncate' and rowbell.tracks_statements(publication);
-  class   record;
 begin
   if op = 'lastval' then
     return rowbell.capture_lastval_body(publication);
   elsif op = 'begin' then
     return rowbell.capture_begin_body(publication);
   end if;
-  select c.relname, n.nspname into class
-    from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = publication.relation;
-
-  -- The published table is recognized by its name. A partition, a child or a renamed table needs a lookup.
   -- OLD is null in a statement trigger. Returning OLD needs no plan, unlike returning the constant NULL.
   return rowbell.fill($body$
 declare
   kept bigint;{variables}{value variables}{entry}
 begin
-  if rowbell.capture_is_ours({id}, {create type}) and tg_table_name = {table} and tg_table_schema = {schema}$body$
-      || $body$ or rowbell.capture_covers({id}, tg_relid) then{record events}
-  end if;{end journal}
-  if found then{after events}
-  end if;
+  <<recording>> begin{record events}
+  end recording;{end journal}{after events}
   return old;
 end $body$,
     'variables', case when op <> 'truncate' then format($sql$
@@ -359,12 +383,10 @@ end $body$,
   if accompanied then
     found := case when current_setting('rowbell.marks') like '%;journal:::' then rowbell.journal_end() end or found;
   end if;$sql$ end,
-    'id', publication.id::text,
-    'create type', rowbell.capture_type_id(publication, 'create')::text,
-    'table', quote_nullable(class.relname),
-    'schema', quote_nullable(class.nspname),
     'record events', case op when 'truncate' then rowbell.capture_truncate_sql(publication)
                              when 'insert' then rowbell.capture_events_sql(publication, 'create')
                              else rowbell.capture_events_sql(publication, op) end,
-    'after events', rowbell.capture_end_sql(publication));
+    'after events', $sql$
+  if found then$sql$ || nullif(rowbell.capture_end_sql(publication), '') || $sql$
+  end if;$sql$);
 end $$;

@@ -1,5 +1,5 @@
 -- Keeps capture working when the table's columns are no longer those that its functions were written for. Each function
--- first calls capture_check. If that fails, capture_adapt writes queries for the columns as they are, and the function
+-- first checks them. If that fails, capture_adapt writes queries for the columns as they are, and the function
 -- runs those. That is slow, so a dispatcher soon writes the functions again (publish/catch_up.sql).
 --
 -- A REPEATABLE READ writer can have a snapshot from before an ALTER TABLE. So writers cannot trust pg_attribute.
@@ -120,22 +120,50 @@ return case when root is null then rowbell.capture_check_table(written, needed, 
             when coalesce(written, root) is not null
               then rowbell.capture_check_table(root, needed, absent, names, sources) end;
 
--- Writes the call of capture_check that succeeds while each column of a publication is found as it is now.
-create or replace function rowbell.capture_check_sql(given rowbell.published) returns text
+-- Returns the table of a publication if all is as its capture functions expect: their ids, its name and its columns.
+-- Otherwise returns 0. The planner computes it, and again when that table changes, as for capture_check. A 0 can stay
+-- in a plan, but only leads to the single checks.
+create or replace function rowbell.capture_expected(
+  published_id int, type_id int, table_name text, schema_name text, needed name[], absent name[])
+returns oid
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  root constant oid := rowbell.capture_table(published_id, table_name, schema_name);
+begin
+  return case when rowbell.capture_is_ours(published_id, type_id)
+               and rowbell.capture_check_table(root, needed, absent, '{}', '{}') is not null then root else 0 end;
+end $$;
+
+-- Writes a table's name and schema as two arguments.
+create or replace function rowbell.capture_name_sql(relation oid) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select format('%L, %L', t.relname, n.nspname)
+            from pg_class t join pg_namespace n on n.oid = t.relnamespace where t.oid = relation);
+end $$;
+
+-- Writes the arguments `needed` and `absent` that hold while each column of a publication is found as it is now.
+create or replace function rowbell.capture_needs_sql(given rowbell.published) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   columns constant name[] := rowbell.table_columns(given.relation);
-  present constant rowbell.published := rowbell.published_to_capture(given, columns);
   passed  constant name[] := array(
     select distinct name from unnest(rowbell.published_uses(given)) c
      cross join unnest(rowbell.column_trail(given, columns, c)) as name where name is not null order by name);
 begin
-  return (select format('rowbell.capture_check(tg_relid, rowbell.capture_table(%s, %L, %L), %L, %L, %L, %L)',
-                        given.id, t.relname, n.nspname,
-                        array(select c from unnest(passed) c where c = any (columns)),
-                        array(select c from unnest(passed) c where array_position(columns, c) is null),
-                        coalesce(present.include, '{}'), coalesce(rowbell.published_sources(present), '{}'))
-            from pg_class t join pg_namespace n on n.oid = t.relnamespace where t.oid = given.relation);
+  return format('%L, %L', array(select c from unnest(passed) c where c = any (columns)),
+                array(select c from unnest(passed) c where array_position(columns, c) is null));
+end $$;
+
+-- Writes the call of capture_check for a publication.
+create or replace function rowbell.capture_check_sql(given rowbell.published) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  present constant rowbell.published := rowbell.published_to_capture(given, rowbell.table_columns(given.relation));
+begin
+  return format('rowbell.capture_check(tg_relid, rowbell.capture_table(%s, %s), %s, %L, %L)',
+                given.id, rowbell.capture_name_sql(given.relation), rowbell.capture_needs_sql(given),
+                coalesce(present.include, '{}'), coalesce(rowbell.published_sources(present), '{}'));
 end $$;
 
 -- Returns the label of a statement's values, and the queries of its old and new rows for rowbell.capture_pairs. The

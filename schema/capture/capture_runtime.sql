@@ -84,6 +84,13 @@ create or replace function rowbell.key_fits(key text) returns boolean
 language sql immutable
 return octet_length(key) <= 1024 and key collate "C" !~ '(^|/)[.][.]?(/|$)';
 
+-- Returns the key of an event from a key of one column with this plain type. If the column has lost that type, an unfit
+-- key is NULL. It is inlined, like rowbell.plain_key.
+create or replace function rowbell.plain_event_key(value anyelement, type oid) returns text
+language sql stable as $$
+  select case when rowbell.type_is(case when false then value end, type)
+                or rowbell.key_fits(rowbell.plain_key(value, type)) then rowbell.plain_key(value, type) end $$;
+
 -- Returns the changes that an UPDATE made. If the rows of a pair have different keys, they are joined on the key
 -- instead. A row that exists before but not after (changed key or scope, soft delete) is a delete. A row that exists
 -- only after is a create, and comes last. The function is declared stable so that it is inlined.

@@ -5,6 +5,9 @@
 -- Rows are compared byte by byte (*=, *<>). Values are rendered by concat(), which calls the type's output function;
 -- only a superuser can define that. A cast to text is faster. It is guarded by a test, repeated for each plan, that the
 -- column still has its original built-in type. Everything else works on the rendered text.
+--
+-- Such tests are in functions that the planner inlines, because a session keeps the parse trees of each table's
+-- statements, with their dead branches. A SET clause would prevent inlining, so the caller pins the search_path.
 
 -- True for types whose values need no escaping, no pinned setting and no length check.
 create or replace function rowbell.capture_plain_type(type oid) returns boolean
@@ -35,11 +38,47 @@ set search_path = pg_catalog, pg_temp as $$
                                when 'inet'::regtype then concat(value)::inet::text
                                else concat(value) end collate "C" $$;
 
--- Writes the expression that renders a column reference as text. `escape` names a function to apply, or is NULL. Plain
--- types need no escaping. Types that are not built in are rendered with the settings that capture_create pins. For the
--- bigint column r.id, without `escape`:
---   (case when rowbell.type_is(case when false then r.id end, 20) then (r.id::text)
---         else (rowbell.text_of(r.id)) end collate "C")
+-- Returns a column's value as text. `type` is the built-in type that the column is expected to have.
+create or replace function rowbell.column_text(value anyelement, type oid) returns text
+language sql stable as $$
+  select case when rowbell.type_is(case when false then value end, type) then value::text
+              else rowbell.text_of(value) end collate "C" $$;
+
+-- Returns a column's value as a part of a key. While the column has this plain type, it needs no escaping.
+create or replace function rowbell.plain_key(value anyelement, type oid) returns text
+language sql stable as $$
+  select case when rowbell.type_is(case when false then value end, type) then value::text
+              else rowbell.percent_encode(rowbell.text_of(value)) end collate "C" $$;
+
+-- Returns a column's value as a part of a scope. While the column has this plain type, it needs no escaping.
+create or replace function rowbell.plain_scope(value anyelement, type oid) returns text
+language sql stable as $$
+  select case when rowbell.type_is(case when false then value end, type) then value::text
+              else rowbell.scope_of(rowbell.text_of(value)) end collate "C" $$;
+
+-- Returns how two values of a type are compared fastest: plain, text, or NULL for their bytes. Call it like type_is.
+create or replace function rowbell.comparison_way(value anyelement) returns text
+language sql immutable set search_path = pg_catalog, pg_temp as $$
+  select case when rowbell.capture_plain_type(pg_typeof(value)) then 'plain'
+              when pg_typeof(value) in ('text'::regtype, 'varchar'::regtype) then 'text' end $$;
+
+-- Compares two values of a plain type. It is apart from same_bytes, which must also parse for types without an =.
+create or replace function rowbell.same_plain(earlier anyelement, later anyelement) returns boolean
+language sql stable as $$ select earlier is not distinct from later $$;
+
+-- True if two values of a column have the same bytes, or both are NULL. Building records is slow, so the usual types
+-- do without.
+create or replace function rowbell.same_bytes(earlier anyelement, later anyelement) returns boolean
+language sql stable as $$
+  select case rowbell.comparison_way(case when false then earlier end)
+           when 'plain' then rowbell.same_plain(earlier, later)
+           when 'text' then earlier::text collate "C" is not distinct from later::text
+           else row(earlier)::record *= row(later)::record end $$;
+
+-- Writes the expression that renders a column reference as text. `escape` is rowbell.percent_encode, rowbell.scope_of
+-- or NULL. Types that are not built in are rendered with the settings that capture_create pins. For the bigint column
+-- r.id, without `escape`:
+--   ((rowbell.column_text(r.id, 20)) collate "C")
 create or replace function rowbell.capture_text_sql(attribute pg_attribute, reference text, escape text default null)
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
@@ -49,14 +88,12 @@ begin
   end if;
   return (
     select case
+      when rowbell.capture_plain_type(t.oid) and escape is not null
+        then format('(rowbell.%s(%s, %s) collate "C")',
+                    case escape when 'rowbell.scope_of' then 'plain_scope' else 'plain_key' end, reference, t.oid)
       when t.typtype = 'b' and t.typnamespace = 'pg_catalog'::regnamespace and t.typelem = 0
-      then format('(case when rowbell.type_is(case when false then %s end, %s) then %s else %s end collate "C")',
-                  reference, (attribute).atttypid,
-                  case when rowbell.capture_plain_type((attribute).atttypid) or escape is null then '' else escape end
-                    || format('(%s::text)', reference),
-                  coalesce(escape, '') || format('(rowbell.text_of(%s))', reference))
-      else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")',
-                  coalesce(escape, ''), reference) end
+        then format('(%s(rowbell.column_text(%s, %s)) collate "C")', escape, reference, t.oid)
+      else format('(%s(case when %s is distinct from null then concat(%2$s) end) collate "C")', escape, reference) end
       from pg_type t where t.oid = (attribute).atttypid);
 end $$;
 

@@ -97,21 +97,25 @@ create or replace function rowbell.capture_values_settings() returns text
 language sql immutable
 return $set$ set timezone = 'UTC' set extra_float_digits = 1$set$;
 
+-- Returns a column's value as JSON, or NULL if it is left out. It is inlined, like rowbell.column_text. 256 stored
+-- bytes cannot decompress to more than the limit of rowbell.value_of. coalesce with NULL turns a domain into its base
+-- type.
+create or replace function rowbell.column_value(value anyelement) returns jsonb
+language sql stable as $$
+  select case rowbell.value_way(case when false then value end)
+           when 'fixed' then coalesce(to_jsonb(value), 'null')
+           when 'varying' then case when pg_column_size(value) > 256 then rowbell.value_of(coalesce(value, null))
+                                    else coalesce(to_jsonb(value), 'null') end
+           when 'enum' then case when value is not distinct from null then 'null' else to_jsonb(concat(value)) end
+           else case when value is not distinct from null then 'null'
+                     else rowbell.value_of(coalesce(value, null)) end end $$;
+
 -- Writes the expression for a row's included values: a jsonb[] in the order of `include`, for event_values.old and new.
--- An element is NULL if its value is left out. 256 stored bytes cannot decompress to more than the limit of
--- rowbell.value_of. coalesce with NULL turns a domain into its base type.
 create or replace function rowbell.capture_values_sql(publication rowbell.published, alias text) returns text
 language sql stable
 return case when (publication).include is null then 'null::jsonb[]' else format('array[%s]::jsonb[]', (
-  select string_agg(case when c.name is null then 'null' else format($sql$
-        case rowbell.value_way(case when false then %1$s end)
-          when 'fixed' then coalesce(to_jsonb(%1$s), 'null')
-          when 'varying' then case when pg_column_size(%1$s) > 256 then rowbell.value_of(coalesce(%1$s, null))
-                                   else coalesce(to_jsonb(%1$s), 'null') end
-          else case when %1$s is not distinct from null then 'null'
-                    when rowbell.value_way(case when false then %1$s end) = 'enum' then to_jsonb(concat(%1$s))
-                    else rowbell.value_of(coalesce(%1$s, null)) end end$sql$,
-           format('%s.%I', alias, c.name)) end, ',' order by c.i)
+  select string_agg(case when c.name is null then 'null' else format('rowbell.column_value(%s.%I)', alias, c.name) end,
+                    ', ' order by c.i)
     from unnest(rowbell.published_sources(publication)) with ordinality as c (name, i))) end;
 
 -- ---- what the generated functions call

@@ -49,6 +49,37 @@ START_TEST(a_key_that_a_migration_lets_become_unfit_names_no_row) {
                      "create update delete");
 }
 
+START_TEST(a_part_of_a_key_that_has_become_unfit_names_no_row) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table t (a int, b int, primary key (a, b)); select rowbell.publish('t');"
+                  "alter table t alter b type text; insert into t values (1, '..'), (1, 'x y')");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subject, ' ' order by seq) from rowbell.events"), "t t/1/x%20y");
+}
+
+// Each type has its own comparison, which the session must choose again after ALTER TABLE.
+START_TEST(one_row_moves_if_the_bytes_of_its_scope_change) {
+    static const char *const scopes[][3] = {
+        {"int", "1", "2"},          {"int", "null", "2"},       {"number", "1", "null"},
+        {"text", "null", "'a'"},    {"varchar", "'a'", "'a '"}, {"text collate \"POSIX\"", "'a'", "'A'"},
+        {"numeric", "1.0", "1.00"}, {"json", "'{}'", "'{ }'"},
+    };
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create domain number as int; create table t (id int primary key, tenant int, v int);"
+                  "select rowbell.publish('t', 'tenant'); insert into t values (1, 1, 1)");
+    for (size_t i = 0; i < sizeof scopes / sizeof *scopes; i++) {
+        char sql[300];
+        snprintf(sql, sizeof sql,
+                 "alter table t alter tenant type %s using %s; delete from rowbell.events;"
+                 "update t set v = v + 1; update t set v = v; update t set tenant = %s",
+                 scopes[i][0], scopes[i][1], scopes[i][2]);
+        sql_run(conn, sql);
+        const char *ops = sql_text(conn, "select string_agg(op, ' ' order by seq) from rowbell.events");
+        ck_assert_msg(strcmp(ops, "update delete create") == 0, "%s: %s", sql, ops);
+    }
+}
+
 START_TEST(numbers_become_texts) {
     fixture_database();
     PGconn *conn = fixture_connect();
@@ -315,6 +346,8 @@ static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "schema_moves", 120);
     add_long_test(tcase, numbers_become_texts);
     tcase_add_loop_test(tcase, a_key_that_a_migration_lets_become_unfit_names_no_row, 0, 2);
+    tcase_add_test(tcase, a_part_of_a_key_that_has_become_unfit_names_no_row);
+    tcase_add_test(tcase, one_row_moves_if_the_bytes_of_its_scope_change);
     tcase_add_test(suite_long_case(suite, "named", 600), what_drifted_is_named_and_mended);
     tcase_add_test(suite_long_case(suite, "followed", 120), what_drifted_is_followed);
     tcase_add_test(tcase, a_scope_that_is_gone_is_for_people_to_say);

@@ -107,6 +107,19 @@ START_TEST(columns_are_checked_once_for_each_change_of_the_table) {
     sql_run(writer, "rollback");
 }
 
+// A function that is not inlined would be planned for each statement.
+START_TEST(a_usual_write_calls_no_function_to_render_its_row) {
+    orders(_i ? "" : STATUS_TOTAL);
+    PGconn *writer = fixture_admin();
+    sql_run(writer, "begin; set local track_functions = 'all'; insert into orders (id, tenant) values (1, 'a');"
+                    "update orders set total = 1; delete from orders");
+    EXPECT(
+        writer, "capture_expected",
+        "select string_agg(funcname, ' ') from pg_stat_xact_user_functions"
+        " where funcname ~ '^(column_(text|value)|plain_|same_|scope_of|text_of|value_of|capture_(expected|covers))'");
+    sql_run(writer, "rollback");
+}
+
 START_TEST(a_lost_address_makes_collection_events_or_reaches_no_tenant) {
     static const char *const losses[][2] = {
         {"drop id", "create a, update a, delete a"},
@@ -298,6 +311,7 @@ void value_column_tests(Suite *suite) {
     add_sampled_loop_test(columns, a_column_that_takes_a_name_wins_unless_include_gave_it, 0, 3);
     add_sampled_loop_test(columns, a_writer_with_an_older_snapshot_follows_columns, 0, 2);
     tcase_add_test(columns, columns_are_checked_once_for_each_change_of_the_table);
+    tcase_add_loop_test(columns, a_usual_write_calls_no_function_to_render_its_row, 0, 2);
     add_sampled_loop_test(columns, a_lost_address_makes_collection_events_or_reaches_no_tenant, 0, 2);
     add_sampled_loop_test(columns, rights_belong_to_the_column_that_a_value_came_from, 0, 2);
     add_sampled_loop_test(columns, a_rewrite_poisons_only_the_conditions_that_read_its_column, 0, 2);
