@@ -131,7 +131,7 @@ class Run {
     /** @param {Set<string>} wanted */
     async backlogs(wanted) {
         const { name } = this.system;
-        /** @type {(what: string, figures: object) => void} */
+        /** @type {(what: string, figures: object) => unknown} */
         const note = (what, figures) => tables.backlog.push({ backlog: `${what}, ${name}`, ...figures });
         await this.drainEvents(Math.min(events, WARM_UP_EVENTS), `n % ${keys}`);
         if (wanted.has('drain') || wanted.has('bursts')) {
