@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A backfill with values to a webhook: its time and memory at two sizes, and the p99 of another webhook beside it.
 # [--rows N] of the smaller table (100000); [--sizes 1|2] with 2, also ten times as many (2); [--seconds N] without a backfill (30);
-# [--rate N] live events a second (200); [--beside DIRECTORY] another build, which then backfills the smaller table too.
+# [--rate N] live events a second (200); [--beside PROGRAM]: cli/rowbell of the build that also backfills the smaller table (the last release).
 set -euo pipefail
 # shellcheck source=bench/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
@@ -18,7 +18,7 @@ while [ $# -gt 0 ]; do
     shift 2
 done
 [[ $sizes = [12] ]] || die '--sizes is 1 or 2' 2
-[ -z "$beside" ] || [ -x "$beside/cli/rowbell" ] || die "there is no build in $beside" 2
+beside=$(bench_beside "$beside")
 packages_need node
 node=$(node_find)
 # shellcheck disable=SC2119 # it takes the server's settings, not ours

@@ -2,7 +2,7 @@
 # Into Kafka, beside Debezium's outbox router: draining a backlog, latency, the writers' rate, CPU and memory (bench/kafka/README.md).
 # [--events N] in the backlog (1000000); [--keys N] distinct keys (10000); [--seconds N] of each latency and writers' run (10);
 # [--hot-events N] in the backlog of one key (3000); [--only PART,...] of writers, latency, drain, bursts, hot_key, values;
-# [--beside PROGRAM]: cli/rowbell of another build, such as the last release; [--systems NAME,...] of rowbell, beside, debezium;
+# [--beside PROGRAM]: cli/rowbell of the build to compare with (the last release); [--systems NAME,...] of rowbell, beside, debezium;
 # [--heap SIZE] of Kafka Connect (2g).
 set -euo pipefail
 # shellcheck source=bench/lib.sh
@@ -13,10 +13,7 @@ set -euo pipefail
 beside='' beside_url='' options=()
 while [ $# -gt 0 ]; do
     if [ "$1" = --beside ]; then
-        beside=$(realpath -m "${2:-}/../..")
-        for program in cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher; do
-            [ -x "$beside/$program" ] || die "--beside needs cli/rowbell of a build that has $program" 2
-        done
+        beside=${2:?--beside needs a program}
         shift
     else
         options+=("$1")
@@ -24,6 +21,7 @@ while [ $# -gt 0 ]; do
     shift
 done
 
+beside=$(bench_beside "$beside")
 kafka_need
 debezium=$(maven_need debezium io.debezium:debezium-connector-postgres:3.7.1.Final)
 bench_npm

@@ -94,3 +94,28 @@ choose_parts() {
 median() { sort -g | awk '{v[NR] = $1} END {print NR % 2 ? v[(NR + 1) / 2] : (v[NR / 2] + v[NR / 2 + 1]) / 2}'; }
 divide() { awk -v a="$1" -v b="$2" 'BEGIN {printf "%.3f\n", a / b}'; }
 ratio() { printf 'ratio %s %.3f\n' "$1" "$2"; }
+
+# bench_beside [PROGRAM]: prints the build to compare with: that of this cli/rowbell, or else of the last release, which it makes.
+# Prints nothing if the clone lacks that release.
+bench_beside() {
+    local release tree program
+    if [ -n "${1:-}" ]; then
+        tree=$(realpath -m "$1/../..")
+        for program in cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher; do
+            [ -x "$tree/$program" ] || die "--beside needs cli/rowbell of a build that has $program" 2
+        done
+        echo "$tree"
+        return
+    fi
+    release=$(grep -oP "commit: '\K\w+" "$root/tests/upgrade/releases.mjs" | tail -n 1)
+    tree=$state/bench-$release
+    if ! git -C "$root" cat-file -e "$release" 2>/dev/null; then
+        say "skipped: the comparison with the release $release, which this clone lacks"
+        return
+    fi
+    packages_need build
+    mkdir -p "$tree"
+    git -C "$root" archive "$release" | tar -x -C "$tree"
+    build_targets=(cli/rowbell relay/rowbell-relay dispatcher/rowbell-dispatcher)
+    root=$tree state=$tree/.rowbell build build
+}
