@@ -87,7 +87,8 @@ static size_t claim_suspect(struct lane *lane) {
 }
 
 static size_t choose_claims(struct lane *lane) {
-    if (lane->round.mode != ROUND_FULL) {
+    // Returns that did not fit into this round would make the lane give back the new jobs of their subjects too.
+    if (lane->round.mode != ROUND_FULL || lane->jobs.first[JOB_UNSENT]) {
         return 0;
     }
     if (lane->quarantine.state != QUARANTINE_NONE) {
