@@ -46,7 +46,7 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
                                                   &claim->data, &claim->traceparent, &claim->denied, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
-                                      .is_requested = claim->uncounted > claim->lost,
+                                      .is_requested = claim->is_requested,
                                       .event_id = claim->event_id,
                                       .type = claim->type,
                                       .occurred_at = claim->occurred_at,

@@ -110,6 +110,7 @@ struct claimed_job {
     const char *event_id, *type, *occurred_at, *subject, *data; // event_id is NULL if the event is gone
     int64_t too_large;                                          // the size of data above JOB_DATA_MOST_BYTES, else 0
     bool is_body;                                               // as in struct delivery
+    bool is_requested;                                          // the same
     const char *traceparent;                                    // the same
     const char *denied;                                         // why its values may not be sent, or NULL
     bool throttled_long;                                        // its first 429 is older than throttle_grace_ms

@@ -27,7 +27,7 @@ struct delivery {
     const struct subscription *subscription;
     int64_t event_seq;
     int attempt;             // 1 for the first
-    bool is_requested;       // it may be a replay or a manual retry; a failure after a lost attempt looks the same
+    bool is_requested;       // somebody has asked for it: a replay, a requeue or a manual retry
     const char *event_id;    // UUIDv7 text
     const char *type;        // "posts.update"
     const char *occurred_at; // RFC 3339, UTC, microseconds

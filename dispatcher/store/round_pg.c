@@ -300,7 +300,8 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         THROTTLED,
         IS_BODY,
         TRACEPARENT,
-        DENIED
+        DENIED,
+        REQUESTED
     };
     const char *op = db_text(result, row, OP);
     struct claimed_job job = {.subscription_id = db_int(result, row, ID),
@@ -318,6 +319,7 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         job.is_body = db_bool(result, row, IS_BODY);
         job.traceparent = db_text(result, row, TRACEPARENT);
         job.denied = db_text(result, row, DENIED);
+        job.is_requested = db_bool(result, row, REQUESTED);
     }
     buffer_append(&pg->claimed, &job, sizeof job);
     if (!job.type) {

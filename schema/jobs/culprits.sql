@@ -14,8 +14,9 @@
 create or replace function rowbell.job_note_fault(job rowbell.jobs, problem text) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, code, error)
-    values (job.subscription_id, job.event_seq, job.attempts, clock_timestamp(), 'rejected', 'database_error', problem);
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, code, error)
+    values (job.subscription_id, job.event_seq, job.attempts, job.uncounted >= job.attempts, clock_timestamp(),
+            'rejected', 'database_error', problem);
   if (select s.kind = 'sse' from rowbell.subscriptions s where s.id = job.subscription_id) then
     return;
   end if;
@@ -156,6 +157,7 @@ end $$;
 create or replace function rowbell.culprit_set_aside(job rowbell.jobs, step text, state text, message text) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
+  uncounted constant int := job.uncounted;
   delay     interval;
   new_state text;
 begin
@@ -170,6 +172,7 @@ begin
     job.attempts := rowbell.job_next_attempt(job.attempts);
   end if;
   new_state := rowbell.culprit_move(job, delay);
+  job.uncounted := uncounted;   -- as the attempt found it, which tells whether it was manual
   perform rowbell.culprit_report(job, new_state = 'poisoned', state, message);
   return new_state;
 exception when others then

@@ -47,6 +47,21 @@ START_TEST(nats_takes_a_replay_that_has_failed_twice) {
     ck_assert_int_gt(sql_int(conn, "select count(*) from got"), before);
 }
 
+// A lost attempt is uncounted, as those before a replay are.
+START_TEST(nats_drops_the_copy_of_a_job_that_was_lost_and_then_failed) {
+    server_start(BROKER_NATS, NULL);
+    ADD("--type", "posts.*");
+    start_fleet();
+    sql_run(conn, "insert into posts values ('p1')");
+    wait_delivered();
+    sql_run(conn, "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted) "
+                  "select s.id, e.seq, 'waiting', now(), 9, 1 from rowbell.subscriptions s, rowbell.events e "
+                  " where s.name = 'bus' and e.subject = 'posts/p1'");
+    sql_wait(conn, HANG_MS, "select count(*) from rowbell.attempts where attempt > 9 and class = 'delivered'");
+    server_read(conn);
+    expect_sql("select count(*) from got", "1");
+}
+
 START_TEST(order_holds_through_takeovers_and_changes_of_leader) {
     server_start(_i, NULL);
     ADD("--type", "posts.*");
@@ -134,7 +149,10 @@ START_TEST(a_silent_broker_delays_no_webhook_and_no_other_broker) {
     receiver_wait(receiver, 2100, HANG_MS);
     sql_wait(conn, HANG_MS, "select jobs_open + jobs_waiting = 0 from rowbell.subscription_health where name = 'well'");
     ck_assert_int_eq(server_redis("XLEN well")->integer, 2100);
-    expect_sql("select count(*) <= 2000 from rowbell.job_states where state = 'running'", "t");
+    expect_sql(
+        "select count(*) <= 2000 from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id "
+        " where s.name = 'bus' and j.state = 'running'",
+        "t");
     wait_error("did not answer in time");
     expect_sql("select count(*) from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id "
                " where s.name = 'bus' and j.state <> 'poisoned'",
@@ -291,6 +309,7 @@ void faults_tests(Suite *suite) {
     tcase = broker_case(suite, "faults", true);
     add_long_test(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order);
     tcase_add_test(tcase, nats_takes_a_replay_that_has_failed_twice);
+    tcase_add_test(tcase, nats_drops_the_copy_of_a_job_that_was_lost_and_then_failed);
     ADD_FOR_EACH_BROKER(tcase, order_holds_through_takeovers_and_changes_of_leader);
     ADD_FOR_EACH_BROKER(tcase, a_missing_destination_holds_the_jobs_and_names_it);
     tcase_add_test(tcase, a_dispatcher_has_no_session_for_brokers_until_there_is_one);

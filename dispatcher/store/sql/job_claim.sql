@@ -11,6 +11,7 @@
 --   too_large                                  the size of data that cannot be delivered, else NULL
 --   throttled_long                             the first 429 is further back than @throttle_ms
 --   is_body, traceparent, denied               for @readers, from rowbell.values_of_jobs; its data replaces op and data
+--   requested                                  this attempt or an earlier one is manual
 -- If attempts is 0, this subscription's jobs from event_seq on did not fit.
 -- A claim that finds an expired lease records the attempt that held it as lost.
 -- Only the owner of the shard claims, so rows are not locked before they are updated: a lock of its own

@@ -85,7 +85,11 @@ select c.subscription_id, c.event_seq, c.attempts,
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429
             and a.started_at < now() - @throttle_ms::bigint * interval '1 millisecond') as throttled_long,
-       c.is_body, c.traceparent, c.denied
+       c.is_body, c.traceparent, c.denied,
+       c.uncounted >= c.attempts or c.uncounted > c.lost and (
+         select true from rowbell.attempts_stored a
+          where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id and a.manual
+          limit 1) is true as requested
   -- A full join is never a nested loop, which would read `valued` again for each job.
   -- The offset 0 makes PostgreSQL convert the data to text only once.
   from (select o.*, coalesce(o.value_text, o.data::text) as text
@@ -95,6 +99,6 @@ select c.subscription_id, c.event_seq, c.attempts,
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,
-       null, null, null, null, null, null, null, null, null, null, false, null, null, null
+       null, null, null, null, null, null, null, null, null, null, false, null, null, null, false
   from left_over b
  group by b.subscription_id;
