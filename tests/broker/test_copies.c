@@ -84,7 +84,8 @@ START_TEST(the_highest_row_version_has_the_newest_values) {
                "order by headers ->> 'row-version' collate \"C\" desc limit 1",
                "posts.update");
     expect_sql("select count(*) from got where headers ->> 'row-version' is distinct from "
-               "coalesce(value::jsonb -> 'rowbell', value::jsonb -> 'data') ->> 'version'",
+               "coalesce(value::jsonb -> 'rowbell', value::jsonb -> 'data') ->> 'version' "
+               "or key = 'posts/p1' and headers ->> 'row-version' is null",
                "0");
     expect_sql("select string_agg(distinct topic, ' ') from got where headers ->> 'type' ~ 'backfill'",
                "rowbell.posts.create");

@@ -86,7 +86,7 @@ export class Ledger {
     for (const marker of text?.match(/zq[a-z0-9]+?qz/g) ?? []) {
       assert.ok(login === 'admin' || this.#markers.get(marker).readers.includes(login),
         `${login} gets ${marker} in: ${text.slice(Math.max(0, text.indexOf(marker) - 200)).slice(0, 300)}`);
-      this.sightings++;
+      if (!['admin', 'dispatcher'].includes(login)) this.sightings++;
     }
   }
 }

@@ -96,6 +96,9 @@ START_TEST(a_culprit_that_cannot_move_stops_no_other_subscription) {
     queue_matching(conn, "other", 1);
     sql_wait(conn, WAIT_MS,
              _i == 0 ? "select count(*) = 1 from rowbell.jobs" : "select count(*) = 3 from rowbell.jobs");
+    sql_wait(conn, WAIT_MS,
+             "select count(*) = 6 from rowbell.attempts a join rowbell.subscriptions s on s.id = a.subscription_id "
+             " where s.name = 'other' and a.class = 'delivered'");
 }
 END_TEST
 

@@ -72,7 +72,9 @@ static void check_limits(const struct request *request) {
     const struct model_subscription *subscription = &database.subscriptions[index];
     for (const struct request *other = world.requests; other; other = other->next) {
         if (other->process->lane && other->ref.subscription_id == subscription->id) {
-            bool known = (!other->revoked && !request->revoked) || other->process == request->process;
+            // A broker's job can wait in its chain, and be sent just after its lease was taken over.
+            bool revoked = other->revoked || (fleet.batch > 0 && request->revoked);
+            bool known = !revoked || other->process == request->process;
             in_flight += known;
             sim_require(other->ref.event_seq != request->ref.event_seq || !known, "a job has two holders");
         }
