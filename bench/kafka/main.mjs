@@ -35,6 +35,7 @@ const WRITERS = 4;
 const STEADY_RATE = 1000;
 const WARM_UP_SECONDS = 4;
 const WARM_UP_EVENTS = 100_000;
+const WARM_UP_HOT = 10;
 const BACKLOG_TRANSACTION = 100;
 const BURST = 4;
 const COLUMNS = ['customer', 'status', 'total', 'quantity', 'paid_at'];
@@ -138,7 +139,10 @@ class Run {
             tables.drain.push({ drain: name, ...(await this.drainEvents(events, `n % ${keys}`)) });
         }
         if (wanted.has('bursts')) note('bursts', await this.drainEvents(events, `(n - 1) / ${BURST} % ${keys}`));
-        if (wanted.has('hot_key')) note('one key', await this.drainEvents(hotEvents, '0'));
+        if (wanted.has('hot_key')) {
+            if (name === 'Rowbell') await this.drainEvents(WARM_UP_HOT * hotEvents, '0'); // the other build runs later
+            note('one key', await this.drainEvents(hotEvents, '0'));
+        }
         if (wanted.has('values')) {
             note('addresses', await this.drainRows([]));
             note('values', await this.drainRows(COLUMNS));
