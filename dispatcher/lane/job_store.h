@@ -16,7 +16,7 @@ enum {
     JOB_LEASE_MARGIN_MS = 5000,     // a lease is this much longer than the request's deadline
     JOB_TOKEN_BITS = 24,            // the low bits of a token count rounds; the high bits are job_store.owner
     JOB_ROUND_BYTES = 1 << 20,      // of stored events in the claims of one round; a larger event is claimed alone
-    JOB_DATA_MOST_BYTES = 32 << 20, // of one event; the literal in job_claim_found.sql
+    JOB_DATA_MOST_BYTES = 32 << 20, // of one event; the literal in job_claim_found.sql and job_claim_small.sql
 };
 
 // Each line names the members of the request, then those of the answer. "ids" are items with a subscription_id.

@@ -145,7 +145,7 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
 static enum part claim_part(const struct job_round *round, bool ordered) {
     for (size_t i = 0; i < round->claim_count; i++) {
         const struct job_claim *claim = &round->claims[i];
-        if (claim->ordered == ordered && (!claim->simple || claim->values_version)) {
+        if (claim->ordered == ordered && !claim->simple) {
             return ordered ? CLAIM_ORDERED : CLAIM;
         }
     }
@@ -213,7 +213,7 @@ static void put_cost(struct db_batch *batch, enum part part) {
     }
 }
 
-// Writes @readers of job_claim.sql.
+// Writes @readers of job_claim_simple.sql.
 static const char *write_readers(struct buffer *text, const struct job_round *round) {
     buffer_clear(text);
     buffer_char(text, '{');
@@ -247,10 +247,10 @@ void round_pg_write(struct round_pg *pg, struct db_batch *batch, const struct jo
     const char *known = DB_INT(round->known_token), *depths = write_depths(&pg->depths, round);
     const char *const scalars[PARTS][7] = {[RENEW] = {DB_INT(round->lease_ms)},
                                            [SCREEN_CLAIMS] = {readers},
-                                           [CLAIM] = {token, bytes, grace, readers},
-                                           [CLAIM_SIMPLE] = {token, bytes},
-                                           [CLAIM_ORDERED] = {token, bytes, grace, readers, known, depths},
-                                           [CLAIM_ORDERED_SIMPLE] = {token, bytes, known}};
+                                           [CLAIM] = {token, bytes, readers, grace},
+                                           [CLAIM_SIMPLE] = {token, bytes, readers},
+                                           [CLAIM_ORDERED] = {token, bytes, readers, grace, known, depths},
+                                           [CLAIM_ORDERED_SIMPLE] = {token, bytes, readers, known}};
     pg->sent = 0;
     pg->now_ms = now_ms;
     for (enum part part = SCREEN_LEASES; part < PARTS; part++) {
@@ -293,14 +293,14 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         OP,
         KEY,
         DATA,
-        UNCOUNTED, // a simple claim ends before this column
-        LOST,
-        LOST_ALONE,
         TOO_LARGE,
-        THROTTLED,
         IS_BODY,
         TRACEPARENT,
         DENIED,
+        UNCOUNTED, // a simple claim ends before this column
+        LOST,
+        LOST_ALONE,
+        THROTTLED,
         REQUESTED
     };
     const char *op = db_text(result, row, OP);
@@ -309,16 +309,16 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
                               .attempt = db_int(result, row, ATTEMPT),
                               .type = db_text(result, row, TYPE),
                               .subject = db_text(result, row, SUBJECT),
-                              .data = op ? NULL : db_text(result, row, DATA)};
+                              .data = op ? NULL : db_text(result, row, DATA),
+                              .too_large = db_int64(result, row, TOO_LARGE),
+                              .is_body = db_bool(result, row, IS_BODY),
+                              .traceparent = db_text(result, row, TRACEPARENT),
+                              .denied = db_text(result, row, DENIED)};
     if (PQnfields(result) > UNCOUNTED) {
         job.uncounted = db_int(result, row, UNCOUNTED);
         job.lost = db_int(result, row, LOST);
         job.lost_alone = db_int(result, row, LOST_ALONE);
-        job.too_large = db_int64(result, row, TOO_LARGE);
         job.throttled_long = db_bool(result, row, THROTTLED);
-        job.is_body = db_bool(result, row, IS_BODY);
-        job.traceparent = db_text(result, row, TRACEPARENT);
-        job.denied = db_text(result, row, DENIED);
         job.is_requested = db_bool(result, row, REQUESTED);
     }
     buffer_append(&pg->claimed, &job, sizeof job);

@@ -1,16 +1,14 @@
 -- Claims ready jobs of subscriptions whose shards the session owns, under a lease.
 -- Parameters: as in job_claim_simple.sql
 --   @throttle_ms  for this long, 429 with Retry-After uses no retry
---   @readers      the subscriptions that take row values or the context, as {"id": "version"}
---                 (subscription_changes.sql)
 -- Rows, one for each job:
 --   subscription_id, event_seq
 --   attempts                                   including this one
 --   occurred_us, type, subject, op, key, data  of the event; all NULL if there is no such event
---   uncounted, lost, lost_alone                as in rowbell.jobs
 --   too_large                                  the size of data that cannot be delivered, else NULL
---   throttled_long                             the first 429 is further back than @throttle_ms
 --   is_body, traceparent, denied               for @readers, from rowbell.values_of_jobs; its data replaces op and data
+--   uncounted, lost, lost_alone                as in rowbell.jobs
+--   throttled_long                             the first 429 is further back than @throttle_ms
 --   requested                                  this attempt or an earlier one is manual
 -- If attempts is 0, this subscription's jobs from event_seq on did not fit.
 -- A claim that finds an expired lease records the attempt that held it as lost.

@@ -7,27 +7,21 @@
 -- The very first job always fits, so a large event is delivered when its subscription is first.
 -- Other oversized jobs are skipped.
 -- Sizes are stored sizes, so no data is read for them; the text can be about 100 times as long.
--- A webhook in @readers waits until the caller has its present version. Else new columns could go to its former URL.
 -- rowbell.job_try_claim must read and write what this does, or it cannot find the job that fails it.
-value_sizes as (
-  select rowbell.values_sizes(array_agg(f.event_seq)) as by_seq
-    from found f where @readers::jsonb ? f.subscription_id::text
-),
+\ir job_claim_sizes.sql
 sized as materialized (
   select e.*, f.*   -- bytes and type_id come first, because two scans read nothing else
     from found f
     left join lateral (
       select coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
              + coalesce(pg_column_size(v.key), 0)
-             + case when @readers::jsonb ? f.subscription_id::text
+             + case when f.subscription_id = any ((select r.ids from readers r)::int[])
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
-   where not @readers::jsonb ? f.subscription_id::text
-      or (select s.xmin::text = @readers::jsonb ->> s.id::text
-            from rowbell.subscriptions s where s.id = f.subscription_id)
+   where (f.subscription_id = any ((select r.outdated from readers r)::int[])) is not true
 ),
 -- Usually everything fits, and nothing is sorted.
 left_over as materialized (
@@ -66,26 +60,20 @@ noted as (
     from claimed c
    where c.expired
 ),
-valued as (
-  select b.subscription_id, v.*
-    from (select c.subscription_id, array_agg(c.event_seq) as seqs, array_agg(c.attempts::int) as attempts
-            from claimed c where @readers::jsonb ? c.subscription_id::text group by c.subscription_id) b
-   cross join rowbell.values_of_jobs(b.subscription_id, b.seqs, b.attempts) v
-),
+\ir job_claim_values.sql
 \ir job_claim_types.sql
 select c.subscription_id, c.event_seq, c.attempts,
        c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type,
        c.subject, case when c.is_body is null then c.op end as op, c.key,
        case when octet_length(c.text) <= 33554432 then c.text end as data,
-       c.uncounted, c.lost, c.lost_alone,
        case when c.stored > 33554432 then c.stored
             when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
+       c.is_body, c.traceparent, c.denied, c.uncounted, c.lost, c.lost_alone,
        c.attempts > 1 and exists (
          select from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id
             and a.status = 429
             and a.started_at < now() - @throttle_ms::bigint * interval '1 millisecond') as throttled_long,
-       c.is_body, c.traceparent, c.denied,
        c.uncounted >= c.attempts or c.uncounted > c.lost and (
          select true from rowbell.attempts_stored a
           where a.event_seq = c.event_seq and a.subscription_id = c.subscription_id and a.manual
@@ -99,6 +87,6 @@ select c.subscription_id, c.event_seq, c.attempts,
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,
-       null, null, null, null, null, null, null, null, null, null, false, null, null, null, false
+       null, null, null, null, null, null, null, null, null, null, null, null, null, false, false
   from left_over b
  group by b.subscription_id;

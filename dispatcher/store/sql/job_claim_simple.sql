@@ -10,6 +10,8 @@
 --   @highest
 --   @token             odd if nothing else is in flight
 --   @most_bytes        of the events, as stored
--- Rows: its first nine columns. Locks and indexes: as in job_claim.
+--   @readers           the subscriptions that take row values or the context, as {"id": "version"}
+--                      (subscription_changes.sql)
+-- Rows: those of job_claim, up to the column denied. Locks and indexes: as in job_claim.
 \ir job_claim_ready.sql
 \ir job_claim_small.sql

@@ -1,5 +1,6 @@
 -- The second half of job_claim_simple and job_claim_ordered_simple.
 -- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
+\ir job_claim_sizes.sql
 share as materialized (select @most_bytes::bigint / sum(w.slots) as bytes from wanted w),
 sized as materialized (
   select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data
@@ -10,7 +11,11 @@ sized as materialized (
         from rowbell.events v
        where v.seq = f.event_seq
          and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
-             + coalesce(pg_column_size(v.key), 0) <= (select s.bytes from share s)
+             + coalesce(pg_column_size(v.key), 0)
+             + case when f.subscription_id = any ((select r.outdated from readers r)::int[]) then null
+                    when f.subscription_id = any ((select r.ids from readers r)::int[])
+                    then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end
+             <= (select s.bytes from share s)
        -- The size is checked again, because the text can be much longer than the stored data.
        limit 1) e on e.data is null or octet_length(e.data) <= (select s.bytes from share s)
 ),
@@ -22,11 +27,23 @@ claimed as (
    where j.ctid = any (array(select s.at from sized s where s.type_id is not null))
      and j.lease_until is null and (j.attempts, j.uncounted, j.lost, j.lost_alone) = (0, 0, 0, 0)
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
-  returning j.subscription_id, j.event_seq
+  returning j.subscription_id, j.event_seq, j.attempts
 ),
+\ir job_claim_values.sql
 \ir job_claim_types.sql
 select s.subscription_id, s.event_seq,
        ((select count(*) from claimed) = (select count(*) from sized)
         or (s.subscription_id, s.event_seq) in (select c.subscription_id, c.event_seq from claimed c))::int as attempts,
-       s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject, s.op, s.key, s.data
-  from sized s;
+       s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject,
+       case when s.is_body is null then s.op end as op, s.key,
+       case when octet_length(s.text) <= 33554432 then s.text end as data,
+       case when octet_length(s.text) > 33554432 then octet_length(s.text) end as too_large,
+       s.is_body, s.traceparent, s.denied
+  -- Without readers, nothing is joined or sorted.
+  from (select k.*, k.data as text, null::boolean as is_body, null::text as traceparent, null::text as denied
+          from sized k where @readers::jsonb = '{}'
+        union all
+        (select k.*, coalesce(v.data, k.data), v.is_body, v.traceparent, v.denied
+           from sized k full join valued v on v.subscription_id = k.subscription_id and v.seq = k.event_seq
+          where @readers::jsonb <> '{}'
+          order by k.event_seq)) s;

@@ -366,6 +366,27 @@ START_TEST(a_simple_claim_leaves_special_jobs) {
 }
 END_TEST
 
+START_TEST(values_need_the_present_version_and_count_as_bytes) {
+    struct bench *bench = open_bench();
+    bench->no_events = true;
+    queue(bench, "a", 3);
+    queue(bench, "b", 1);
+    sql_run(bench->conn,
+            "insert into rowbell.event_values (event_seq, subscription_id, new)"
+            " select max(event_seq), 0, array(select to_jsonb(md5(n::text)) from generate_series(1, 99999) n)"
+            " from rowbell.jobs");
+    struct job_claim claims[] = {claim_of(bench, "a", 9), claim_of(bench, "b", 9)};
+    claims[0].simple = claims[1].simple = _i;
+    claims[0].values_version = sql_int(bench->conn, "select xmin from rowbell.subscriptions where name = 'a'") - 1;
+    run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 18});
+    ck_assert_str_eq(claimed_of(bench), _i ? "0 of a, 1 of b, 3 left" : "0 of a, 1 of b, 0 left");
+    claims[0].values_version++;
+    run(bench, (struct job_round){.claims = claims, .claim_count = 2, .token = 20});
+    ck_assert_str_eq(claimed_of(bench), "2 of a, 0 of b, 1 left");
+    close_bench(bench);
+}
+END_TEST
+
 START_TEST(an_end_counts_only_with_its_lease) {
     struct bench *bench = open_bench();
     queue(bench, "a", 4);
@@ -773,6 +794,7 @@ static void add_tests(Suite *suite) {
     tcase_add_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
     add_sampled_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
     add_long_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
+    tcase_add_loop_test(rounds, values_need_the_present_version_and_count_as_bytes, 0, 2);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
     tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
     tcase_add_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);
