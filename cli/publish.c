@@ -95,7 +95,7 @@ static bool print_visibility(struct cli *cli, const struct relation *relation, s
             fputs("They also have the values of ", stdout);
             output_text(PQgetvalue(access, 0, 2));
             puts(", for subscriptions that ask and whose owner may read them.\n"
-                 "Stream clients, this command line and the console never get values.");
+                 "Stream clients never get values, and operators only if they may read the columns.");
         }
     }
     PQclear(access);

@@ -1,7 +1,7 @@
 // The delivery log, and its failures grouped by error.
 import { sendNow } from "./actions.js";
 import { choices, eventLink, exists, link, subscriptionLink } from "./address.js";
-import { div, section, small, snippet, table } from "./dom.js";
+import { div, make, section, small, snippet, table } from "./dom.js";
 import { code, milliseconds, number, state, when } from "./format.js";
 import { filter, listView, ranges } from "./list.js";
 
@@ -16,13 +16,15 @@ export const attemptColumns = [
 ];
 export const responseColumns = [
   ["Peer", (row) => row.peer],
-  ["Response", (row) => code(row.response_head || null), "text"],
+  ["Response", (row) => (row.hidden ? small(`Not shown: ${row.hidden}`) : code(row.response_head || null)), "text"],
 ];
 
-// Only webhooks have a body. `jobs` are those of the event.
-export const readBody = async (read, seq, jobs) =>
-  jobs.some((job) => job.kind === "webhook") && (await read("event show", [seq], { body: true })).body;
-export const bodySection = (body) => body && section("Webhook body", div("body", snippet(body)));
+export const hasBody = (job) => ["webhook", "broker", "worker"].includes(job.kind);
+export const readBody = async (read, seq, job) =>
+  hasBody(job) && { subscription: job.subscription, ...await read("job show", [job.subscription, seq], { body: true }) };
+export const bodySection = (shown) => shown && section(`Body for ${shown.subscription}`, div("body",
+  shown.caveat && make("p", {}, make("b", {}, "Note: "), shown.caveat),
+  shown.hidden ? make("p", {}, make("b", {}, "Not shown: "), shown.hidden) : snippet(shown.body)));
 
 export const attemptList = listView("attempt", {
   title: "Attempts",

@@ -1,7 +1,7 @@
 // The outbox, and one event with where it went and why.
 import { poisonedEventButtons, requeue } from "./actions.js";
-import { eventLink } from "./address.js";
-import { attemptColumns, bodySection, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
+import { eventLink, link } from "./address.js";
+import { attemptColumns, bodySection, hasBody, readBody, responseColumns, subscriptionColumn } from "./attempts.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { code, number, plural, state, when, words } from "./format.js";
 import { jobButtons, jobColumns } from "./jobs.js";
@@ -45,7 +45,8 @@ const detailColumn = ["Detail", (row) => row.detail && div("", row.detail, row.i
 
 function destinations({ seq, fanout, fanned_out_at }) {
   const buttons = (row) => kindOf(row.kind).repairs && div("actions", jobButtons([{ ...row, seq }]));
-  const columns = [subscriptionColumn, kindColumn, ...jobColumns, detailColumn, ["Actions", buttons, "buttons"]];
+  const body = (row) => hasBody(row) && link("Show body", ["jobs", row.subscription, seq]);
+  const columns = [subscriptionColumn, kindColumn, ...jobColumns, detailColumn, ["Body", body], ["Actions", buttons, "buttons"]];
   return table("fanout", fanout, columns, fanned_out_at ? "No subscription matched it." : "It is not fanned out.");
 }
 
@@ -53,7 +54,8 @@ export const eventDetail = {
   title: ([id]) => `Event ${id}`,
   async load(read, _, ids) {
     const event = await read("event show", ids);
-    return { ...event, body: await readBody(read, event.seq, event.fanout) };
+    const jobs = event.fanout.filter(hasBody); // several have a link each, because their bodies may differ
+    return { ...event, body: jobs.length === 1 && await readBody(read, event.seq, jobs[0]) };
   },
   tools: (event) => poisonedEventButtons([event]),
   draw: (event) => [

@@ -47,7 +47,7 @@ export const jobDetail = {
   title: ([subscription, seq]) => `Event ${seq} for ${subscription}`,
   async load(read, _, ids) {
     const job = await read("job show", ids);
-    return { ...job, body: await readBody(read, job.seq, [job]) };
+    return { ...job, body: await readBody(read, job.seq, job) };
   },
   tools: (job) => kindOf(job.kind).repairs && jobButtons([job]),
   draw: (job) => [

@@ -58,7 +58,10 @@ begin
   for needed in
       select n.added, a.grantee::regrole
         from (values (12, 'search_documents', 'search_documents_of'), (39, 'condition_on_values', 'condition_verdicts'),
-                     (39, 'values_to_send', 'values_of_jobs'), (39, 'values_bytes', 'values_sizes')) as n (version, known, added)
+                     (39, 'values_to_send', 'values_of_jobs'), (39, 'values_bytes', 'values_sizes'),
+                     (40, 'hold_jobs', 'answers_keep'), (40, 'search_documents', 'search_page'),
+                     (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
+                     (40, 'attempt_code', 'job_answers')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop
     execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);

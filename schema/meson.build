@@ -84,6 +84,8 @@ function_files = files(
   'jobs/views.sql',
   'jobs/backlog.sql',
   'jobs/attempts.sql',
+  'jobs/bodies.sql',
+  'jobs/answers.sql',
 
   'backfill/backfills.sql',
   'backfill/backfill_turns.sql',
@@ -101,6 +103,8 @@ function_files = files(
   'index/index_verify.sql',
   'index/index_repair.sql',
   'index/join_parents.sql',
+  'index/search_prefix.sql',
+  'index/search_cursor.sql',
   'index/search.sql',
 
   'workers/worker_finish.sql',

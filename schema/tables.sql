@@ -136,7 +136,9 @@ create table rowbell.subscriptions (
                                                         -- Sealed secrets open only with this id. It never changes.
   owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
   chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
-  steered_by      name[]                                -- Operators who chose its condition. It reads only values that they may read.
+  steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
+  body_changed_at timestamptz,                          -- When an option that shapes its bodies last changed; NULL if none has.
+  once_included   text[]                                -- The columns that it included before such changes. Answers may quote them.
 );
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
@@ -549,6 +551,17 @@ create table rowbell.document_sources (
 );
 create index document_sources_index on rowbell.document_sources (subscription_id, name);
 alter table rowbell.document_sources replica identity full;
+
+-- Answers and messages of workers that may quote row values. Only job_answers reads them.
+create table rowbell.answers (
+  event_seq       bigint not null,                      -- The job's event, with which the answer is pruned.
+  subscription_id int not null,                         -- The job's subscription.
+  started_at      timestamptz not null,                 -- Identifies the attempt.
+  published_ids   int[] not null,                       -- The tables whose values the subscription got then.
+  columns         text[] not null,                      -- The columns that it had included until then. A reader needs the right to them.
+  answer          text not null,                        -- The beginning of the text.
+  primary key (event_seq, subscription_id, started_at)
+);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

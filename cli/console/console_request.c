@@ -25,7 +25,7 @@ const struct runnable runnables[] = {
     {"event show", "body", CONSOLE_READ, 0},
     {"job list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
     {"job count", "subscription=", CONSOLE_READ, 3000},
-    {"job show", "", CONSOLE_READ, 0},
+    {"job show", "body", CONSOLE_READ, 0},
     {"attempt list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
     {"attempt errors", JOB_FILTERS, CONSOLE_READ, 10000},
     {"subscription list", "", CONSOLE_READ, 3000},

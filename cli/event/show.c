@@ -5,9 +5,11 @@
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"
+#include "common/base/plain_text.h"
 #include "common/db/db_row.h"
 #include "common/webhook/webhook_body.h"
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 struct history {
@@ -102,7 +104,50 @@ static void write_body(const PGresult *parts, struct buffer *body) {
     buffer_free(&address);
 }
 
-static bool show_body(struct cli *cli, struct error *ret_error) {
+// A pipe gets the exact bytes.
+static void print_body(const char *body) {
+    if (isatty(STDOUT_FILENO)) {
+        output_text(body);
+        putchar('\n');
+    } else {
+        fputs(body, stdout);
+    }
+}
+
+// Prints the row of job_body.sql. As text, a hidden body is an error.
+static bool print_job_body(const PGresult *shown, bool as_json, struct error *ret_error) {
+    if (as_json) {
+        output_json(output_json_row(shown, 0));
+        return true;
+    }
+    if (*field(shown, "hidden")) {
+        return error_set(ret_error, ERROR_SQL, "%s", field(shown, "hidden"));
+    }
+    if (*field(shown, "caveat")) {
+        char caveat[1000];
+        snprintf(caveat, sizeof caveat, "%s", field(shown, "caveat"));
+        plain_text_make(caveat, strlen(caveat)); // it names columns
+        fprintf(stderr, "rowbell: %s\n", caveat);
+    }
+    print_body(field(shown, "body"));
+    return true;
+}
+
+// Shows what one subscription has sent. attempt 0 means the latest.
+static bool show_job_body(struct cli *cli, const char *subscription, const char *id, int64_t attempt,
+                          struct error *ret_error) {
+    struct history history = {0};
+    PGresult *shown = NULL;
+    bool ok = event_read(&history, cli, id, ret_error) &&
+              cli_query(cli, &sql_job_body, DB_VALUES(subscription, field(history.event, "seq"), DB_INT(attempt)),
+                        &shown, ret_error) &&
+              cli_script(cli, "commit", ret_error) && print_job_body(shown, cli->json, ret_error);
+    PQclear(shown);
+    history_close(&history);
+    return ok;
+}
+
+static bool show_default_body(struct cli *cli, struct error *ret_error) {
     struct history history = {0};
     struct buffer body = {0};
     PGresult *parts = NULL;
@@ -114,11 +159,8 @@ static bool show_body(struct cli *cli, struct error *ret_error) {
     }
     if (ok && cli->json) {
         output_done(true, FIELDS("body", body.bytes), "%s", "");
-    } else if (ok && isatty(STDOUT_FILENO)) {
-        output_text(body.bytes);
-        putchar('\n');
     } else if (ok) {
-        fputs(body.bytes, stdout);
+        print_body(body.bytes);
     }
     buffer_free(&body);
     PQclear(parts);
@@ -127,13 +169,14 @@ static bool show_body(struct cli *cli, struct error *ret_error) {
 }
 
 bool run_event_show(struct cli *cli, struct error *ret_error) {
+    const char *subscription = option_value(cli, "subscription"), *id = cli->arguments[0];
     if (option_given(cli, "body")) {
-        return show_body(cli, ret_error);
+        return subscription ? show_job_body(cli, subscription, id, 0, ret_error) : show_default_body(cli, ret_error);
     }
     struct history history = {0};
     int64_t limit = 50;
     bool ok = option_integer(cli, "limit", 1, 100000, &limit, ret_error) &&
-              history_read(&history, cli, cli->arguments[0], option_value(cli, "subscription"), limit, ret_error);
+              history_read(&history, cli, id, subscription, limit, ret_error);
     if (ok) {
         print_event(&history, cli->json);
     }
@@ -164,6 +207,14 @@ static void print_job(const struct history *history, bool as_json) {
 
 bool run_job_show(struct cli *cli, struct error *ret_error) {
     const char *subscription = cli->arguments[0], *id = cli->arguments[1];
+    if (option_given(cli, "body")) {
+        int64_t attempt = 0;
+        return option_integer(cli, "attempt", 1, INT16_MAX, &attempt, ret_error) &&
+               show_job_body(cli, subscription, id, attempt, ret_error);
+    }
+    if (option_given(cli, "attempt")) {
+        return error_set(ret_error, ERROR_USAGE, "--attempt needs --body");
+    }
     struct history history = {0};
     bool ok = history_read(&history, cli, id, subscription, 1, ret_error);
     if (ok && PQntuples(history.fanout) == 0) {

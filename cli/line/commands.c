@@ -140,7 +140,13 @@ static const struct command_option event_list_options[] = {
 static const struct command_option event_show_options[] = {
     FLAG("subscription", "NAME", "only this subscription"),
     FLAG("limit", "N", "maximum number of subscriptions that did not get the event (50)"),
-    FLAG("body", NULL, "print only the body that a webhook gets by default, byte for byte; never row values"),
+    FLAG("body", NULL, "print only the body that --subscription got; without it, the default body, with no values"),
+    {0},
+};
+
+static const struct command_option job_show_options[] = {
+    FLAG("body", NULL, "print only the body that was sent, byte for byte; row values need the right to read them"),
+    FLAG("attempt", "N", "with --body: that of this attempt, instead of the latest"),
     {0},
 };
 
@@ -378,7 +384,8 @@ const struct command commands[] = {
      run_event_cancel},
     {"job list", "", 0, 0, "List jobs that are not delivered yet", job_list_options, run_job_list},
     {"job count", "", 0, 0, "Count the jobs in each state, up to 100,000", job_count_options, run_job_count},
-    {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", NULL, run_job_show},
+    {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", job_show_options,
+     run_job_show},
     {"job retry", "[NAME [IDS]]", 0, 2, "Send jobs now; events given as 7,8,9 are sent even if they were delivered",
      job_retry_options, run_job_retry},
     {"job cancel", "[NAME [IDS]]", 0, 2, "Cancel jobs; an ordered subscription continues without them",

@@ -60,6 +60,7 @@ enum {
     TRAIT_VERBATIM = 1 << 12,   // blanks around it are kept
     TRAIT_POSITIONAL = 1 << 13, // `subscription add` takes it as an argument instead of a flag
     TRAIT_REQUIRED = 1 << 14,   // it has no default, so it cannot be unset
+    TRAIT_BODY = 1 << 15,       // it changes the body, so rowbell.job_body warns of earlier attempts
 };
 
 struct option_rule {

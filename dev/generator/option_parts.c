@@ -91,6 +91,7 @@ static void describe_for_sql(const struct option_rule *rule, struct buffer *text
         {"fixed", traits & TRAIT_FIXED},
         {"rebuilds", traits & TRAIT_REBUILDS},
         {"tuning", traits & TRAIT_TUNING},
+        {"body", traits & TRAIT_BODY},
         {"word", (traits & TRAIT_WORD) || rule->choices},
         {"trimmed", (rule->type == VALUE_TEXT || rule->type == VALUE_SECRET) && !(traits & TRAIT_VERBATIM)},
     };

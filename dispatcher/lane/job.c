@@ -131,8 +131,8 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
     end->subject = job->version->subscription.ordered ? job->claim.subject : NULL;
     end->outcome = *outcome;
-    pack(&job->end_texts,
-         (const char **[]){&end->outcome.peer, &end->outcome.response_head, &end->outcome.error, NULL});
+    pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
+                                            &end->outcome.guarded_answer, &end->outcome.error, NULL});
 }
 
 void job_repeat(struct job *job) {
@@ -143,4 +143,5 @@ void job_repeat(struct job *job) {
 
 void job_strip(struct job *job) {
     job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = NULL;
+    job->end.outcome.guarded_answer = NULL;
 }

@@ -11,6 +11,7 @@ enum part {
     SCREEN_LEASES,
     FINISH,
     FINISH_DELIVERED,
+    KEEP_ANSWERS,
     UNBLOCK,
     ALERT,
     RETURN,
@@ -49,6 +50,7 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
     DB_TEXT,     // @error_codes
 };
 enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_RESPONSE_HEADS = 13 };
+static const enum db_type answer_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT, DB_TEXT};
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
 static const enum db_type claim_types[] = {DB_INTEGER, DB_INTEGER, DB_BIGINT, DB_BIGINT, DB_BIGINT};
@@ -63,6 +65,7 @@ static const struct {
     [SCREEN_LEASES] = {&sql_job_screen_leases, step_types, 6},
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
     [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_RESPONSE_HEADS},
+    [KEEP_ANSWERS] = {&sql_job_keep_answers, answer_types, 4},
     [UNBLOCK] = {&sql_job_unblock, subject_types, 2},
     [ALERT] = {&sql_job_poisoned, poison_types, 3},
     [RETURN] = {&sql_job_return, attempt_types, UP_TO_TOKENS},
@@ -130,6 +133,9 @@ static void put_end(struct round_pg *pg, enum part part, const struct job_end *e
         end->fate == JOB_DELIVERED && end->outcome.class == CLASS_DELIVERED && !end->outcome.error && !end->pause_ms;
     if (part == (only_delivered ? FINISH_DELIVERED : FINISH)) {
         put_attempt(pg, part, end);
+    } else if (part == KEEP_ANSWERS && end->outcome.guarded_answer) {
+        db_column_text(PUT(pg->columns, end->ref.subscription_id, end->ref.event_seq, end->attempt),
+                       end->outcome.guarded_answer);
     } else if (part == UNBLOCK && end->subject && (end->fate == JOB_DELIVERED || end->fate == JOB_CANCELLED)) {
         for (int i = 0; i < end->unblocks; i++) {
             db_column_text(PUT(pg->columns, end->ref.subscription_id), end->subject);

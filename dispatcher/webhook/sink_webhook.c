@@ -25,7 +25,7 @@ struct send {
     sink_done *done;
     void *done_arg;
     struct status_policy statuses; // a copy: the settings may be freed during the send
-    bool has_values;
+    bool has_values, keeps_answers;
     struct send *next_free;
 };
 
@@ -67,20 +67,34 @@ static unsigned webhook_wait_ms(void *arg, const struct subscription *subscripti
 
 // ---- sending
 
+// Takes the answer out of the attempt, because operators read attempts and may have no right to the values. Returns
+// what the error says instead; rowbell.job_answers knows these words. The outcome borrows redirect, which may be empty.
+static const char *withhold_answer(struct attempt_outcome *outcome, const char *redirect, bool keeps) {
+    const char *answer = *redirect && outcome->status / 100 == 3 ? redirect : outcome->response_head;
+    outcome->response_head = NULL;
+    if (!keeps) {
+        return "its answer is not kept, because it may quote row values: see the option keep_answers";
+    }
+    outcome->guarded_answer = outcome->status ? answer : NULL;
+    return answer ? "its answer is kept apart, because it may quote row values: see rowbell job show" : "";
+}
+
 static void on_answer(void *arg, const struct http_outcome *http) {
     struct send *send = arg;
     struct attempt_outcome outcome =
         outcome_by_policy(http, &send->statuses, database_clock_now_s(send->webhook->clock));
-    char text[300];
-    if (!outcome.error && outcome.verdict != VERDICT_DELIVERED) {
-        const char *location = send->has_values ? NULL : http->location;
-        snprintf(text, sizeof text, "the receiver answered %d%s%.200s%s", http->status,
-                 location ? ", a redirect to " : "", location ? location : "",
-                 send->has_values ? "; its answer is not kept, because it may quote row values" : "");
-        outcome.error = text;
+    char text[300], redirect[220] = "";
+    const char *detail = redirect;
+    if (http->location && outcome.verdict != VERDICT_DELIVERED) {
+        snprintf(redirect, sizeof redirect, "a redirect to %.200s", http->location);
     }
-    if (send->has_values) { // operators read attempts, and may have no right to the values
-        outcome.response_head = NULL;
+    if (send->has_values) {
+        detail = withhold_answer(&outcome, redirect, send->keeps_answers);
+    }
+    if (!outcome.error && outcome.verdict != VERDICT_DELIVERED) {
+        const char *separator = send->has_values ? "; " : ", ";
+        snprintf(text, sizeof text, "the receiver answered %d%s%s", http->status, *detail ? separator : "", detail);
+        outcome.error = text;
     }
     sink_done *done = send->done;
     void *done_arg = send->done_arg;
@@ -120,6 +134,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
         call = webhook_settings_call(settings, &event, database_clock_now_s(webhook->clock), &webhook->body,
                                      &webhook->headers, headers);
         send->statuses = settings->statuses;
+        send->keeps_answers = settings->values.keep_answers;
     }
     http_client_send(webhook->client, &call, on_answer, send);
 }

@@ -35,6 +35,7 @@ grant execute on function rowbell.published_options, rowbell.published_settings,
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,
   rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.cancel_jobs, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
+grant execute on function rowbell.job_body, rowbell.job_answers to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.reassign_owned to rowbell_record, rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_next, rowbell.worker_extend, rowbell.worker_release, rowbell.worker_alone to rowbell_subscribe, rowbell_operator;
@@ -48,8 +49,8 @@ grant execute on function rowbell.backfill, rowbell.backfill_status, rowbell.set
 grant execute on function rowbell.plan, rowbell.plan_steps, rowbell.plan_checked, rowbell.apply, rowbell.apply_subscription, rowbell.export,
   rowbell.export_of to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index, rowbell_operator;
 -- These search only indexes that belong to one of the caller's roles.
-grant execute on function rowbell.search_documents, rowbell.search_documents_of, rowbell.search_prefix, rowbell.search_prefix_of
-  to rowbell_app, rowbell_index, rowbell_operator;
+grant execute on function rowbell.search_documents, rowbell.search_documents_of, rowbell.search_prefix, rowbell.search_prefix_of,
+  rowbell.search_page to rowbell_app, rowbell_index, rowbell_operator;
 
 grant select on rowbell.migrations to rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 grant execute on function rowbell.seal_place to rowbell_subscribe, rowbell_index, rowbell_operator;
@@ -69,6 +70,7 @@ grant execute on function rowbell.events_start to rowbell_relay;
 grant execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
 grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_jobs, rowbell.values_sizes, rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
+grant execute on function rowbell.answers_keep to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
 grant execute on function rowbell.notify(text, text) to rowbell_relay, rowbell_dispatcher;
 

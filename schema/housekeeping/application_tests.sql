@@ -48,6 +48,7 @@ begin
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);
   delete from rowbell.attempts_stored;
+  delete from rowbell.answers;
   delete from rowbell.alerts_pending;
   update rowbell.subscription_state s
      set not_before = null, failing_since = null, last_failure_at = null, last_error = null

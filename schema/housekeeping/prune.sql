@@ -1,11 +1,17 @@
 -- Retention: deletes what has expired or has lost its subscription, in bounded steps.
 
--- Deletes the values, join steps and rewrites in a range of seqs whose event is gone, also by hand.
+-- Deletes the values, answers, join steps and rewrites in a range of seqs whose event is gone, also by hand.
 create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
 language plpgsql as $$
 begin
   perform rowbell.prune_rows('event_values', array(
            select k.ctid from rowbell.event_values k
+            where k.event_seq > after_seq and k.event_seq <= highest
+              and (select e.seq from rowbell.events e
+                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+            order by k.event_seq limit most for update skip locked));
+  perform rowbell.prune_rows('answers', array(
+           select k.ctid from rowbell.answers k
             where k.event_seq > after_seq and k.event_seq <= highest
               and (select e.seq from rowbell.events e
                     where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null

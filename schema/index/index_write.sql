@@ -6,13 +6,19 @@ language sql stable
 return ('pg_catalog.' || quote_ident(coalesce(settings ->> 'language', 'simple')))::regconfig;
 
 -- The words of a document. The first of the chosen columns weighs most (A), then B, C, and D for the rest.
+-- PostgreSQL drops the scheme of a URL, so it is added for search as you type. Without a position, it has the rank 0.
 create or replace function rowbell.search_vector(language regconfig, document jsonb, columns text[]) returns tsvector
-language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+language plpgsql immutable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   vector tsvector := '';
 begin
+  if strpos(document::text, '://') > 0 then
+    vector := array_to_tsvector(array(
+      select lower(scheme[1] collate "C")
+        from regexp_matches(document::text, '(?:\\[bfnrt])?([A-Za-z]{1,20}://)', 'g') as scheme));
+  end if;
   if columns is null then
-    return jsonb_to_tsvector(language, document, '["string", "numeric"]');
+    return vector || jsonb_to_tsvector(language, document, '["string", "numeric"]');
   end if;
   for i in 1 .. cardinality(columns) loop
     vector := vector || setweight(coalesce(jsonb_to_tsvector(language, document -> columns[i], '["string", "numeric"]'), ''),

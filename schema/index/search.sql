@@ -1,21 +1,5 @@
 -- Full-text search over rowbell.search.
 
--- The query for a text that is still being typed: all its words, the last as a prefix unless a blank follows it. That word counts both as
--- typed and as its stem. A stop word is in no document, so it is a prefix only if it stands alone.
-create or replace function rowbell.search_prefix_query(language regconfig, typed text) returns tsquery
-language plpgsql stable strict set search_path = pg_catalog, pg_temp set client_min_messages = warning as $$
-declare
-  last     constant text := substring(typed from '[^[:space:]]*$');
-  finished constant tsquery := plainto_tsquery(language, left(typed, length(typed) - length(last)));
-  stem     constant tsquery := plainto_tsquery(language, last);
-begin
-  if numnode(stem) = 0 and numnode(finished) > 0 then
-    return finished;
-  end if;
-  return finished && coalesce((select string_agg(distinct replace(q::text, ' & ', ':* & ') || ':*', ' | ')
-                                 from unnest(array[stem, plainto_tsquery('simple', last)]) as q where numnode(q) > 0), '')::tsquery;
-end $$;
-
 -- Warns if a search leaves out an index of the caller's team that could have documents of this scope, or if it has no
 -- index at all. A stranger's index changes nothing in the answer.
 create or replace function rowbell.search_warn(called text, caller name, scope text, has_index boolean) returns void
@@ -42,12 +26,15 @@ begin
 end $$;
 
 -- Searches the indexes whose owner the caller is a member of. A missing right is an error, because no rows would look like no match.
--- Indexes of strangers are left out without a word.
-create or replace function rowbell.search_for(called text, caller name, query text, scope text, "limit" int)
-returns table (name text, key text, document jsonb, rank real, headline text)
+-- Indexes of strangers are left out without a word. The arguments and results are those of rowbell.search_page.
+create or replace function rowbell.search_for(
+  called text, caller name, query text, scope text, "limit" int,
+  prefix boolean default false, index_name text default null, table_name text default null, after text default null)
+returns table (name text, key text, document jsonb, rank real, headline text, subscription text, cursor text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 #variable_conflict use_column
 declare
+  seen   record := rowbell.search_cursor_parts(after);
   ids    int[];
   names  text[];
   denied text;
@@ -67,10 +54,16 @@ begin
     from (select s.id, p.name, 'index ' || s.name || ': ' || rowbell.stored_documents_denied(s.owner, s, p) as denied
             from rowbell.subscriptions s cross join rowbell.published_tables() p
            where s.kind = 'index' and s.settings ->> 'target' = 'postgres' and p.relation is not null
+             and (s.name = index_name) is not false and (p.name = table_name) is not false
              and exists (select from pg_roles o where o.rolname = s.owner and pg_has_role(caller, o.oid, 'member'))
              and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id
                           where t.published_id = p.id and r.subscription_id = s.id and not r.joined) offset 0) i;
-  if ids is null and denied is null then
+  if ids is null and denied is null and coalesce(index_name, table_name) is not null then
+    raise exception 'rowbell.%: role % has no index%', called, quote_ident(caller),
+      concat(' named ' || quote_literal(index_name), ' of the table ' || quote_literal(table_name))
+      using errcode = 'undefined_object',
+            hint = 'One of its roles must own the index, with the target postgres. A table goes by its published name.';
+  elsif ids is null and denied is null then
     perform rowbell.refuse_unowned(s.name) from rowbell.subscriptions s where s.kind = 'index' and s.settings ->> 'target' = 'postgres';
     -- Operators can list every index, so this reveals nothing.
     select min(format('index %s belongs to %I, and %I is not a member of that role', s.name, s.owner, caller)) into denied
@@ -83,43 +76,50 @@ begin
   elsif denied is not null then   -- a pattern such as * also matches a stranger's table, which must not stop the search
     raise warning 'rowbell.%: %', called, denied;
   end if;
-  perform rowbell.search_warn(called, caller, scope, ids is not null);
+  perform rowbell.search_warn(called, caller, scope, ids is not null) where index_name is null;
   return query
   with readable as materialized (
     select i.id, i.name, (select rowbell.index_language(s.settings) from rowbell.subscriptions s where s.id = i.id) as language
       from unnest(ids, names) as i (id, name)),
   queries as materialized (
-    select l.language, case called when 'search_prefix' then rowbell.search_prefix_query(l.language, query)
-                                   else websearch_to_tsquery(l.language, query) end as words
+    select l.language, case when prefix then rowbell.search_prefix_query(l.language, query)
+                            else websearch_to_tsquery(l.language, query) end as words
       from (select distinct r.language from readable r) as l),
   best as materialized (
-    select d.name, d.key, d.document, q.language, q.words, ts_rank_cd(d.content, q.words, 1) as rank
+    select d.subscription_id, d.name, d.key, d.document, q.language, q.words, ts_rank_cd(d.content, q.words, 1) as rank
       from queries q join rowbell.search d on d.content @@ q.words
      where (search_for.scope is null or d.scope = rowbell.scope_of(search_for.scope))
        and exists (select from readable r where r.id = d.subscription_id and r.name = d.name and r.language = q.language)
-     order by ts_rank_cd(d.content, q.words, 1) desc, d.name, d.key limit "limit")
+       -- The ranks have changed sides, because they descend.
+       and (seen.name is null or (seen.rank_bytes, d.name, d.key, d.subscription_id)
+                                 > (float4send(ts_rank_cd(d.content, q.words, 1)), seen.name, seen.key, seen.subscription_id))
+     order by ts_rank_cd(d.content, q.words, 1) desc, d.name, d.key, d.subscription_id limit "limit")
   select b.name, b.key, b.document, b.rank,
          -- Matches come between two private characters, which become tags once the text is escaped.
          replace(replace(replace(replace(replace(
            ts_headline(b.language, (select left(string_agg(v #>> '{}', ' … '), 100000)
                                       from jsonb_path_query(b.document, 'strict $.** ? (@.type() == "string")', silent => true) as v),
                        b.words, U&'StartSel=\E000, StopSel=\E001, MaxFragments=2, MaxWords=20, MinWords=5'),
-           '&', '&amp;'), '<', '&lt;'), '>', '&gt;'), U&'\E000', '<mark>'), U&'\E001', '</mark>')
-    from best b order by b.rank desc, b.name, b.key;
+           '&', '&amp;'), '<', '&lt;'), '>', '&gt;'), U&'\E000', '<mark>'), U&'\E001', '</mark>'),
+         (select s.name from rowbell.subscriptions s where s.id = b.subscription_id),
+         rowbell.search_cursor(b.rank, b.name, b.key, b.subscription_id)
+    from best b order by b.rank desc, b.name, b.key, b.subscription_id;
 end $$;
 
 create or replace function rowbell.search_documents_of(caller name, ticket text, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.search_for('search_documents', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
+  select f.name, f.key, f.document, f.rank, f.headline
+    from rowbell.search_for('search_documents', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
 end;
 
 create or replace function rowbell.search_prefix_of(caller name, ticket text, query text, scope text, "limit" int)
 returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable security definer set search_path = pg_catalog, pg_temp
 begin atomic
-  select f.* from rowbell.search_for('search_prefix', rowbell.caller_of(ticket || caller), query, scope, "limit") as f;
+  select f.name, f.key, f.document, f.rank, f.headline
+    from rowbell.search_for('search_prefix', rowbell.caller_of(ticket || caller), query, scope, "limit", true) as f;
 end;
 
 -- PUBLIC
@@ -141,4 +141,18 @@ returns table (name text, key text, document jsonb, rank real, headline text)
 language sql stable set search_path = pg_catalog, pg_temp
 begin atomic
   select f.* from rowbell.caller c cross join lateral rowbell.search_prefix_of(c.name, c.ticket, query, scope, "limit") as f;
+end;
+
+-- PUBLIC
+-- Searches as search_documents does, or with `prefix` as search_prefix. index_name and table_name narrow the search.
+-- `after` is the cursor of the last result of the page before.
+create or replace function rowbell.search_page(
+  query text, scope text default null, "limit" int default 20, prefix boolean default false,
+  index_name text default null, table_name text default null, after text default null,
+  ticket text default rowbell.caller_ticket())
+returns table (name text, key text, document jsonb, rank real, headline text, subscription text, cursor text)
+language sql stable security definer set search_path = pg_catalog, pg_temp
+begin atomic
+  select f.* from rowbell.search_for('search_page', rowbell.caller_of(ticket), query, scope, "limit",
+                                     prefix, index_name, table_name, after) as f;
 end;

@@ -78,6 +78,26 @@ begin
   end if;
 end $$;
 
+-- The same with a worker's own message. Operators read attempts, and may have no right to the values that it quotes.
+-- rowbell.job_answers knows the words that replace it.
+create or replace function rowbell.worker_note_message(job rowbell.jobs, class text, message text) returns void
+language plpgsql as $$
+declare
+  options constant jsonb := (select s.settings from rowbell.subscriptions s where s.id = job.subscription_id);
+  outcome constant text := case class when 'failed' then 'the worker failed' else 'postponed' end;
+begin
+  if not options ? 'include' then
+    perform rowbell.worker_note_failure(job, class, message);
+  elsif options -> 'keep_answers' = 'true' then
+    perform rowbell.worker_note_failure(
+      job, class, outcome || '; its message is kept apart, because it may quote row values: see rowbell job show');
+    perform rowbell.answers_keep(job.subscription_id, array[job.event_seq], array[job.attempts], array[message]);
+  else
+    perform rowbell.worker_note_failure(
+      job, class, outcome || '; its message is not kept, because it may quote row values: see the option keep_answers');
+  end if;
+end $$;
+
 -- Moves a locked job to jobs_waiting until run_at. If run_at is NULL, it poisons the job and raises an alert. Returns the new state.
 create or replace function rowbell.worker_set_aside(job rowbell.jobs, class text, run_at timestamptz, kept bigint) returns text
 language plpgsql as $$
@@ -205,11 +225,7 @@ begin
   if final is not true and retry_after is not null and job.attempts <= 1000 then
     class := 'postponed';
   end if;
-  -- Operators read attempts, and may have no right to the values.
-  if (select s.settings ? 'include' from rowbell.subscriptions s where s.id = job.subscription_id) then
-    error := case class when 'failed' then 'the worker failed' else 'postponed' end || '; its message is not kept, because it may quote row values';
-  end if;
-  perform rowbell.worker_note_failure(job, class, left(coalesce(error, ''), 1000));
+  perform rowbell.worker_note_message(job, class, left(coalesce(error, ''), 1000));
   if final then
     delay := null;
   elsif class = 'postponed' then

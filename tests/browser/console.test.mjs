@@ -508,6 +508,25 @@ test('the printed address also serves in a tab that is open, and a token that no
     assert.equal(new URL(other.url()).hash, '#/');
 });
 
+test('a body with values and its answer are shown, or the page says why not', async () => {
+    await psql(`create table salaries (id int primary key, amount int);
+        select rowbell.publish_table('salaries', '{"include": ["amount"]}');
+        select rowbell.add_worker('payroll', '{salaries.*}', null, '{"include": ["amount"], "keep_answers": true}');
+        select rowbell.add_worker('audit', '{salaries.*}'); insert into salaries values (1, 4711)`);
+    await psqlWait(`select jobs_open = 1 from rowbell.subscription_health where name = 'payroll'`);
+    const id = (await psql(`select id from rowbell.worker_fetch('payroll'),
+        rowbell.worker_fail(token, '4711 is too much', final => true)`)).trim();
+    await open(`events/${id}`);
+    await page.locator('#fanout tr', { hasText: 'payroll' }).getByRole('link', { name: 'Show body' }).click();
+    await page.locator('.body pre', { hasText: '"amount": 4711' }).waitFor(TIME);
+    await page.getByText('4711 is too much').waitFor(TIME);
+    await psql(`select rowbell.unpublish('salaries'); drop table salaries`);
+    await page.reload();
+    await page.getByText('Not shown: the answer may quote row values').waitFor(TIME);
+    await page.getByText('the values of amount are not available now').waitFor(TIME);
+    await psql(`select rowbell.remove_subscription(name) from unnest('{payroll,audit}'::text[]) name`);
+});
+
 test('when the console ends, the page says so', async () => {
     await open('');
     await has('#subscriptions', 'partner');

@@ -27,6 +27,16 @@ create function harness.send() returns table (owner name, url text, data text, h
             concat(s.settings -> 'headers', case s.kind when 'broker' then s.secrets end)
 $$;
 
+-- A webhook's receiver refuses each request, and quotes it.
+create function harness.refuse() returns void language sql as $$
+  insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, status)
+    select s.id, j.event_seq, 1, clock_timestamp(), 'http_4xx', 422
+      from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook';
+  select count(rowbell.answers_keep(s.id, array[j.event_seq], '{1}', array[v.data]))
+    from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook'
+   cross join rowbell.values_to_send(s.id, j.event_seq, 1) v;
+$$;
+
 -- Does the jobs of the indexes, and keeps their errors where operators read them.
 create function harness.index() returns void language plpgsql as $$
 declare

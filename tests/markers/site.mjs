@@ -29,11 +29,12 @@ const SETUP = `${['staff', 'reviews', 'pay', 'users'].map(create).join('')}
   insert into users values ('1', 'a', 'Ann', 'zqusersqz'), ('zqkeyqz', 'b', 'Bob', null);
   ${['staff', 'reviews', 'pay', 'users'].map(publish).join('')}
   ${call('add_index', 'people', '{staff.*}', 'a', { target: 'postgres', columns: ['title', 'secret'], join: ['reviews.secret'] })}
-  ${call('add_worker', 'payroll', '{pay.*}', 'a', { include: ['secret'] })}
+  ${call('add_worker', 'payroll', '{pay.*}', 'a', { include: ['secret'], keep_answers: true })}
   ${call('add_worker', 'early', '{later.*}', 'a')}
   ${call('add_worker', 'copy', '{users.*}', 'a', { backfill: true })}
   ${call('add_webhook', 'hook', 'https://hr.example/', '{pay.*}', 'a',
-    { include: ['secret'], secret: `whsec_${'zqsigningqz'.padEnd(32, 'A')}`, headers: { 'X-Key': 'zqheaderqz' } })}
+    { include: ['secret'], keep_answers: true, secret: `whsec_${'zqsigningqz'.padEnd(32, 'A')}`,
+      headers: { 'X-Key': 'zqheaderqz' } })}
   ${call('add_broker', 'queue', 'redis://hr.example', '{pay.*}', 'a', { password: 'zqpasswordqz' })}
   ${call('add_index', 'engine', '{pay.*}', 'a', { target: 'opensearch', url: 'https://hr.example', authorization: 'zqengineqz' })}
   ${call('record_at', '2100-01-01', 'report.due', 'report', { note: 'zqtimerqz' }, null, 'once')}

@@ -22,7 +22,54 @@ async function dropUnderRival(as) {
 }
 const PAYROLL = "select data #>> '{new,secret}' from rowbell.worker_fetch('payroll', 10) order by subject";
 
+// The worker payroll fails with a message that quotes its job, after `meanwhile`. Returns what a login is shown of it.
+async function failPayroll(as, meanwhile = '') {
+  const [job] = await as('hr', "select *, rowbell.event_seq(id) as seq from rowbell.worker_fetch('payroll', 1, '1 day')");
+  await as('hr', meanwhile + call('worker_fail', job.token, job.data));
+  return async (login, part = 'job_answers') => JSON.stringify(await as(login, call(part, 'payroll', job.seq)));
+}
+const SHOWN = /zqpayqz/, HIDDEN = /null,"hidden":"the \w+ [a-z ]+ row values/;
+
 export const CASES = {
+  async 'bodies and answers need the right to their values today'(as) {
+    const read = await failPayroll(as);
+    for (const [change, expected] of [['select', HIDDEN], ['grant select (secret) on pay to op', SHOWN],
+      ['alter table pay enable row level security', HIDDEN],
+      [`alter table pay disable row level security; revoke select (secret) on pay from op;
+        alter table pay rename secret to former; alter table pay rename title to secret`, HIDDEN]]) {
+      await as('hr', change);
+      for (const part of ['job_body', 'job_answers']) {
+        assert.match(await read('op', part), expected);
+        assert.match(await read('hr', part), SHOWN);
+        await assert.rejects(read('rival', part), { code: '42704' });
+      }
+    }
+  },
+
+  async 'no new option, owner or table opens an answer, even while its job runs'(as) {
+    const read = await failPayroll(as, call('set_worker', 'payroll', { include: ['title'] }));
+    assert.match(await read('hr'), SHOWN);
+    await as('op', give('payroll', 'op') + call('set_worker', 'payroll', { include: null, types: ['later.*'] }));
+    assert.match(await read('op'), HIDDEN);
+    await as('hr', 'drop table pay');
+    await as('op', create('pay') + publish('pay'));
+    assert.match(await read('op'), HIDDEN);
+  },
+
+  async 'an answer may quote another table of its subscription'(as) {
+    await as('hr', `grant select on pay to op; ${call('set_worker', 'payroll', { types: ['pay.*', 'staff.*'] })}`);
+    assert.match(await (await failPayroll(as))('op'), /SELECT on table public.staff \(secret\)/);
+  },
+
+  async 'a job keeps ten answers'(as) {
+    for (let attempt = 0; attempt < 12; attempt++) {
+      await failPayroll(as);
+      await as('admin', `with due as (delete from rowbell.jobs_waiting returning subscription_id, event_seq)
+        insert into rowbell.jobs table due`);
+    }
+    assert.equal((await as('admin', 'table rowbell.answers')).length, 10);
+  },
+
   async 'a new owner reads a narrowed index only after its rebuild'(as) {
     await as('op', give('people', 'op') + NARROW);
     await assert.rejects(as('op', SEARCH), EARLIER);

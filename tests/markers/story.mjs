@@ -117,6 +117,8 @@ export class Story {
     } else if (kind === 'schedule') {
       await this.#run(login, call('find_timer', null, name));
     } else {
+      await this.#run(login, `select rowbell.job_body('${name}', seq)::text, rowbell.job_answers('${name}', seq)::text
+        from unnest('{${this.seqs}}'::bigint[]) seq`);
       await this.#run(login, `select rowbell.replay('${name}', '2000-01-01', again => true)`);
       const { rows } = await this.#run(login, call('worker_fetch', name, 10, '1 day'));
       this.leases.push(...rows.map(job => ({ ...job, login })));
@@ -131,6 +133,7 @@ export class Story {
       if (chooserOf(condition) === 'op') ledger.check('op', `the verdict on ${value}`);
     }
     await site.as('dispatcher', `select harness.index(), harness.backfill('${this.scene.name}')`);
+    await site.as('dispatcher', 'select harness.refuse()');
     for (const { owner, url, data, headers } of await site.as('dispatcher', 'select * from harness.send()')) {
       ledger.check(owner, data);
       ledger.check(chooserOf(url), headers);

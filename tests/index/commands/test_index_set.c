@@ -1,4 +1,4 @@
-// Changing an index online, and searching by a prefix.
+// Changing an index online, and searching by a prefix and in pages.
 #include "tests/cli/world.h"
 #include <stdio.h>
 
@@ -88,9 +88,64 @@ START_TEST(the_last_word_of_a_prefix_search_may_be_incomplete) {
 }
 END_TEST
 
+// Returns the beginnings of the typed texts that miss their own document.
+static const char *beginnings_missed(void) {
+    return sql_text(conn,
+                    "select string_agg(left(key, n), ' ') from rowbell.search d, generate_series(1, length(key)) n"
+                    " where not content @@ rowbell.search_prefix_query('simple', left(key, n))");
+}
+
+// Writes a document for each text of an SQL array, in each index. The text is also its key.
+static void write_documents(const char *texts) {
+    char sql[1000];
+    snprintf(sql, sizeof sql,
+             "insert into rowbell.search (subscription_id, name, key, document, content, event_seq) "
+             "select s.id, 't', t, d, rowbell.search_vector('simple', d, null), 0"
+             "  from rowbell.subscriptions s, unnest(%s) t, jsonb_build_object('title', E'see\\n' || t) d"
+             " where s.kind = 'index'",
+             texts);
+    sql_run(conn, sql);
+}
+
+START_TEST(search_finds_each_beginning) {
+    add_index();
+    write_documents(
+        "string_to_array($$Ann.Lee+x@north-wind.example to:o'neil@b.example https://a.example:81/x?q=1#f "
+        "db-1.eu.example /usr/lib/a.so.1 C:\\a\\b.txt v1.20.3-rc.1 10.0.0.1 well-to-do 1..9 -1.5e-10 INV-24-07$$, ' ')");
+    ck_assert_str_eq(beginnings_missed(), "");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('see db-1.e')"), "db-1.eu.example");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix('neil@c')"), "");
+    ck_assert_str_eq(sql_text(conn, "select key from rowbell.search_prefix(repeat('z''\\:', 64))"), "");
+    sql_run(conn, "delete from rowbell.search where key !~ '//'; " // as version 0.2 wrote it
+                  "update rowbell.search set content = to_tsvector('simple', document)");
+    ck_assert_str_eq(beginnings_missed(), "h ht htt http https https: https:/ https://");
+}
+END_TEST
+
+START_TEST(search_has_stable_pages_and_chooses_its_index) {
+    add_index();
+    expect_status(RUN("subscription", "add", "index", "j", "--target", "postgres", "--type", "t.*"), 0);
+    write_documents("array['x x', 'x a', 'x b', 'x y z']");
+    sql_run(conn,
+            "set extra_float_digits = -3; create temp table page as select * from rowbell.search_page('x', null, 3);"
+            "delete from rowbell.search where key = 'x x'");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subscription || ':' || key, ',') from rowbell.search_page("
+                                    "'x', after => (select cursor from page where key = 'x a'))"),
+                     "j:x a,i:x b,j:x b,i:x y z,j:x y z");
+    ck_assert_str_eq(sql_text(conn, "select string_agg(subscription, '') from rowbell.search_page("
+                                    "'se', prefix => true, index_name => 'j', table_name => 't', after => '')"),
+                     "jjj");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', index_name => 'k')"), "42704");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', table_name => 'u')"), "42704");
+    ck_assert_str_eq(sql_error(conn, "select rowbell.search_page('x', after => '20')"), "22023");
+}
+END_TEST
+
 void index_set_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "index_set", 60);
     add_long_test(tcase, an_index_gets_other_columns_tables_and_scopes_online);
     tcase_add_test(tcase, a_change_that_an_index_cannot_take_is_refused);
     add_sampled_loop_test(tcase, the_last_word_of_a_prefix_search_may_be_incomplete, 0, 2);
+    tcase_add_test(tcase, search_finds_each_beginning);
+    tcase_add_test(tcase, search_has_stable_pages_and_chooses_its_index);
 }

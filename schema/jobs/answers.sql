@@ -1,0 +1,117 @@
+-- The answers of receivers and the messages of workers. If a subscription sends row values, these texts may quote them,
+-- and stay out of the attempts, which every operator reads. With keep_answers they go to rowbell.answers. No role is
+-- granted that table. Each row names what it may quote, so a later change of the subscription opens nothing.
+
+-- Keeps the answers of attempts that were just logged. The arrays have an element for each. A job keeps its last ten.
+-- The subscription's earlier columns count too, because they may have changed while a request was under way.
+create or replace function rowbell.answers_keep(subscription int, seqs bigint[], attempts smallint[], texts text[])
+returns void
+language plpgsql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set jit = off set plan_cache_mode = force_generic_plan as $$
+declare
+  target constant rowbell.subscriptions := (select s from rowbell.subscriptions s where s.id = subscription);
+  names  constant text[] := target.once_included || rowbell.call_texts(target.settings, 'include');
+  tables int[];
+begin
+  if (target.settings ? 'include' and target.settings -> 'keep_answers' = 'true') is not true then
+    return;
+  end if;
+  -- A pattern can also match a stranger's table, of which the subscription gets no values.
+  tables := array(select p.id from rowbell.values_tables(target) p
+                   where rowbell.included_names(p) && names
+                     and has_any_column_privilege(to_regrole(quote_ident(target.owner))::oid,
+                                                  rowbell.values_relation(p.id), 'select'));
+  insert into rowbell.answers (event_seq, subscription_id, started_at, published_ids, columns, answer)
+    select given.seq, target.id, logged.started_at, tables, names, left(given.answer, 4096)
+      from unnest(seqs, attempts, texts) as given (seq, attempt, answer)
+     cross join lateral (select a.started_at from rowbell.attempts_of(given.seq) a
+                          where a.subscription_id = target.id and a.attempt = given.attempt
+                          order by a.started_at desc limit 1) logged
+     where given.answer is not null
+    on conflict do nothing;
+  delete from rowbell.answers a
+   where a.ctid = any (array(
+     select older.ctid from unnest(seqs) as seq cross join lateral (
+       select k.ctid from rowbell.answers k where k.event_seq = seq and k.subscription_id = target.id
+        order by k.started_at desc offset 10 for update skip locked) older));
+end $$;
+
+-- Returns the tables that an answer may quote, each with the present names of its columns. NULL stands for one that is
+-- gone. First come the sources of the event's own values: if a name is not among them, it may have meant any column
+-- that was renamed. Then come the subscription's other tables, because one error can fail a whole batch of jobs.
+create or replace function rowbell.answer_sources(kept rowbell.answers) returns table (relation oid, columns text[])
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  stored constant rowbell.event_values :=
+    (select v from rowbell.event_values v
+      where v.event_seq = kept.event_seq and v.subscription_id in (0, kept.subscription_id)
+      order by v.subscription_id desc limit 1);
+  names  constant text[] := rowbell.values_names(stored);
+begin
+  if names is not null then
+    return query
+      select rowbell.values_guardian(stored), array_agg(distinct f.source::text collate "default")
+        from rowbell.values_find(stored, names || kept.columns) f
+       where f.name = any (kept.columns) or f.source is distinct from f.name and not kept.columns <@ names
+      having count(*) > 0;
+  end if;
+  return query
+    select p.relation::oid, array(select distinct rowbell.included_column(p, name)::text collate "default"
+                                    from unnest(kept.columns) as name
+                                   where rowbell.included_column(p, name) is not null)
+      from unnest(kept.published_ids) as noted (id) left join rowbell.published_tables() p on p.id = noted.id;
+end $$;
+
+-- Returns why a role may not read a kept answer, or NULL if it may.
+create or replace function rowbell.answer_denied(reader name, kept rowbell.answers) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  if not exists (select from rowbell.events e where e.seq = kept.event_seq) then
+    return 'the answer was pruned with its event';
+  end if;
+  return (select 'the answer may quote row values, and '
+                 || case when s.relation is null then 'their table is no longer published'
+                         else rowbell.values_refusal(reader, s.relation, s.columns) end
+            from rowbell.answer_sources(kept) s
+           where rowbell.columns_denied(reader, s.relation, s.columns) is not null
+              or array_position(s.columns, null) is not null and not has_table_privilege(reader, s.relation, 'select')
+           limit 1);
+end $$;
+
+-- PUBLIC
+-- Returns the attempts of one of the caller's jobs, oldest first, each with the beginning of the webhook's answer, or
+-- with the worker's message. If that is not shown, `hidden` says why.
+create or replace function rowbell.job_answers(
+  subscription text, seq bigint, ticket text default rowbell.caller_ticket())
+returns table (attempt smallint, started_at timestamptz, class text, status smallint, answer text, hidden text)
+language plpgsql stable security definer rows 10 set search_path = pg_catalog, pg_temp set jit = off as $$
+declare
+  caller      constant name := rowbell.caller_of(ticket);
+  target      constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
+  keeps       constant boolean := target.settings @> '{"keep_answers": true}';
+  is_withheld boolean;
+  kept        rowbell.answers;
+begin
+  for attempt, started_at, class, status, answer, is_withheld in
+      select a.attempt, a.started_at, a.class, a.status,
+             case when target.kind = 'webhook' and a.status is not null then a.response_head
+                  when target.kind = 'worker' and a.class = 'failed' then a.error end,
+             a.error ~ '; its (answer|message) is [a-z ]+, because it may quote row values'
+               or target.settings ? 'include' and not keeps and a.status is not null and a.response_head is null
+        from rowbell.attempts_of(seq) a where a.subscription_id = target.id order by a.started_at, a.attempt loop
+    select * into kept from rowbell.answers k
+     where k.event_seq = seq and k.subscription_id = target.id and k.started_at = job_answers.started_at;
+    if found then
+      hidden := rowbell.answer_denied(caller, kept);
+      if hidden is not null and rowbell.acts_as(caller, target.owner) then   -- a member does not inherit BYPASSRLS
+        hidden := rowbell.answer_denied(target.owner, kept);
+      end if;
+    else
+      hidden := case when is_withheld and keeps then 'the answer was pruned, or came before keep_answers was set'
+                     when is_withheld then format('answers may quote row values, and are not kept: the owner can run '
+                                                  'rowbell subscription set %s --keep-answers', target.name) end;
+    end if;
+    answer := case when hidden is null then coalesce(kept.answer, answer) end;
+    return next;
+  end loop;
+end $$;

@@ -1,0 +1,138 @@
+-- Shows what a job has sent (docs/deliveries.md). Bodies are not stored: they are made again from the event, its values
+-- and the subscription's present options.
+
+-- Returns all that a body takes from its subscription.
+create or replace function rowbell.body_inputs(target rowbell.subscriptions) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return jsonb_build_array(
+    array(select nullif(target.settings -> key, 'false') from unnest(rowbell.option_keys('body')) as key order by key),
+    case when target.settings ? 'include' then target.owner end,
+    case when target.settings ->> 'format' = 'hasura'
+         then jsonb_build_array(target.name, target.settings -> 'retry') end);
+end $$;
+
+-- Notes when the bodies of a subscription change, and which columns the earlier ones had.
+create or replace function rowbell.body_note_change() returns trigger
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  if rowbell.body_inputs(old) <> rowbell.body_inputs(new) then
+    new.body_changed_at := clock_timestamp();
+    new.once_included := array(
+      select distinct unnest(old.once_included || rowbell.call_texts(old.settings, 'include')) order by 1);
+  end if;
+  return new;
+end $$;
+
+create or replace trigger body_of_subscription before update of name, owner, settings on rowbell.subscriptions
+  for each row execute function rowbell.body_note_change();
+
+-- Returns the body of an attempt of a webhook or a broker. The values, and the formats that are made of them, come from
+-- the function that dispatchers call. The envelope repeats common/webhook/webhook_body.c, which spares the database
+-- that work for each delivery. tests/deliveries compares the two.
+create or replace function rowbell.body_text(target rowbell.subscriptions, event rowbell.events, attempt int)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  type_name   constant text := (select t.type from rowbell.event_types t where t.id = event.type_id);
+  occurred    constant text := to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"');
+  payload     text := coalesce(event.data::text, '{}');
+  is_whole    boolean;
+  traceparent text;
+begin
+  if target.settings ? 'include' or target.settings -> 'context' = 'true' then
+    select v.data, v.is_body, v.traceparent into payload, is_whole, traceparent
+      from rowbell.values_of_jobs(target.id, array[event.seq], array[attempt]) v;
+  elsif event.op is not null then
+    payload := format('{"table":%s,"key":%s,"op":"%s"}',
+                      to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
+  end if;
+  if is_whole or target.settings ->> 'format' = 'debezium' then
+    return payload;
+  end if;
+  -- concat leaves out a member whose value is NULL.
+  return concat(
+    '{"id":"', rowbell.event_id(event.occurred_at, event.seq), '","type":', to_json(type_name),
+    case when target.settings ->> 'format' = 'cloudevents'
+         then concat(',"time":', to_json(occurred),
+                     ',"subject":' || to_json(nullif(event.subject, '')),
+                     ',"traceparent":' || to_json(traceparent),
+                     ',"source":', to_json(rowbell.source()),
+                     ',"specversion":"1.0","datacontenttype":"application/json"')
+         else concat(',"timestamp":', to_json(occurred), ',"subject":', coalesce(to_json(event.subject), 'null')) end,
+    ',"data":', payload, '}');
+end $$;
+
+-- Tells a role which right it lacks for some row values, and what to do.
+create or replace function rowbell.values_refusal(reader name, relation oid, columns text[]) returns text
+language sql stable set search_path = pg_catalog, pg_temp
+return format('role %I may not read them: use a login with SELECT on table %s (%s) that row security does not restrict',
+              reader, relation::regclass, array_to_string(columns, ', ', 'the whole table'));
+
+-- True if a subscription would get all of this data also if the role owned it.
+create or replace function rowbell.body_is_open(reader name, target rowbell.subscriptions, seq bigint, sent jsonb)
+returns boolean
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  target.owner := reader;
+  return exists (select from rowbell.values_delivered(target, array[body_is_open.seq]) v
+                  where v.data = sent or v.data @> (sent - 'omitted'));
+end $$;
+
+-- Returns why the receiver may not have got the body that is made from `data` today, or NULL.
+create or replace function rowbell.body_caveat(
+  target rowbell.subscriptions, event rowbell.events, attempt rowbell.attempts, data jsonb)
+returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return nullif(concat_ws('; ',
+    case when attempt.started_at is null then 'the attempt is not on record, so this is what would be sent now'
+         when attempt.status is null and attempt.class not in ('delivered', 'failed')
+           then 'the attempt got no answer, so this may not have arrived' end,
+    -- A change takes about a second to reach the dispatchers.
+    case when target.body_changed_at > attempt.started_at - interval '2 seconds'
+         then format('the subscription was changed or upgraded at %s UTC, so the attempt may have sent another body',
+                     date_trunc('second', target.body_changed_at at time zone 'UTC')) end,
+    case when rowbell.event_kind(event) in ('row', 'backfill') and data ? 'omitted' and attempt.started_at is not null
+         then format('the values of %s are not available now, but may have been sent',
+                     array_to_string(rowbell.call_texts(data, 'omitted'), ', ')) end), '');
+end $$;
+
+-- PUBLIC
+-- Returns the body that one of the caller's subscriptions sent for an event, or the data that a worker got. attempt
+-- NULL means the latest. If body is NULL, `hidden` says why. `caveat` says why the receiver may have got another.
+create or replace function rowbell.job_body(
+  subscription text, seq bigint, attempt int default null, ticket text default rowbell.caller_ticket())
+returns table (body text, hidden text, caveat text)
+language plpgsql stable security definer rows 1 set search_path = pg_catalog, pg_temp set jit = off as $$
+#variable_conflict use_variable
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  target constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
+  event  constant rowbell.events := (select e from rowbell.events e where e.seq = seq and target.id = any (e.fanout));
+  logged rowbell.attempts;
+  sent   record;
+begin
+  if attempt < 1 then
+    raise exception 'rowbell.job_body: attempts are counted from 1' using errcode = 'invalid_parameter_value';
+  elsif target.kind not in ('webhook', 'broker', 'worker') then
+    hidden := 'only webhooks, brokers and workers get a body';
+  elsif event.seq is null then
+    hidden := format('the event has not gone to %s, or was pruned with its values', target.name);
+  else
+    select * into sent from rowbell.values_delivered(target, array[seq]);
+    if sent.denied is not null then
+      hidden := 'the subscription cannot have this event now: ' || sent.denied;
+    elsif not (rowbell.acts_as(caller, target.owner) or rowbell.body_is_open(caller, target, seq, sent.data)) then
+      hidden := 'the body has row values, and '
+                || rowbell.values_refusal(caller, sent.relation, rowbell.call_texts(target.settings, 'include'));
+    else
+      select * into logged from rowbell.attempts_of(seq) a
+       where a.subscription_id = target.id and (a.attempt = attempt) is not false order by a.started_at desc limit 1;
+      body := case when target.kind = 'worker' then sent.data::text
+                   else rowbell.body_text(target, event, coalesce(attempt, logged.attempt, 1)) end;
+      caveat := rowbell.body_caveat(target, event, logged, sent.data);
+    end if;
+  end if;
+  return next;
+end $$;
