@@ -10,7 +10,7 @@ enum {
     LATE_GAP_MS = 20, // the same after LATE_MS, because each retry is written to the database
     LATE_MS = 600000,
     DELAY_MOST_MS = 3600000,
-    CROWDED_MS = 5000, // destinations whose retries reach so far ahead share one rate
+    REVIEW_MS = 1000,
     MEMORY_MS = 60000, // longer than the last step of the retry schedule
     PROBE_REST = 3,    // on a shared line, others get this many times the duration of a probe
 };
@@ -19,10 +19,12 @@ struct destination {
     UT_hash_handle hh;
     uint64_t since_ms, failed_ms; // its first and its latest failure
     uint64_t retry_ms;            // of the last of its retries
+    bool busy;                    // it is counted in destinations.busy
+    bool recovered;               // a message was stored after its latest failure
     bool silent;
-    struct broker_fault fault; // that made it silent
-    uint64_t probe_ms;         // no probe before this
-    uint64_t aside_until_ms;   // also after a success, because only one of its partitions may be silent
+    struct broker_fault *fault; // owned; that made it silent
+    uint64_t probe_ms;          // no probe before this
+    uint64_t aside_until_ms;    // also after a success, because only one of its partitions may be silent
     char name[];
 };
 
@@ -54,30 +56,43 @@ enum route destinations_route(struct destinations *all, struct broker_message *m
     if (!destination->silent) {
         return now_ms < destination->aside_until_ms ? ROUTE_ASIDE : ROUTE_MAIN;
     }
-    if (now_ms < MAX(destination->probe_ms, all->rest_until_ms)) {
-        broker_message_end(message, BROKER_FAILED, &destination->fault);
+    if (now_ms < MAX(destination->probe_ms, all->rest_until_ms) || all->probes >= DESTINATION_PROBES_MOST) {
+        broker_message_end(message, BROKER_FAILED, destination->fault);
         return ROUTE_NONE;
     }
     destination->probe_ms = now_ms + 2 * BROKER_DEADLINE_MS; // in case its batch is given up
+    all->probes++;
     return ROUTE_PROBE;
 }
 
 void destinations_review(struct destinations *all, uint64_t now_ms) {
+    if (now_ms < all->review_ms) {
+        return;
+    }
+    all->review_ms = now_ms + REVIEW_MS;
+    all->busy = all->probes = 0;
     struct destination *destination, *next;
-    all->crowded = 0;
     HASH_ITER(hh, all->by_name, destination, next) {
         if (now_ms > destination->retry_ms + MEMORY_MS) {
             HASH_DEL(all->by_name, destination);
+            free(destination->fault);
             free(destination);
         } else {
-            all->crowded += destination->retry_ms > now_ms + CROWDED_MS;
+            destination->busy = destination->retry_ms > now_ms;
+            all->busy += destination->busy;
+            all->probes += destination->probe_ms > now_ms;
         }
     }
 }
 
-// Places one more retry behind the destination's others, and returns its delay.
-static uint64_t space_retry(const struct destinations *all, struct destination *destination, uint64_t now_ms) {
-    uint64_t gap_ms = (now_ms < destination->since_ms + LATE_MS ? GAP_MS : LATE_GAP_MS) * MAX(all->crowded, 1);
+// Places one more retry behind the destination's others, and returns its delay. A single failure of a working
+// destination does not wait for those that keep failing.
+static uint64_t space_retry(struct destinations *all, struct destination *destination, uint64_t now_ms) {
+    all->busy += !destination->busy;
+    destination->busy = true;
+    uint64_t sharers = destination->recovered ? 1 : all->busy;
+    destination->recovered = false;
+    uint64_t gap_ms = (now_ms < destination->since_ms + LATE_MS ? GAP_MS : LATE_GAP_MS) * sharers;
     destination->failed_ms = now_ms;
     destination->retry_ms = MIN(MAX(destination->retry_ms, now_ms) + gap_ms, now_ms + DELAY_MOST_MS);
     return destination->retry_ms - now_ms;
@@ -87,11 +102,13 @@ uint64_t destinations_learn(struct destinations *all, const struct broker_messag
                             uint64_t took_ms, uint64_t now_ms) {
     struct destination *destination = find(all, message->destination);
     if (destination && route == ROUTE_PROBE) {
+        all->probes -= destination->probe_ms > now_ms;
         destination->probe_ms = now_ms;
         destination->silent = message->result == BROKER_OPEN;
     }
     if (destination && message->result == BROKER_STORED && destination->failed_ms < now_ms) {
         destination->retry_ms = MIN(destination->retry_ms, now_ms); // a new fault does not queue behind the old one
+        destination->recovered = true;
     }
     if (message->result != BROKER_FAILED || !message->fault->of_destination) {
         return 0;
@@ -99,7 +116,8 @@ uint64_t destinations_learn(struct destinations *all, const struct broker_messag
     destination = destination ? destination : add(all, message->destination, now_ms);
     if (route != ROUTE_NONE && took_ms >= DESTINATION_SILENT_MS) {
         destination->silent = true;
-        destination->fault = *message->fault;
+        destination->fault = memory_resize(destination->fault, 1, sizeof *destination->fault);
+        *destination->fault = *message->fault;
         destination->aside_until_ms = now_ms + MEMORY_MS;
         all->rest_until_ms = all->shares_line ? now_ms + PROBE_REST * MIN(took_ms, BROKER_DEADLINE_MS) : 0;
     }

@@ -1,14 +1,16 @@
 // destinations: those of one subscription that fail while their broker works. They could delay the others in two ways,
 // and this prevents both. Pure.
 //
-// By number: a claim takes the oldest jobs, so enough retries would fill every claim. They are spaced out.
+// By number: a claim takes the oldest jobs, so enough retries would fill every claim. They are spaced out, and
+// all destinations share one rate.
 // By time: a batch lasts as long as its last message. So a destination that fails slowly is *silent*: it gets one probe
 // at a time, on a connection aside, and its other messages fail without being sent.
 #pragma once
 #include "common/broker/broker_message.h"
 
 enum {
-    DESTINATIONS_MOST = 256, // further ones count as one
+    DESTINATIONS_MOST = 65536,     // further ones count as one
+    DESTINATION_PROBES_MOST = 200, // at one time, because each holds a slot of the subscription for seconds
     DESTINATION_SILENT_MS = 1000,
 };
 
@@ -18,7 +20,9 @@ struct destinations {
     struct destination *by_name;
     bool shares_line;       // there is no connection aside, so probes must leave time for other batches
     uint64_t rest_until_ms; // no probe before this
-    unsigned crowded;       // destinations with many retries ahead
+    uint64_t review_ms;     // of the next review
+    unsigned busy;          // destinations that have had retries ahead since the last review
+    unsigned probes;        // in flight
 };
 
 // How a message is to be sent. With ROUTE_NONE, it has been given its destination's last fault.

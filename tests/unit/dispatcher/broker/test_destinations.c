@@ -34,7 +34,7 @@ static enum route route_of(const char *name) {
 }
 
 START_TEST(retries_are_spaced_for_one_destination_or_many) {
-    static const int counts[] = {1, 4, 50000};
+    static const int counts[] = {1, 4, 200, 50000};
     uint64_t delay_ms = 0;
     char name[16];
     for (int i = 0; i < 50000; i++) {
@@ -71,10 +71,28 @@ START_TEST(a_silent_destination_leaves_most_of_a_shared_line_to_others) {
     ck_assert_int_eq(route_of("audit"), ROUTE_PROBE);
 }
 
+START_TEST(thousands_of_silent_destinations_stay_aside_and_take_few_slots) {
+    struct broker_fault fault = {.of_destination = true};
+    char name[16];
+    int probes = 0;
+    for (int i = 0; i < 5000; i++) {
+        snprintf(name, sizeof name, "t%d", i);
+        struct broker_message message = {.destination = name, .result = BROKER_FAILED, .fault = &fault};
+        destinations_learn(&all, &message, ROUTE_MAIN, 3000, now_ms);
+        enum route route = route_of(name);
+        ck_assert_int_ne(route, ROUTE_MAIN);
+        probes += route == ROUTE_PROBE;
+    }
+    ck_assert_int_eq(probes, DESTINATION_PROBES_MOST);
+    end("t0", ROUTE_PROBE, BROKER_STORED, 1);
+    ck_assert_int_eq(route_of("t4999"), ROUTE_PROBE);
+}
+
 void add_destinations_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "destinations", 60);
     tcase_add_checked_fixture(tcase, set_up, tear_down);
-    tcase_add_loop_test(tcase, retries_are_spaced_for_one_destination_or_many, 0, 3);
+    tcase_add_loop_test(tcase, retries_are_spaced_for_one_destination_or_many, 0, 4);
+    tcase_add_test(tcase, thousands_of_silent_destinations_stay_aside_and_take_few_slots);
     tcase_add_test(tcase, a_silent_destination_gets_one_probe_until_it_answers);
     tcase_add_test(tcase, a_silent_destination_leaves_most_of_a_shared_line_to_others);
 }
