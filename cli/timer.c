@@ -139,7 +139,7 @@ bool run_schedule_add(struct cli *cli, struct error *ret_error) {
     if (!cli_query(cli, &sql_schedule_add,
                    DB_VALUES(name, cli->arguments[1], type, option_value(cli, "zone"), option_value(cli, "data"),
                              option_value(cli, "scope"), option_value(cli, "subject"), DB_INT(catch_up),
-                             option_value(cli, "owner")),
+                             option_value(cli, "owner"), option_given(cli, "latest-only") ? "t" : "f"),
                    &times, ret_error)) {
         if (strcmp(ret_error->sqlstate, "22P02") == 0) {
             error_wrap(ret_error, "--data");

@@ -40,6 +40,7 @@ begin
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
       ('search',             'access exclusive',    15,   1),
+      ('timers',             'access exclusive',    40,   3),
       ('published',          'access exclusive',    38,   3),
       ('installation',       'access exclusive',    28,   3),
       ('event_types',        'access exclusive',    15,   3))

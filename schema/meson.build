@@ -113,6 +113,7 @@ function_files = files(
   'timers/timer_lock.sql',
   'timers/timers.sql',
   'timers/schedules.sql',
+  'timers/latest_only.sql',
   'timers/fire.sql',
 
   'publish/seed.sql',

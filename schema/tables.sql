@@ -509,6 +509,7 @@ create table rowbell.timers (
   catch_up    int,                                      -- How many of the latest missed runs fire.
   file        text,                                     -- The name of the rowbell.yaml that manages the schedule.
   error       text,                                     -- Why it could not fire at the last try.
+  latest_only boolean not null default false,           -- Whether a run cancels the waiting jobs of earlier runs.
   check (num_nonnulls(cron, zone, catch_up) in (0, 3))
 ) with (autovacuum_vacuum_scale_factor = 0.02);
 create index timers_due on rowbell.timers (due_second, owner, turn, due_at);
@@ -549,6 +550,13 @@ create table rowbell.document_sources (
 );
 create index document_sources_index on rowbell.document_sources (subscription_id, name);
 alter table rowbell.document_sources replica identity full;
+
+-- The runs of schedules with latest_only that may have open jobs.
+create table rowbell.schedule_runs (
+  event_seq bigint primary key,                         -- The event of the run.
+  timer_id  uuid not null                               -- The schedule.
+);
+create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (

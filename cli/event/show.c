@@ -93,7 +93,7 @@ static void write_body(const PGresult *parts, struct buffer *body) {
         webhook_address_write(&address, type, op, PQgetvalue(parts, 0, KEY));
         data = address.bytes;
     }
-    webhook_body_write(body, NULL,
+    webhook_body_write(body, &(struct settings){0},
                        &(struct webhook_event){.id = db_text(parts, 0, ID),
                                                .type = type,
                                                .timestamp = db_text(parts, 0, AT),

@@ -87,6 +87,7 @@ static const struct command_option resume_options[] = {
 
 static const struct command_option test_options[] = {
     OUTBOUND_OPTIONS,
+    FLAG("scope", "SCOPE", "the scope of the test event, for a subscription that spans tenants"),
     {0},
 };
 

@@ -1,9 +1,11 @@
 -- The data needed to send a test event.
 -- Parameters:
 --   @name
+--   @scope  of the event; NULL for that of the subscription
 -- One row or none: kind, settings, secrets as stored (JSON array, newest first; NULL where this login may not read
 -- one), id and time of the event, whether this login may read all that a request needs, seal_id, the time in seconds
--- since 1970, source, a subject in the first table that it gets.
+-- since 1970, source, a subject in the first table that it gets, the scopes of the event and the subscription, and
+-- whether they exclude each other.
 -- Locks: none. Index: subscriptions_name_key.
 select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        (select json_agg(case when c.ends_at is null then ''
@@ -20,5 +22,8 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
                   where r.subscription_id = s.id
                     and exists (select from unnest(s.types) p where rowbell.type_matches(p, t.type))
                   order by starts_with(t.type, 'rowbell.'), t.id limit 1),
-                'rowbell') || '/rowbell-test' as subject
-  from rowbell.subscriptions s where s.name = @name;
+                'rowbell') || '/rowbell-test' as subject,
+       coalesce(g.scope, s.scope) as scope, s.scope as subscription_scope, g.scope not in (s.scope, '*') as is_foreign
+  from rowbell.subscriptions s
+ cross join (select case @scope::text when '*' then '*' else rowbell.scope_of(@scope::text) end as scope) g
+ where s.name = @name;

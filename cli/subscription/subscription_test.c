@@ -250,6 +250,8 @@ static struct webhook_event test_event(const struct test *test, const PGresult *
     buffer_char(ret_data, '}');
     return (struct webhook_event){.id = PQgetvalue(row, 0, 3),
                                   .source = PQgetvalue(row, 0, PQfnumber(row, "source")),
+                                  .scope = db_text(row, 0, PQfnumber(row, "scope")),
+                                  .subscription_scope = db_text(row, 0, PQfnumber(row, "subscription_scope")),
                                   .type = "rowbell.test",
                                   .timestamp = PQgetvalue(row, 0, 4),
                                   .data = ret_data->bytes};
@@ -259,7 +261,7 @@ static void send_event(struct test *test, const PGresult *row) {
     struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->outbound);
     struct buffer body = {0}, headers = {0}, data = {0};
     const struct webhook_event event = test_event(test, row, &data);
-    webhook_body_write(&body, test->settings.values.format, &event);
+    webhook_body_write(&body, &test->settings.values, &event);
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     struct http_call call = webhook_settings_call(&test->settings, &event, db_int64(row, 0, 7), &body, &headers, list);
     test->done = false;
@@ -316,10 +318,14 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
     PGresult *row = NULL;
     bool ok = outbound_read(cli, &test.outbound, ret_error) && secrets_keys(&test.keys, ret_error) &&
               cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
-              cli_query(cli, &sql_subscription_test, 1, cli->arguments, &row, ret_error);
+              cli_query(cli, &sql_subscription_test, DB_VALUES(cli->arguments[0], option_value(cli, "scope")), &row,
+                        ret_error);
     if (ok && PQntuples(row) == 0) {
         ok = error_set(ret_error, ERROR_SQL, "there is no subscription %s: see rowbell subscription list",
                        cli->arguments[0]);
+    }
+    if (ok && db_bool(row, 0, PQfnumber(row, "is_foreign"))) {
+        ok = error_set(ret_error, ERROR_USAGE, "%s gets no events of this scope: leave --scope out", cli->arguments[0]);
     }
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;

@@ -2,6 +2,7 @@
 #include "common/base/memory.h"
 #include "common/base/plain_text.h"
 #include "common/broker/broker_row.h"
+#include "common/webhook/scope_text.h"
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -36,6 +37,7 @@ static const char *key_of(const char *subject) {
 // What the placeholders of a topic stand for.
 struct names {
     struct span type, table, aggregate, key;
+    const char *scope; // may be NULL
 };
 
 // The table is the type without its last part. Backfills and tests have types of their own, but belong with their
@@ -57,6 +59,9 @@ static struct names names_of(const struct broker_target *target, const struct we
         names.table = dot ? (struct span){event->type, (size_t)(dot - event->type)} : names.type;
         names.aggregate = strchr(subject, '/') ? names.aggregate : names.table;
     }
+    // The consumer of a single tenant reads one topic, and must see a TRUNCATE there.
+    bool is_narrowed = event->subscription_scope && scope_text_is_all(event->scope);
+    names.scope = is_narrowed ? event->subscription_scope : event->scope;
     return names;
 }
 
@@ -99,6 +104,9 @@ static void write_topic(struct buffer *topic, const struct broker_target *target
         if (i < count) {
             write_part(topic, target->url.kind, parts[i].value, parts[i].has_tokens);
             at += strlen(parts[i].name);
+        } else if (*at == '{' && starts_with(at, "{scope}")) {
+            scope_text_write_topic(topic, names->scope, target->url.kind == BROKER_KAFKA);
+            at += strlen("{scope}");
         } else {
             buffer_char(topic, *at++);
         }
@@ -152,11 +160,11 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     append_string(texts, event->type);
     append_string(texts, event->traceparent);
     append_string(texts, debezium && event->subject ? key_of(event->subject) : event->subject);
-    if (debezium) {
-        buffer_text(texts, event->data);
-    } else {
-        webhook_body_write(texts, format, event);
+    if (webhook_event_has_scope_header(event)) {
+        scope_text_write_header(texts, event->scope);
     }
+    buffer_char(texts, '\0');
+    webhook_body_write(texts, &target->values, event);
 
     const char *at = texts->bytes; // it no longer moves
     message->topic = next_string(&at);
@@ -164,6 +172,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     const char *row_version_text = next_string(&at), *version_text = next_string(&at);
     message->id = next_string(&at);
     const char *type = next_string(&at), *traceparent = next_string(&at), *key = next_string(&at);
+    const char *scope = next_string(&at);
     message->key = event->subject ? key : NULL;
     message->value = at;
     message->value_length = texts->length - (size_t)(at - texts->bytes);
@@ -174,6 +183,7 @@ void broker_message_init(struct broker_message *message, const struct broker_tar
     add_header(message, "content-type", webhook_body_type(format));
     add_header(message, "traceparent", event->traceparent ? traceparent : NULL);
     add_header(message, "row-version", row_version.text ? row_version_text : NULL);
+    add_header(message, "scope", *scope ? scope : NULL);
 
     if (strlen(message->topic) > BROKER_TOPIC_MOST_BYTES) {
         struct broker_fault fault;

@@ -4,7 +4,7 @@
 #include "common/rules/states.h"
 #include "common/webhook/webhook_body.h"
 
-enum { BROKER_HEADERS_MOST = 7, BROKER_TOPIC_MOST_BYTES = 249 };
+enum { BROKER_HEADERS_MOST = 8, BROKER_TOPIC_MOST_BYTES = 249 };
 
 enum broker_result {
     BROKER_OPEN,    // no answer yet

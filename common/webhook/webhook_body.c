@@ -37,11 +37,8 @@ static void write_cloudevents_attributes(struct buffer *body, const struct webho
     buffer_text(body, ",\"specversion\":\"1.0\",\"datacontenttype\":\"application/json\"");
 }
 
-void webhook_body_write(struct buffer *body, const char *format, const struct webhook_event *event) {
-    if (event->is_body) {
-        buffer_text(body, event->data);
-        return;
-    }
+// Our own body or that of CloudEvents, without its closing brace.
+static void write_envelope(struct buffer *body, const char *format, const struct webhook_event *event) {
     write_member(body, "{\"id\":", event->id);
     write_member(body, ",\"type\":", event->type);
     if (is_cloudevents(format)) {
@@ -52,6 +49,25 @@ void webhook_body_write(struct buffer *body, const char *format, const struct we
     }
     buffer_text(body, ",\"data\":");
     buffer_text(body, event->data);
+}
+
+void webhook_body_write(struct buffer *body, const struct settings *settings, const struct webhook_event *event) {
+    bool is_debezium = settings->format && strcmp(settings->format, "debezium") == 0;
+    if ((is_debezium || event->is_body) && !settings->scope_in_body) {
+        buffer_text(body, event->data);
+        return;
+    }
+    if (is_debezium) { // the data may be no object, or have a member `scope` of its own
+        buffer_text(body, "{\"payload\":");
+        buffer_text(body, event->data);
+    } else if (event->is_body) {
+        buffer_append(body, event->data, strlen(event->data) - strlen("}"));
+    } else {
+        write_envelope(body, settings->format, event);
+    }
+    if (settings->scope_in_body && (event->scope || !is_cloudevents(settings->format))) {
+        write_member(body, ",\"scope\":", event->scope);
+    }
     buffer_char(body, '}');
 }
 

@@ -2,13 +2,14 @@
 #include "common/base/memory.h"
 #include "common/base/typed.h"
 #include "common/webhook/pem.h"
+#include "common/webhook/scope_text.h"
 #include <json-c/json.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
 enum {
-    OWN_HEADERS = 6, // content type, id, timestamp, signature, and perhaps source and traceparent
+    OWN_HEADERS = 7, // content type, id, timestamp, signature, and perhaps source, scope and traceparent
 };
 
 _Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS <= HTTP_CALL_MAX_HEADERS, "a call must take all headers");
@@ -152,12 +153,18 @@ static void list_headers(const struct webhook_settings *settings, const struct w
     buffer_text(headers, webhook_signer_header(settings->signer));
     buffer_text(headers, ": ");
     webhook_signer_sign(settings->signer, event->id, now_s, buffer_cstr(body), body->length, headers);
-    size_t own = OWN_HEADERS - 2;
+    size_t own = 4;
     if (event->source && !strpbrk(event->source, "\r\n")) { // the schema's owner can set it to any text
         buffer_char(headers, '\0');
         offsets[own++] = headers->length;
         buffer_text(headers, "webhook-source: ");
         buffer_text(headers, event->source);
+    }
+    if (webhook_event_has_scope_header(event)) {
+        buffer_char(headers, '\0');
+        offsets[own++] = headers->length;
+        buffer_text(headers, "webhook-scope: ");
+        scope_text_write_header(headers, event->scope);
     }
     if (event->traceparent) {
         buffer_char(headers, '\0');

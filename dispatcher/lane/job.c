@@ -41,9 +41,9 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes =
-        pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
-                                                  &claim->data, &claim->traceparent, &claim->denied, NULL});
+    job->bytes = pack(&job->claim_texts,
+                      (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
+                                        &claim->scope, &claim->data, &claim->traceparent, &claim->denied, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,
@@ -51,6 +51,7 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
                                       .type = claim->type,
                                       .occurred_at = claim->occurred_at,
                                       .subject = claim->subject,
+                                      .scope = claim->scope,
                                       .data = claim->data,
                                       .is_body = claim->is_body,
                                       .traceparent = claim->traceparent};

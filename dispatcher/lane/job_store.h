@@ -111,6 +111,7 @@ struct claimed_job {
     int64_t too_large;                                          // the size of data above JOB_DATA_MOST_BYTES, else 0
     bool is_body;                                               // as in struct delivery
     bool is_requested;                                          // the same
+    const char *scope;                                          // the same
     const char *traceparent;                                    // the same
     const char *denied;                                         // why its values may not be sent, or NULL
     bool throttled_long;                                        // its first 429 is older than throttle_grace_ms
@@ -131,7 +132,7 @@ struct subscription_change {
     bool ordered;
     const char *settings; // a JSON object
     const char *secrets;  // a JSON array
-    const char *seal_id, *source, *owner;
+    const char *seal_id, *source, *owner, *scope;
     const char *version;
     uint64_t pause_ms;  // what is left of the pause that its receiver asked for
     int64_t failing_ms; // how long it has failed; -1 if it does not fail

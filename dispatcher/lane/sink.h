@@ -16,6 +16,7 @@ struct subscription {
     char *settings; // JSON text; each sink reads its own keys
     char **secrets; // newest first, as stored ("plain:whsec_...")
     int secret_count;
+    char *scope;      // NULL if it spans tenants; only that of a broker has its text
     char *owner;      // the role
     char *seal_id;    // sealed secrets open for it alone
     char *source;     // the id of the installation
@@ -32,6 +33,7 @@ struct delivery {
     const char *type;        // "posts.update"
     const char *occurred_at; // RFC 3339, UTC, microseconds
     const char *subject;     // "posts/p1", NULL if none
+    const char *scope;       // its first column; "*": all scopes; NULL: none
     const char *data;        // JSON text: {"table","key","op"} for a row change, the recorded data for a domain event
     bool is_body;            // data is a whole body, in the subscription's format
     const char *traceparent; // NULL if there is none, or the subscription does not ask

@@ -47,6 +47,7 @@ struct subscription_version *subscription_version_new(const struct sink *sink,
                                                   .ordered = change->ordered,
                                                   .settings = memory_copy_text(change->settings),
                                                   .owner = memory_copy_text(change->owner),
+                                                  .scope = memory_copy_text(change->scope),
                                                   .seal_id = memory_copy_text(change->seal_id),
                                                   .source = memory_copy_text(change->source)};
     read_secrets(&version->subscription, change->secrets);
@@ -94,6 +95,7 @@ void subscription_version_unref(struct subscription_version *version) {
     free(subscription->state);
     free(subscription->settings);
     free(subscription->owner);
+    free(subscription->scope);
     free(subscription->seal_id);
     free(subscription->source);
     free(version->row_version);

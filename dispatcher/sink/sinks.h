@@ -28,6 +28,8 @@ static inline struct webhook_event delivery_as_event(const struct delivery *deli
                                   .type = delivery->type,
                                   .timestamp = delivery->occurred_at,
                                   .subject = delivery->subject,
+                                  .scope = delivery->scope,
+                                  .subscription_scope = delivery->subscription->scope,
                                   .data = delivery->data,
                                   .is_body = delivery->is_body,
                                   .traceparent = delivery->traceparent};

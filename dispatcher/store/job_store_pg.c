@@ -58,7 +58,8 @@ static void read_change(const PGresult *result, int row, struct store_answer *an
                                          .idle_ms = db_int64(result, row, 10),
                                          .seal_id = db_text(result, row, 11),
                                          .source = db_text(result, row, 12),
-                                         .owner = db_text(result, row, 13)};
+                                         .owner = db_text(result, row, 13),
+                                         .scope = db_text(result, row, 14)};
     buffer_append(rows, &change, sizeof change);
     answer->change_count++;
 }

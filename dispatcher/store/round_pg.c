@@ -293,6 +293,7 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
         OP,
         KEY,
         DATA,
+        SCOPE,
         UNCOUNTED, // a simple claim ends before this column
         LOST,
         LOST_ALONE,
@@ -309,6 +310,7 @@ static void read_claimed(struct round_pg *pg, const PGresult *result, int row) {
                               .attempt = db_int(result, row, ATTEMPT),
                               .type = db_text(result, row, TYPE),
                               .subject = db_text(result, row, SUBJECT),
+                              .scope = db_text(result, row, SCOPE),
                               .data = op ? NULL : db_text(result, row, DATA)};
     if (PQnfields(result) > UNCOUNTED) {
         job.uncounted = db_int(result, row, UNCOUNTED);

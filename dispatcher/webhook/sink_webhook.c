@@ -115,7 +115,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
     if (settings) { // else prepare failed, and the empty URL is refused
         buffer_clear(&webhook->body);
         const struct webhook_event event = delivery_as_event(delivery);
-        webhook_body_write(&webhook->body, settings->values.format, &event);
+        webhook_body_write(&webhook->body, &settings->values, &event);
         send->has_values = settings->values.include != NULL;
         call = webhook_settings_call(settings, &event, database_clock_now_s(webhook->clock), &webhook->body,
                                      &webhook->headers, headers);

@@ -2,12 +2,12 @@
 --   fanned (seq, occurred_at, simple)   the events that were fanned out
 --   queue (subscription_id, seq)        their jobs
 --   wanted (lane)                       the lanes to wake
---   special_counts                      jobs, poisoned, alerts, put_aside (conditions)
+--   special_counts                      jobs, poisoned, alerts, put_aside (conditions), apart (held and poisoned jobs)
 --
 -- The commit does not wait for the disk.
 -- If a crash loses it, fanned_out_at and the jobs are lost together, and the pass is repeated.
 queued as (
-  insert into rowbell.jobs (subscription_id, event_seq) select q.subscription_id, q.seq from queue q
+  insert into rowbell.jobs (subscription_id, event_seq) select q.subscription_id, q.seq from queue q returning 1
 )
 -- Rows: one. `special` is true if a claimed event has a special subscription. The relay reads a NULL number as 0.
 select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1), clock_timestamp())
@@ -28,7 +28,12 @@ select date_part('epoch', coalesce((select m.claimed_at from matched m limit 1),
        -- For dispatchers: lane, shard and a lower bound for the seqs of the new jobs. PostgreSQL removes duplicates.
        case when d.events > 0
             then (select count(rowbell.notify(:CHANNEL_JOBS, w.lane || ' ' || c.lowest)) from wanted w) end as notified,
-       set_config('synchronous_commit', 'off', true) as commit_mode
+       set_config('synchronous_commit', 'off', true) as commit_mode,
+       -- For schedules with latest_only. Counting the new jobs inserts them now, so that the function sees them.
+       case when (select r.event_seq from rowbell.schedule_runs r where r.event_seq between c.lowest and c.highest
+                   order by r.event_seq limit 1) is null then null
+            when (select count(*) from queued) + a.apart >= 0
+            then rowbell.runs_supersede(string_to_array(d.seqs, ' ')::bigint[]) end as superseded
   from (select count(*) as claimed, min(k.seq) as lowest, max(k.seq) as highest from claimed k) c
  cross join (select count(*) as events, sum(cardinality(k.simple)) as jobs, min(k.occurred_at) as oldest,
                     string_agg(k.seq::text, ' ') as seqs

@@ -101,6 +101,7 @@ set_apart as (
   select s.subscription_id, s.seq, s.outcome, case when s.outcome = 'poisoned' then 'condition' end, s.ordered_by
     from fanned_special s
    where s.outcome in ('held', 'poisoned')
+  returning 1
 ),
 coalesced as (
   select rowbell.values_coalesce(array_agg(s.subscription_id), array_agg(s.latest), array_agg(s.seq)) as jobs
@@ -133,7 +134,8 @@ special_counts as (
          -- `0 *` reads `coalesced`, which runs only if it is read.
          (select count(*) from alerted l where l.done) + 0 * (select count(c.jobs) from coalesced c) as alerts,
          (select count(*) filter (where rowbell.condition_put_aside(k))
-            from unnest(@aside_keys::text[]) as k) as put_aside
+            from unnest(@aside_keys::text[]) as k) as put_aside,
+         (select count(*) from set_apart) as apart
     from fanned_special s
 ),
 \ir enqueue.sql

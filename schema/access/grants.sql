@@ -166,6 +166,8 @@ grant execute on function rowbell.record_at, rowbell.add_schedule to rowbell_rec
 grant execute on function rowbell.cancel_timer, rowbell.find_timer, rowbell.run_timer, rowbell.cron_times to rowbell_record, rowbell_operator;
 grant select (id, planned_at, due_at, due_second, turn, created_at, owner, scope, key, type, subject, data, cron, zone, catch_up, file, error)
   on rowbell.timers to rowbell_operator;
-grant execute on function rowbell.timers_step to rowbell_relay;
+grant select (latest_only) on rowbell.timers to rowbell_operator;
+grant select (event_seq) on rowbell.schedule_runs to rowbell_relay;
+grant execute on function rowbell.timers_step, rowbell.runs_supersede to rowbell_relay;
 grant execute on function rowbell.timer_backlog to rowbell_relay, rowbell_operator;
 grant execute on function rowbell.apply_schedule to rowbell_record, rowbell_operator;

@@ -6,7 +6,8 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_strip_nulls(jsonb_build_object(
            'cron', timer.cron, 'zone', nullif(timer.zone, 'UTC'), 'type', timer.type,
-           'subject', nullif(timer.subject, timer.key), 'scope', timer.scope, 'catch_up', nullif(timer.catch_up, 1)))
+           'subject', nullif(timer.subject, timer.key), 'scope', timer.scope, 'catch_up', nullif(timer.catch_up, 1),
+           'latest_only', nullif(timer.latest_only, false)))
          || case when timer.data = '{}' then '{}' else jsonb_build_object('data', timer.data) end;
 end $$;
 
@@ -66,7 +67,7 @@ begin
   perform rowbell.plan_check_keys(options, '{"cron": "string", "type": "string", "zone": "string", '
                                            '"data": "object", "scope": "string",
                                             "subject": "string", "catch_up": "number", "owner": "string", '
-                                           '"remove": "boolean"}');
+                                           '"latest_only": "boolean", "remove": "boolean"}');
   if options -> 'remove' = 'true' then
     wanted.scope := rowbell.scope_named(options ->> 'scope');
   else
@@ -74,6 +75,7 @@ begin
     wanted := rowbell.schedule_read(
       name, options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
       options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int);
+    wanted.latest_only := options -> 'latest_only' = 'true';
   end if;
   select * into stored from rowbell.timers t
    where t.key = name and rowbell.may_manage(caller, t.owner)
@@ -135,5 +137,7 @@ begin
       step ->> 'name', options ->> 'cron', options ->> 'type', coalesce(options ->> 'zone', 'UTC'), options -> 'data',
       options ->> 'scope', options ->> 'subject', (options ->> 'catch_up')::int, (options ->> 'owner')::name,
       ticket => ticket);
+    perform rowbell.set_schedule(step ->> 'name', jsonb_build_object('latest_only', options -> 'latest_only'),
+                                 options ->> 'scope', (options ->> 'owner')::name, ticket => ticket);
   end if;
 end $$;

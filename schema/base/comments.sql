@@ -327,6 +327,9 @@ begin
       ('backfills', 'waits_for', 'Why the last step read no rows.'),
       ('backfills', 'error', 'Why the last step failed.'),
 
+      ('schedule_runs', null, 'The runs of schedules with latest_only that may have open jobs.'),
+      ('schedule_runs', 'event_seq', 'The event of the run.'),
+      ('schedule_runs', 'timer_id', 'The schedule.'),
       ('timers', null, 'Events for later. A timer is deleted when it fires; a schedule moves to its next time.'),
       ('timers', 'id', 'Names it in commands. Its event gets another id.'),
       ('timers', 'planned_at', 'The time that was asked for, or the next run of a schedule.'),
@@ -345,6 +348,7 @@ begin
       ('timers', 'cron', 'The expression of a schedule; NULL if it fires once.'),
       ('timers', 'zone', 'The time zone of that expression.'),
       ('timers', 'catch_up', 'How many of the latest missed runs fire.'),
+      ('timers', 'latest_only', 'Whether a run cancels the waiting jobs of earlier runs.'),
       ('timers', 'file', 'The name of the rowbell.yaml that manages the schedule.'),
       ('timers', 'error', 'Why it could not fire at the last try.'),
 
@@ -469,6 +473,7 @@ begin
       ('stream_reached', 'Says whether this server, which may be a replica, has all changes up to a stream position.'),
       ('record_at', 'Sets a timer, which records a domain event at a later time.'),
       ('add_schedule', 'Records a domain event at each time of a cron expression.'),
+      ('set_schedule', 'Changes the further options of a schedule.'),
       ('cancel_timer', 'Removes a timer or a schedule.'),
       ('find_timer', 'Returns a timer or a schedule, by its id or its key.'),
       ('run_timer', 'Records the event of a timer or a schedule now.'),

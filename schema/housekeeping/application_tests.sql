@@ -44,6 +44,7 @@ begin
   delete from rowbell.event_values;
   delete from rowbell.join_steps;
   delete from rowbell.rewrites;
+  delete from rowbell.schedule_runs;
   delete from rowbell.events_set_aside;
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);

@@ -1,6 +1,6 @@
 -- Retention: deletes what has expired or has lost its subscription, in bounded steps.
 
--- Deletes the values, join steps and rewrites in a range of seqs whose event is gone, also by hand.
+-- Deletes the values, join steps, runs and rewrites in a range of seqs whose event is gone, also by hand.
 create or replace function rowbell.prune_event_parts(after_seq bigint, highest bigint, most bigint) returns void
 language plpgsql as $$
 begin
@@ -12,6 +12,12 @@ begin
             order by k.event_seq limit most for update skip locked));
   perform rowbell.prune_rows('join_steps', array(
            select k.ctid from rowbell.join_steps k
+            where k.event_seq > after_seq and k.event_seq <= highest
+              and (select e.seq from rowbell.events e
+                    where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null
+            order by k.event_seq limit most for update skip locked));
+  perform rowbell.prune_rows('schedule_runs', array(
+           select k.ctid from rowbell.schedule_runs k
             where k.event_seq > after_seq and k.event_seq <= highest
               and (select e.seq from rowbell.events e
                     where e.seq between k.event_seq and k.event_seq order by e.seq limit 1) is null

@@ -115,6 +115,8 @@ begin atomic
     ('format', '{kafka, nats, redis}',
      '{"type": "text", "traits": ["word", "trimmed"],
        "choices": ["rowbell", "cloudevents", "supabase", "hasura", "debezium"]}'),
+    ('scope_in_body', '{webhook, kafka, nats, redis}',
+     '{"type": "boolean", "traits": []}'),
     ('columns', '{index}',
      '{"type": "list", "traits": ["rebuilds"]}'),
     ('join', '{index}',

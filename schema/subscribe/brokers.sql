@@ -24,14 +24,30 @@ begin
            where problem is not null limit 1) end;
 end $$;
 
+-- Checks that two scopes cannot share a topic. With {scope}-{table}, a-b-c could be of the scope a or a-b. The text of
+-- a scope has no separator (common/webhook/scope_text.h). So it can be found by counting separators from one end of the
+-- topic, if no placeholder on that side can add one.
+create or replace function rowbell.scope_topic_problem(broker text, topic text) returns text
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  no_separator constant text := case broker when 'kafka' then '[A-Za-z0-9-]*' else '[A-Za-z0-9_%-]*' end;
+  dotted       constant text := case broker when 'kafka' then '(table|type|aggregate)' else '(table|type)' end;
+begin
+  return case
+    when topic collate "C" ~ format('[}]%1$s[{]scope[}]|[{]scope[}]%1$s[{]', no_separator) then
+      'two scopes could share a topic: put a dot between {scope} and other placeholders, as in app.{scope}.{table}'
+    when topic ~ format('[{]%1$s[}].*[{]scope[}].*[{]%1$s[}]', dotted) then
+      'two scopes could share a topic: make {scope} the first or the last placeholder, as in app.{scope}.{table}' end;
+end $$;
+
 -- Checks the template of a topic, subject or stream.
 create or replace function rowbell.broker_topic_problem(broker text, topic text) returns text
 language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 declare
-  sample constant text := regexp_replace(topic, '[{](table|type|aggregate|key)[}]', 'x', 'g');
+  sample constant text := regexp_replace(topic, '[{](scope|table|type|aggregate|key)[}]', 'x', 'g');
 begin
   return case
-    when sample ~ '[{}]' then 'the placeholders of a topic are {table}, {type}, {aggregate} and {key}'
+    when sample ~ '[{}]' then 'the placeholders of a topic are {scope}, {table}, {type}, {aggregate} and {key}'
     when length(topic) not between 1 and 200 then 'a topic has 1 to 200 characters'
     when broker = 'kafka' and strpos(topic, '{key}') > 0 then
       '{key} would make a Kafka topic for each row; each message has its key already'
@@ -39,7 +55,8 @@ begin
       'a Kafka topic has letters, digits, . _ and -'
     when broker = 'nats' and sample collate "C" !~ '^[A-Za-z0-9_/=-]+([.][A-Za-z0-9_/=-]+)*$' then
       'a NATS subject has letters, digits, _ - / and = between single dots, and no wildcard'
-    when sample collate "C" !~ '^[!-~]+$' then 'a topic has printable ASCII without spaces' end;
+    when sample collate "C" !~ '^[!-~]+$' then 'a topic has printable ASCII without spaces'
+    else rowbell.scope_topic_problem(broker, topic) end;
 end $$;
 
 -- Makes the checks that only a broker has.

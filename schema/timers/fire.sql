@@ -22,6 +22,9 @@ begin
     insert into rowbell.event_values (event_seq, context, traceparent)
       values (rowbell.event_seq(recorded), timer.context, timer.traceparent);
   end if;
+  if timer.latest_only then
+    insert into rowbell.schedule_runs (event_seq, timer_id) values (rowbell.event_seq(recorded), timer.id);
+  end if;
   return recorded;
 end $$;
 

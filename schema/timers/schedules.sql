@@ -98,6 +98,30 @@ begin
   return rowbell.cron_search(wanted.cron, wanted.zone, clock_timestamp(), 1, 3);
 end $$;
 
+-- PUBLIC
+-- Changes the options of a schedule that are no arguments of add_schedule, which keeps them. It needs the right to call
+-- add_schedule, and names the schedule as that does. Returns false if there is no such schedule.
+-- changes: {"latest_only": true} lets each run cancel the waiting jobs of earlier runs. Null restores the default.
+create or replace function rowbell.set_schedule(
+  name text, changes jsonb, scope text default null, owner name default null,
+  ticket text default rowbell.caller_ticket())
+returns boolean
+language plpgsql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off as $$
+#variable_conflict use_variable
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.add_schedule');
+  stored constant text := coalesce(rowbell.scope_named(scope), '');
+begin
+  perform rowbell.refuse('rowbell.set_schedule', case
+    when (changes <@ any (array['{"latest_only": true}', '{"latest_only": false}', '{"latest_only": null}']::jsonb[]))
+         is not true then 'the changes must be {"latest_only": true} or {"latest_only": false}' end);
+  owner := coalesce(owner, caller);
+  perform rowbell.acts_as_check('rowbell.set_schedule', caller, owner, 'the schedule will fire');
+  update rowbell.timers t set latest_only = coalesce(changes -> 'latest_only' = 'true', t.latest_only)
+   where t.key = name and coalesce(t.scope, '') = stored and t.owner = owner and t.cron is not null;
+  return found;
+end $$;
+
 -- Moves a schedule that is due and locked to its next time. Returns the data of the run that fires now. If more runs
 -- are due than catch_up allows, the oldest are skipped.
 create or replace function rowbell.schedule_advance(timer rowbell.timers) returns jsonb

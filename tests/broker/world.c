@@ -100,6 +100,7 @@ TCase *broker_case(Suite *suite, const char *name, bool is_long) {
 static void add_tests(Suite *suite) {
     messages_tests(suite);
     copies_tests(suite);
+    scopes_tests(suite);
     faults_tests(suite);
     destinations_tests(suite);
     waves_tests(suite);

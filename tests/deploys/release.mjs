@@ -32,11 +32,14 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
   return {
     tables: { orders: { name: published, scope: columns.tenant, include: [...values.map(entry), 'card'] }, customers: {} },
     types: { due: { description: 'A reminder', webhook: true } },
-    schedules: { leap: { cron: '0 0 29 2 *', type: 'due', scope: 'a', subject: hook } },
+    schedules: { leap: { cron: '0 0 29 2 *', type: 'due', scope: 'a', subject: hook, latest_only: true } },
     subscriptions: {
       [hook]: { ...webhook('/copy'), types: [...types, 'due'], renamed_from: formerHook },
       paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
       bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types, include: values, backfill: true },
+      tenants: { kind: 'redis', url: site.redisUrl, topic: `${site.stream}.{scope}`, types, include: ['status', 'total'], backfill: true,
+        scope_in_body: true },
+      absent: { kind: 'worker', types: ['due'], scope: 'a' },
       search: { kind: 'index', target: 'postgres', types, columns: ['status', 'total'], join: ['customers.name'] },
     },
   };

@@ -57,13 +57,14 @@ export async function openSite(t) {
     hooks: `http://127.0.0.1:${receiver.address().port}`,
     writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),
     shell: command => run('sh', ['-ec', command], { cwd: folder, env }),
-    messages: async () => (await redis('xrange', stream, '-', '+')).split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line)),
+    messages: async (suffix = '') =>
+      (await redis('xrange', stream + suffix, '-', '+')).split('\n').filter(line => line.startsWith('{')).map(line => JSON.parse(line)),
     // Leaves nothing that the next story could notice.
     async clear() {
       await admin(`select rowbell.remove_subscription(name) from rowbell.subscriptions where kind <> 'sse'`);
       await admin('select rowbell.unpublish(relation) from rowbell.published_tables(); drop table if exists orders, customers');
       await admin('select rowbell.cancel_timer(id) from rowbell.timers');
-      await redis('del', stream);
+      await redis('del', stream, ...['a', 'b', '--all', '--none'].map(scope => `${stream}.${scope}`));
       requests.length = 0;
     },
   };

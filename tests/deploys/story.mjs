@@ -1,7 +1,8 @@
 // Plays some deploys and rollbacks while two writers run. A deploy migrates first, and then applies the file. After each:
 //   - no statement of the application has failed because of Rowbell;
 //   - each receiver's copy equals the table, or doctor names it and its remedy makes it so;
-//   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read.
+//   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read;
+//   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
 import { isDeepStrictEqual } from 'node:util';
@@ -69,10 +70,11 @@ export class Story {
     if (release.isPartitioned && await this.#moveRow()) poisons = true;
     await this.#besideWriters(this.#apply());
     await this.#besideWriters();
-    await site.deploy("select rowbell.run_timer(key => 'leap', scope => 'a')");
+    const [{ run }] = await site.deploy("select rowbell.run_timer(key => 'leap', scope => 'a') as run");
     this.#timers.push(release.hook);
     if (gainsNote) await this.#backfill('bus');
     await this.#check(poisons);
+    await this.#checkAbsent(run);
   }
 
   // Moves a row to the other partition. Returns true if a MERGE did so, which makes a collection event.
@@ -158,12 +160,17 @@ export class Story {
     const ofTenant = rows.filter(row => row.tenant === 'a');
     if (copyOf(this.#got('/copy')).isStale) await this.#backfill(hook);
     if (copyOf(await site.messages()).isStale) await this.#backfill('bus');
+    if ((await this.#copyOfTenant('a')).isStale || (await this.#copyOfTenant('b')).isStale) await this.#backfill('tenants');
     await this.#checkPaid(ofTenant.filter(row => row.status === 'paid'), poisons);
 
     assert.deepEqual({ webhook: copyOf(this.#got('/copy')).rows }, { webhook: valuesOf(ofTenant, ['status', 'total']) });
     const names = ['status', 'total', 'note'].filter(name => columns[name]);
     const streamed = Object.entries(copyOf(await site.messages()).rows).map(([id, values]) => ({ id, ...values }));
     assert.deepEqual({ stream: valuesOf(streamed, names) }, { stream: valuesOf(rows, names) });
+    for (const tenant of ['a', 'b']) {
+      assert.deepEqual({ [tenant]: (await this.#copyOfTenant(tenant)).rows },
+        { [tenant]: valuesOf(rows.filter(row => row.tenant === tenant), ['status', 'total']) });
+    }
     const documents = await site.admin(`select key as id, document -> 'status' as status, document -> 'total' as total,
         document -> 'customers' -> 'name' as name
       from rowbell.search where subscription_id = (select id from rowbell.subscriptions where name = 'search')`);
@@ -179,6 +186,22 @@ export class Story {
     for (const { data, scope } of await site.partner(`select data, scope, rowbell.worker_complete(array[token]) from rowbell.worker_fetch('partner', 1000)`)) {
       assert.ok(!JSON.stringify(data).includes('secret') && (!data.key || scope === 'b'), `the partner got ${JSON.stringify(data)}`);
     }
+  }
+
+  // A tenant's consumer reads its own topic, the events for all scopes, and the ends of backfills.
+  async #copyOfTenant(tenant) {
+    const [own, all, none] = await Promise.all([tenant, '--all', '--none'].map(scope => this.site.messages(`.${scope}`)));
+    for (const [bodies, scope] of [[own, tenant], [all, '*'], [none, null]]) assert.deepEqual(bodies.filter(body => body.scope !== scope), []);
+    return copyOf([...own, ...all, ...none.filter(({ type }) => type === 'rowbell.backfill.done')]);
+  }
+
+  // Nobody fetches this worker's jobs. Only the earlier runs of the schedule are cancelled, and no timer's event.
+  async #checkAbsent(run) {
+    const jobs = await this.site.admin(`select j.state, e.data ? 'planned_at' and e.seq <> rowbell.event_seq('${run}') as earlier
+      from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id join rowbell.events e on e.seq = j.event_seq
+     where s.name = 'absent'`);
+    assert.equal(jobs.length, this.#timers.length);
+    assert.deepEqual(jobs.filter(({ state, earlier }) => state !== (earlier ? 'cancelled' : 'ready')), []);
   }
 
   // The receiver of paid orders is not told of those that stop being paid, so its copy may have more rows.

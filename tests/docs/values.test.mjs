@@ -81,3 +81,30 @@ test('docs/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 30
   assert.deepEqual(supabase, { type: 'UPDATE', schema: 'public', table: 'orders', record: { id: 7, status: 'paid' }, old_record: { id: 7, status: 'open' } });
   assert.deepEqual(rowbell.changed, ['status']);
 });
+
+test('docs/webhooks.md: a request names its tenant, in each format', { timeout: 300_000 }, async t => {
+  const { sh, sql } = await world(t, ORDERS, PROGRAMS);
+  const { requests, here } = await receiver(t);
+  const formats = ['rowbell', 'cloudevents', 'supabase', 'hasura'], tenant = 'é "%\r\nx: y';
+  const add = (/** @type {string} */ name, flags = '') =>
+    sh(here(`rowbell subscription add webhook ${name} https://a.example/${name} --type 'orders.*' ${flags}`));
+  sh('rowbell publish orders --scope status --include total');
+  const secrets = formats.map(name => add(name, `--format ${name} --include total --scope-in-body`).match(/whsec_\S+/));
+  add('plain', "--header 'scope: mine'");
+  add('single', '--scope acme');
+  sql(`insert into orders values (1, 'acme'), (2, '${tenant}'), (3, null); truncate orders`);
+  await until('all are sent', () => sql(IDLE) === 't');
+
+  const got = (/** @type {string} */ name) => requests.filter(it => it.path === `/${name}`);
+  const scopes = (/** @type {string} */ name) =>
+    Object.fromEntries(got(name).map(it => [it.headers['webhook-scope'] ?? 'none', JSON.parse(it.body).scope]));
+  const encoded = encodeURIComponent(tenant);
+  for (const [i, name] of formats.entries()) {
+    const none = name === 'cloudevents' ? undefined : null;
+    assert.deepEqual(scopes(name), { acme: 'acme', [encoded]: tenant, '*': '*', none });
+    for (const { body, headers } of got(name)) new Webhook(String(secrets[i])).verify(body, headers);
+  }
+  assert.deepEqual(scopes('plain'), { acme: undefined, [encoded]: undefined, '*': undefined, none: undefined });
+  assert.equal(got('plain')[0].headers.scope, 'mine');
+  assert.deepEqual(scopes('single'), { none: undefined });
+});

@@ -12,7 +12,7 @@ static void check_call(const struct webhook_settings *endpoint) {
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     const struct webhook_event event = {
         .id = "id", .type = "type", .timestamp = "1970-01-01T00:00:00Z", .subject = "s\"\n\xff", .data = "{}"};
-    webhook_body_write(&body, endpoint->values.format, &event);
+    webhook_body_write(&body, &endpoint->values, &event);
     struct http_call call = webhook_settings_call(endpoint, &event, 1700000000, &body, &headers, list);
     require(call.url && http_url_check(call.url, endpoint->values.allow_http, &error));
     size_t count = 0;

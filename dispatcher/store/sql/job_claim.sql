@@ -7,6 +7,7 @@
 --   subscription_id, event_seq
 --   attempts                                   including this one
 --   occurred_us, type, subject, op, key, data  of the event; all NULL if there is no such event
+--   scope                                      the first column of the event's scope
 --   uncounted, lost, lost_alone                as in rowbell.jobs
 --   too_large                                  the size of data that cannot be delivered, else NULL
 --   throttled_long                             the first 429 is further back than @throttle_ms

@@ -22,6 +22,7 @@ sized as materialized (
              + case when @readers::jsonb ? f.subscription_id::text
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
+             split_part(v.scope, chr(31), 1) as scope,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true
@@ -58,7 +59,7 @@ claimed as (
      and (j.lease_until is null or j.lease_until < now())
      and (j.xmax = 0 or (select true from rowbell.jobs k where k.ctid = j.ctid for update skip locked))
   returning f.expired, j.subscription_id, j.event_seq, j.attempts, j.uncounted, j.lost, j.lost_alone,
-            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data, f.place
+            f.lease_token, f.occurred_us, f.type_id, f.subject, f.op, f.key, f.stored, f.data, f.scope, f.place
 ),
 noted as (
   insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, manual, started_at, class, alone)
@@ -76,7 +77,7 @@ valued as (
 select c.subscription_id, c.event_seq, c.attempts,
        c.occurred_us, (select n.by_id from type_names n) ->> c.type_id::text as type,
        c.subject, case when c.is_body is null then c.op end as op, c.key,
-       case when octet_length(c.text) <= 33554432 then c.text end as data,
+       case when octet_length(c.text) <= 33554432 then c.text end as data, c.scope,
        c.uncounted, c.lost, c.lost_alone,
        case when c.stored > 33554432 then c.stored
             when octet_length(c.text) > 33554432 then octet_length(c.text) end as too_large,
@@ -99,6 +100,6 @@ select c.subscription_id, c.event_seq, c.attempts,
         offset 0) c
 union all
 select b.subscription_id, min(b.event_seq), 0::smallint,
-       null, null, null, null, null, null, null, null, null, null, false, null, null, null, false
+       null, null, null, null, null, null, null, null, null, null, null, false, null, null, null, false
   from left_over b
  group by b.subscription_id;

@@ -10,6 +10,6 @@
 --   @highest
 --   @token             odd if nothing else is in flight
 --   @most_bytes        of the events, as stored
--- Rows: its first nine columns. Locks and indexes: as in job_claim.
+-- Rows: its first ten columns. Locks and indexes: as in job_claim.
 \ir job_claim_ready.sql
 \ir job_claim_small.sql

@@ -2,11 +2,11 @@
 -- It claims the rows of `found` that are first attempts of small events, and returns the others with 0 attempts.
 share as materialized (select @most_bytes::bigint / sum(w.slots) as bytes from wanted w),
 sized as materialized (
-  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data
+  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data, e.scope
     from found f
     left join lateral (
       select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us,
-             v.subject, v.op, v.key, v.data::text
+             v.subject, v.op, v.key, v.data::text, split_part(v.scope, chr(31), 1) as scope
         from rowbell.events v
        where v.seq = f.event_seq
          and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
@@ -28,5 +28,6 @@ claimed as (
 select s.subscription_id, s.event_seq,
        ((select count(*) from claimed) = (select count(*) from sized)
         or (s.subscription_id, s.event_seq) in (select c.subscription_id, c.event_seq from claimed c))::int as attempts,
-       s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject, s.op, s.key, s.data
+       s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject, s.op, s.key, s.data,
+       s.scope
   from sized s;

@@ -1,0 +1,30 @@
+-- Schedules that leave only their latest run waiting.
+-- compatible_from: 6
+-- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
+
+alter table rowbell.timers add latest_only boolean not null default false;
+
+-- A foreign key would slow down the firing of every timer. A row goes with its event at the latest.
+create table rowbell.schedule_runs (
+  event_seq bigint primary key,
+  timer_id  uuid not null
+);
+create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
+
+-- Relays and operators that were granted their rights by hand go on working.
+do $$
+declare
+  needed record;
+begin
+  for needed in
+      select distinct n.added, a.grantee::regrole
+        from (values ('rowbell.events'::regclass, 'fanout', 'UPDATE', 'select (event_seq) on rowbell.schedule_runs'),
+                     ('rowbell.timers', 'catch_up', 'SELECT', 'select (latest_only) on rowbell.timers'))
+             as n (relation, known, privilege, added)
+        join pg_class c on c.oid = n.relation
+        join pg_attribute t on t.attrelid = c.oid and t.attname = n.known
+       cross join aclexplode(c.relacl || t.attacl) a
+       where a.privilege_type = n.privilege and a.grantee not in (0, c.relowner) loop
+    execute format('grant %s to %s', needed.added, needed.grantee);
+  end loop;
+end $$;
