@@ -1,7 +1,8 @@
--- Schedules that leave only their latest run waiting.
+-- Schedules that leave only their latest run waiting, and brokers that keep the order within each tenant.
 -- compatible_from: 6
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
+alter table rowbell.subscriptions add order_by_scope boolean not null default false;
 alter table rowbell.timers add latest_only boolean not null default false;
 
 -- A foreign key would slow down the firing of every timer. A row goes with its event at the latest.
@@ -19,6 +20,7 @@ begin
   for needed in
       select distinct n.added, a.grantee::regrole
         from (values ('rowbell.events'::regclass, 'fanout', 'UPDATE', 'select (event_seq) on rowbell.schedule_runs'),
+                     ('rowbell.events', 'fanout', 'UPDATE', 'select (order_by_scope) on rowbell.subscriptions'),
                      ('rowbell.timers', 'catch_up', 'SELECT', 'select (latest_only) on rowbell.timers'))
              as n (relation, known, privilege, added)
         join pg_class c on c.oid = n.relation

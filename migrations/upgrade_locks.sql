@@ -28,7 +28,7 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
-      ('subscriptions',      'access exclusive',    39,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    40,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('index_walks',        'access exclusive',    33,   1),

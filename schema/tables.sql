@@ -136,7 +136,8 @@ create table rowbell.subscriptions (
                                                         -- Sealed secrets open only with this id. It never changes.
   owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
   chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
-  steered_by      name[]                                -- Operators who chose its condition. It reads only values that they may read.
+  steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
+  order_by_scope  boolean not null default false        -- Whether each tenant has its own topics, and therefore its own order.
 );
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
@@ -200,7 +201,7 @@ create table rowbell.jobs_waiting (
   attempts        smallint not null default 0,          -- How many attempts were made.
   last_class      text,                                 -- The class of the last attempt.
   uncounted       smallint not null default 0,          -- How many of the attempts use up no retry.
-  subject         text,                                 -- The event's subject, for ordered subscriptions only.
+  subject         text,                                 -- The event's subject (rowbell.order_key), for ordered subscriptions only.
   blocked         boolean not null default false,       -- It is held behind an earlier job of its subject.
   primary key (subscription_id, event_seq)
 );

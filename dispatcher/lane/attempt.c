@@ -1,4 +1,5 @@
 // One attempt at a job: whether a claimed job may be sent, and what its outcome changes.
+#include "common/base/buffer.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
 #include "common/rules/jobs.h"
@@ -92,15 +93,27 @@ static bool would_overtake(const struct queue *queue, const struct job *job) {
     return job->link.chain && job->claim.event_seq > queue->lowest_left;
 }
 
+// Makes the job, with the key that rowbell.order_key gives it. `queue` may be NULL.
+static struct job *job_of_claim(struct lane *lane, const struct queue *queue, struct claimed_job claimed) {
+    struct buffer key = {0};
+    if (queue && queue->version->subscription.order_by_scope && claimed.subject && claimed.scope) {
+        buffer_format(&key, "%s\x1f%s", claimed.subject, claimed.scope);
+    }
+    claimed.scoped_subject = key.bytes;
+    struct job *job = job_new(&lane->jobs, &claimed, lane->round.token);
+    buffer_free(&key);
+    return job;
+}
+
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
     if (queue && adopt(lane, queue, claimed)) {
         return;
     }
-    struct job *job = job_new(&lane->jobs, claimed, lane->round.token);
+    struct job *job = job_of_claim(lane, queue, *claimed);
     job->send_by_ms = queue ? send_by_ms(lane, queue) : 0;
     if (queue && queue->claim.depth > 0 && claimed->subject) {
-        chain_join(&lane->jobs.chains, &job->link, queue->id, claimed->subject);
+        chain_join(&lane->jobs.chains, &job->link, queue->id, job_order_key(job));
     }
     // The host's address may have expired since the claim was chosen.
     if (!queue || !may_send(lane, job) || would_overtake(queue, job) || hold_suspect(lane, queue, job) ||

@@ -41,9 +41,9 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes = pack(&job->claim_texts,
-                      (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
-                                        &claim->scope, &claim->data, &claim->traceparent, &claim->denied, NULL});
+    job->bytes = pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at,
+                                                           &claim->subject, &claim->scope, &claim->scoped_subject,
+                                                           &claim->data, &claim->traceparent, &claim->denied, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,
@@ -130,7 +130,7 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     struct job_end *end = &job->end;
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
-    end->subject = job->version->subscription.ordered ? job->claim.subject : NULL;
+    end->subject = job->version->subscription.ordered ? job_order_key(job) : NULL;
     end->outcome = *outcome;
     pack(&job->end_texts,
          (const char **[]){&end->outcome.peer, &end->outcome.response_head, &end->outcome.error, NULL});

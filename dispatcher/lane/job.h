@@ -71,6 +71,11 @@ static inline bool job_is_delivered(const struct job *job) {
     return (job->stage == JOB_ENDED || job->stage == JOB_CONFIRMING) && job->end.fate == JOB_DELIVERED;
 }
 
+// As rowbell.order_key; NULL if the event has no subject.
+static inline const char *job_order_key(const struct job *job) {
+    return job->claim.scoped_subject ? job->claim.scoped_subject : job->claim.subject;
+}
+
 struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, int64_t token); // copies claimed
 void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint64_t now_ms); // to the end of that list
 void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage to, uint64_t now_ms);

@@ -113,6 +113,7 @@ struct claimed_job {
     bool is_requested;                                          // the same
     const char *scope;                                          // the same
     const char *traceparent;                                    // the same
+    const char *scoped_subject;                                 // with order_by_scope, the lane sets it
     const char *denied;                                         // why its values may not be sent, or NULL
     bool throttled_long;                                        // its first 429 is older than throttle_grace_ms
 };
@@ -129,7 +130,7 @@ struct subscription_change {
     int id;
     const char *name; // NULL: it was removed
     const char *kind, *state;
-    bool ordered;
+    bool ordered, order_by_scope;
     const char *settings; // a JSON object
     const char *secrets;  // a JSON array
     const char *seal_id, *source, *owner, *scope;

@@ -12,7 +12,7 @@ struct subscription {
     char *name;
     char *kind;  // "webhook"
     char *state; // "active"
-    bool ordered;
+    bool ordered, order_by_scope;
     char *settings; // JSON text; each sink reads its own keys
     char **secrets; // newest first, as stored ("plain:whsec_...")
     int secret_count;

@@ -59,7 +59,8 @@ static void read_change(const PGresult *result, int row, struct store_answer *an
                                          .seal_id = db_text(result, row, 11),
                                          .source = db_text(result, row, 12),
                                          .owner = db_text(result, row, 13),
-                                         .scope = db_text(result, row, 14)};
+                                         .scope = db_text(result, row, 14),
+                                         .order_by_scope = db_bool(result, row, 15)};
     buffer_append(rows, &change, sizeof change);
     answer->change_count++;
 }

@@ -9,12 +9,14 @@
 \ir match.sql
 wanting as materialized (
   select m.type_id, m.scope, s.id as subscription_id, s.kind, s.state, s."coalesce", s.condition, s.ordered,
+         s.order_by_scope,
          s.condition_aside or (@slow_keys::text[] <> '{}' and s.condition is not null
                                and rowbell.condition_key(s.id, s.condition) = any (@slow_keys::text[])) as aside,
          rowbell.condition_may_read_values(s.condition) as on_values
     from matched m cross join unnest(m.special) as u(subscription_id)
    -- offset 0 forces a lookup by index.
-   cross join lateral (select x.id, x.kind, x.state, x."coalesce", x.condition, x.condition_aside, x.ordered
+   cross join lateral (select x.id, x.kind, x.state, x."coalesce", x.condition, x.condition_aside, x.ordered,
+                              x.order_by_scope
                          from rowbell.subscriptions x where x.id = u.subscription_id offset 0) s
 ),
 examined as materialized (
@@ -49,7 +51,7 @@ verdicts as materialized (
            partition by x.subscription_id, x.subject, x.scope, x.domain_type,
                         x."coalesce" and coalesce(x.verdict = 'true', false)) end as latest
     from (select c.seq, c.subject, w.subscription_id, w.kind, w.state, w."coalesce",
-                 case when w.ordered then c.subject end as ordered_by,
+                 case when w.ordered then rowbell.order_key(c.subject, c.scope, w.order_by_scope) end as ordered_by,
                  case when w.kind = 'worker' then c.scope end as scope,
                  case when c.op is null then c.type_id end as domain_type,
                  case when w.condition is null then 'true'

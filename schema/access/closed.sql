@@ -91,7 +91,7 @@ grant execute on function rowbell.column_text, rowbell.plain_key, rowbell.plain_
   rowbell.scope_of_rare to public;
 -- These only compute.
 grant execute on function rowbell.event_kind, rowbell.event_table, rowbell.event_address, rowbell.fill,
-  rowbell.error_spares_no_row, rowbell.error_spares_no_table to public;
+  rowbell.error_spares_no_row, rowbell.error_spares_no_table, rowbell.order_key, rowbell.scope_tenant to public;
 -- These run with the caller's rights, so they work only for those who may call receipt_status.
 grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid, text, interval) to public;
 

@@ -60,6 +60,7 @@ grant select on rowbell.event_types, rowbell.routes, rowbell.status to rowbell_r
 -- Not settings and secrets.
 grant select (id, name, kind, state, types, scope, condition, condition_aside, "coalesce", ordered, created_at, owner) on rowbell.subscriptions
   to rowbell_relay;
+grant select (order_by_scope) on rowbell.subscriptions to rowbell_relay;
 grant select, insert on rowbell.jobs, rowbell.jobs_waiting to rowbell_relay;   -- select: for RETURNING
 grant select on sequence rowbell.events_seq_seq to rowbell_relay;
 grant execute on function rowbell.condition_alone(jsonb, jsonpath), rowbell.condition_key(int, jsonpath), rowbell.condition_data(rowbell.events),

@@ -139,6 +139,7 @@ begin
       ('subscriptions', 'condition', 'Only events whose data satisfies it get a job.'),
       ('subscriptions', 'coalesce', 'Whether the last event of a subject in a batch stands for the earlier ones.'),
       ('subscriptions', 'ordered', 'Whether the jobs of a subject are delivered one at a time, in order.'),
+      ('subscriptions', 'order_by_scope', 'Whether each tenant has its own topics, and therefore its own order.'),
       ('subscriptions', 'settings', 'The options of its kind. They may contain credentials.'),
       ('subscriptions', 'secrets',
        'Newest first: plain:... or sealed:..., after until=<time>; if it is being replaced.'),
@@ -198,7 +199,7 @@ begin
       ('jobs_waiting', 'attempts', 'How many attempts were made.'),
       ('jobs_waiting', 'last_class', 'The class of the last attempt.'),
       ('jobs_waiting', 'uncounted', 'How many of the attempts use up no retry.'),
-      ('jobs_waiting', 'subject', 'The event''s subject, for ordered subscriptions only.'),
+      ('jobs_waiting', 'subject', 'The event''s subject (rowbell.order_key), for ordered subscriptions only.'),
       ('jobs_waiting', 'blocked', 'It is held behind an earlier job of its subject.'),
 
       ('attempts_stored', null,

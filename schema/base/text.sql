@@ -46,6 +46,11 @@ language sql immutable parallel safe
 return case when octet_length(value) > 256 or value collate "C" like any (array['*', 'sha256:%', '%' || chr(31) || '%'])
             then rowbell.scope_of_rare(value) else nullif(value, '') end;
 
+-- Returns what a message calls its scope: the first part of a stored scope, or NULL if that part is missing.
+create or replace function rowbell.scope_tenant(stored text) returns text
+language sql immutable parallel safe
+return nullif(split_part(stored, chr(31), 1), '');
+
 -- Patterns: `posts.update`, `posts.*`, `*.delete`, `*`. A pattern that begins with `*` never matches Rowbell's own types (alerts); a
 -- subscription must name them. It is not STRICT, so that the planner can inline it.
 create or replace function rowbell.type_matches(pattern text, type text) returns boolean

@@ -96,6 +96,7 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
   of_subject text;
+  of_scope   text;
   streams    int[];
 begin
   update rowbell.events e
@@ -106,13 +107,14 @@ begin
                            and (r.scope is null or r.scope = split_part(coalesce(e.scope, ''), chr(31), 1)
                                 or e.scope = '*'))
    where e.seq = cancel_event.seq and e.poisoned_at is not null and e.fanned_out_at is null
-  returning e.subject, e.fanout into of_subject, streams;
+  returning e.subject, e.scope, e.fanout into of_subject, of_scope, streams;
   if not found then
     return false;
   end if;
   delete from rowbell.events_set_aside a where a.event_seq = cancel_event.seq;
   insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
-  perform rowbell.jobs_unblock(s.id, array[of_subject]) from rowbell.subscriptions s where s.ordered;
+  perform rowbell.jobs_unblock(s.id, array[rowbell.order_key(of_subject, of_scope, s.order_by_scope)])
+     from rowbell.subscriptions s where s.ordered;
   perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
   perform rowbell.notify(:CHANNEL_FANNED, seq::text);
   return true;

@@ -49,7 +49,7 @@ begin
       values (job.subscription_id, job.event_seq, job.attempts, began, 'lost');
   end if;
   perform (date_part('epoch', e.occurred_at) * 1000000)::bigint,
-          convert_to(concat(e.subject, e.key, split_part(e.scope, chr(31), 1),
+          convert_to(concat(e.subject, e.key, rowbell.scope_tenant(e.scope),
                             case when pg_column_size(e.data) <= 33554432 then e.data end), 'UTF8')
      from rowbell.events e where e.seq = job.event_seq;
   if takes_values then

@@ -52,7 +52,9 @@ begin
   insert into rowbell.jobs_waiting as w (subscription_id, event_seq, state, attempts, uncounted, subject, blocked)
   select m.subscription_id, m.event_seq, new_state, m.attempts, m.uncounted,
          case when behind or (select s.ordered from rowbell.subscriptions s where s.id = m.subscription_id)
-              then (select e.subject from rowbell.events e where e.seq = m.event_seq) end, behind
+              then (select rowbell.order_key(e.subject, e.scope, (select s.order_by_scope from rowbell.subscriptions s
+                                                                   where s.id = m.subscription_id))
+                      from rowbell.events e where e.seq = m.event_seq) end, behind
     from moved m
   on conflict (subscription_id, event_seq) do update
     set state = excluded.state, run_at = null, blocked = excluded.blocked
@@ -70,7 +72,10 @@ begin
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, run_at, attempts, uncounted, last_class, subject)
     values (job.subscription_id, job.event_seq, state, run_at, job.attempts, job.uncounted, class,
             case when (select s.ordered from rowbell.subscriptions s where s.id = job.subscription_id)
-                 then (select e.subject from rowbell.events e where e.seq = job.event_seq) end)
+                 then (select rowbell.order_key(e.subject, e.scope, (select s.order_by_scope
+                                                                       from rowbell.subscriptions s
+                                                                      where s.id = job.subscription_id))
+                         from rowbell.events e where e.seq = job.event_seq) end)
     on conflict do nothing;
   return state;
 end $$;

@@ -27,7 +27,9 @@ begin atomic
       from (select distinct h.subscription_id as id from heads h) i
      cross join lateral (
        select array_agg(j.subject order by j.event_seq) as subjects, array_agg(j.event_seq order by j.event_seq) as seqs
-         from (select k.event_seq, (select e.subject from rowbell.events e where e.seq = k.event_seq limit 1) as subject
+         from (select k.event_seq,
+                      (select rowbell.order_key(e.subject, e.scope, (select s.order_by_scope from rowbell.subscriptions s where s.id = i.id))
+                         from rowbell.events e where e.seq = k.event_seq limit 1) as subject
                  from rowbell.jobs k
                 where k.subscription_id = i.id
                   and k.event_seq >= coalesce((select rowbell.order_start(t) from rowbell.subscription_state t
@@ -37,7 +39,8 @@ begin atomic
     select rowbell.jobs_unblock(h.subscription_id, array_agg(h.subject)) as jobs
       from heads h join fronts f on f.id = h.subscription_id
      where h.event_seq = least(h.event_seq, f.seqs[array_position(f.subjects, h.subject)], f.seqs[1000],
-                               (select a.event_seq from rowbell.subject_first_failed(h.subject) a))
+                               (select a.event_seq from rowbell.subject_first_failed(
+                                  (select e.subject from rowbell.events e where e.seq = h.event_seq limit 1)) a))
      group by h.subscription_id)
   select (select coalesce(sum(f.jobs), 0)::bigint from free f),
          (select s.subscription_id || ' ' || s.subject from subjects s where s.nth = most);

@@ -41,6 +41,12 @@ end $$;
 --
 -- Unlike =, `between` keeps the subject in the sort order, which only one index has (docs/decisions/0006).
 
+-- Returns what counts as the subject of a job. With a topic for each tenant it includes the tenant, or one missing
+-- topic would hold a subject that all tenants use. dispatcher/lane/attempt.c makes the same text.
+create or replace function rowbell.order_key(subject text, scope text, by_scope boolean) returns text
+language sql immutable
+return case when by_scope then subject || coalesce(chr(31) || rowbell.scope_tenant(scope), '') else subject end;
+
 -- Returns the first event from `lowest` on that waits for a relay. It may have any subject.
 create or replace function rowbell.first_pending(lowest bigint) returns table (event_seq bigint)
 language sql stable

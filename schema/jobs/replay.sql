@@ -121,7 +121,7 @@ begin
   -- job for an event (G3).
   perform from rowbell.events e where e.seq = any (seqs) order by e.seq for no key update;
   with chosen as materialized (
-    select e.seq, e.subject, a.attempts,
+    select e.seq, rowbell.order_key(e.subject, e.scope, target.order_by_scope) as subject, a.attempts,
            case when target.id = any (e.fanout) then a.attempts + 1 else 0 end as uncounted,
            start_at + (row_number() over (order by e.seq) - 1) / rate * interval '1 second' as run_at
       from unnest(seqs) as s (seq)

@@ -28,7 +28,8 @@ begin
   end if;
   select * into was from rowbell.jobs_waiting w where w.subscription_id = target.id and w.event_seq = seq for update;
   if found and was.blocked then
-    raise exception 'rowbell.retry_job: it waits for an earlier job of its subject, %', quote_literal(was.subject)
+    raise exception 'rowbell.retry_job: it waits for an earlier job of its subject, %',
+      quote_literal(split_part(was.subject, chr(31), 1))
       using errcode = 'object_not_in_prerequisite_state', hint = 'Retry or cancel that one.';
   elsif found then
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1

@@ -96,6 +96,23 @@ begin
     rowbell.redirect_problem(was.settings, settings, changes)));
 end $$;
 
+-- Stores whether each tenant of a broker has its own order. If that changes, so do the keys of its waiting jobs.
+create or replace function rowbell.broker_follow_topic(target rowbell.subscriptions) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  by_scope constant boolean := target.scope is null and (target.settings ->> 'topic' like '%{scope}%') is true;
+begin
+  update rowbell.subscriptions s set order_by_scope = by_scope where s.id = target.id and s.order_by_scope <> by_scope;
+  if found then
+    update rowbell.jobs_waiting w
+       set subject = (select rowbell.order_key(e.subject, e.scope, by_scope)
+                        from rowbell.events e where e.seq = w.event_seq)
+     where w.subscription_id = target.id and w.subject is not null;
+    perform rowbell.jobs_unblock(target.id, array(select w.subject from rowbell.jobs_waiting w
+                                                   where w.subscription_id = target.id and w.blocked));
+  end if;
+end $$;
+
 -- PUBLIC
 -- Adds a broker that the caller owns, and returns its id. The right to call it is separate from the right to add
 -- webhooks. The arguments are those of add_webhook.

@@ -47,6 +47,7 @@ begin
     perform rowbell.values_check(caller, was, wanted.id);
     perform rowbell.borrowed_rights_check(caller, was) where was.id is not null;
     perform rowbell.worker_slots_add(wanted) where wanted.kind = 'worker';
+    perform rowbell.broker_follow_topic(wanted) where wanted.kind = 'broker';
   end if;
   perform rowbell.flaws_warn(caller, was, wanted);
   return wanted.id;

@@ -1,6 +1,7 @@
 // The scope of an event in headers, bodies and topics.
 #include "common/webhook/scope_text.h"
 #include "tests/broker/world.h"
+#include <signal.h>
 
 #define ARRIVED "select string_agg(distinct concat_ws(' ', topic, headers ->> 'scope') collate \"C\", '; ') from got"
 
@@ -67,6 +68,36 @@ START_TEST(thousands_of_scopes_without_a_topic_stop_no_other) {
     expect_sql("select count(*) from rowbell.job_states where state <> 'poisoned'", "2500");
 }
 
+// _i: the jobs wait already when the topic gets its {scope}.
+START_TEST(tenants_that_share_a_subject_each_have_their_order) {
+    const char *record = "select rowbell.record('order.paid', 'nightly', scope => s) "
+                         "  from unnest('{bad,good,bad,good,bad}'::text[]) s";
+    server_start(BROKER_REDIS, NULL);
+    server_redis("SET rowbell.bad text");
+    ADD("--type", "order.*", "--topic", _i ? "rowbell.bad" : "rowbell.{scope}");
+    sql_run(conn, record);
+    start_relay();
+    struct daemon *dispatcher = start_dispatcher();
+    wait_error("WRONGTYPE");
+    if (_i) {
+        sql_wait(conn, HANG_MS, "select count(*) = 4 from rowbell.jobs_waiting where blocked");
+        daemon_signal(dispatcher, SIGTERM);
+        daemon_wait_exit(dispatcher, HANG_MS);
+        expect_status(RUN("subscription", "set", "bus", "--topic", "rowbell.{scope}"), 0);
+        start_dispatcher();
+    }
+    sql_run(conn, record);
+    sql_wait(conn, HANG_MS, "select count(distinct event_seq) = 4 from rowbell.attempts where class = 'delivered'");
+    expect_sql("select count(distinct event_seq) from rowbell.attempts where error ~ 'WRONGTYPE'", "1");
+    server_redis("DEL rowbell.bad");
+    sql_run(conn, "select rowbell.requeue_jobs(states => '{waiting}')");
+    wait_delivered();
+    expect_sql("with firsts as (select topic, (headers ->> 'version')::int as seq, min(n) as n from got group by 1, 2) "
+               "select count(*) || ' ' || (array_agg(seq order by topic, n) = array_agg(seq order by topic, seq)) "
+               "  from firsts",
+               "10 true");
+}
+
 START_TEST(a_template_that_mixes_scopes_is_refused) {
     expect_sql("select string_agg((select count(*) from unnest('{kafka,nats,redis}'::text[]) b "
                "                    where rowbell.broker_topic_problem(b, t) ~ 'could share')::text, ' ') "
@@ -102,6 +133,7 @@ void scopes_tests(Suite *suite) {
     add_long_test(tcase, backfills_tombstones_replays_and_tests_have_the_scope);
     add_long_test(tcase, a_subscription_of_one_scope_has_one_topic_and_no_header);
     add_long_test(tcase, thousands_of_scopes_without_a_topic_stop_no_other);
+    add_long_loop_test(tcase, tenants_that_share_a_subject_each_have_their_order, 0, 2);
     add_long_test(tcase, a_template_that_mixes_scopes_is_refused);
     add_long_loop_test(tcase, different_scopes_have_different_legal_texts, BROKER_KAFKA, BROKER_NATS + 1);
 }

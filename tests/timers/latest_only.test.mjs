@@ -40,7 +40,7 @@ test('latest_only: each subscription keeps its latest run, and what it is workin
   await take('busy');
   await take('failing', `rowbell.worker_fail(token, 'no')`);
   await take('healthy', 'rowbell.worker_complete(array[token])');
-  await admin(`select rowbell.pause_subscription('paused')`);
+  await admin(`select rowbell.set_subscription_state('paused', 'paused')`);
   await runs(2);
   assert.equal(await jobs('down'), '- - - ready');
   assert.equal(await jobs('busy'), '- running - ready');

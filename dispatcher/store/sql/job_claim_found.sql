@@ -22,7 +22,7 @@ sized as materialized (
              + case when @readers::jsonb ? f.subscription_id::text
                     then ((select z.by_seq from value_sizes z) -> v.seq::text)::int else 0 end as bytes,
              v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us, v.subject, v.op, v.key,
-             split_part(v.scope, chr(31), 1) as scope,
+             rowbell.scope_tenant(v.scope) as scope,
              -- The UPDATE copies its input rows, and would read data that is too large to be delivered.
              pg_column_size(v.data) as stored, case when pg_column_size(v.data) <= 33554432 then v.data end as data
         from rowbell.events v where v.seq = f.event_seq limit 1) e on true

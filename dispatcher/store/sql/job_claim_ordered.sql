@@ -18,7 +18,8 @@ bound as materialized (
 ),
 seen as materialized (
   select w.id as subscription_id, w.slots, w.place, w.depth, l.event_seq, l.at, l.lease_until, l.lease_token, l.free,
-         (select e.subject from rowbell.events e where e.seq = l.event_seq) as subject
+         w.by_scope, (select rowbell.order_key(e.subject, e.scope, w.by_scope)
+                        from rowbell.events e where e.seq = l.event_seq) as subject
     from (select k.*, coalesce((@depths::int[])[k.place], 0) as depth from wanted k) w
    cross join bound b
    cross join lateral (
@@ -42,7 +43,9 @@ placed as (
                 case when s.lease_token not between @known_token::bigint and @token::bigint then s.event_seq end
               when count(*) filter (where s.free) over chain = 1 then
                 least((select w.event_seq from rowbell.subject_first_waiting(s.subscription_id, s.subject) w),
-                      (select a.event_seq from rowbell.subject_first_failed(s.subject) a)) end as obstacle
+                      (select a.event_seq from rowbell.subject_first_failed(
+                         case when s.by_scope then (select e.subject from rowbell.events e where e.seq = s.event_seq)
+                              else s.subject end) a)) end as obstacle
     from seen s
   window chain as (partition by s.subscription_id, s.subject collate "C" order by s.event_seq rows unbounded preceding)
 ),
@@ -79,7 +82,9 @@ blocked as (
   insert into rowbell.jobs_waiting (subscription_id, event_seq, state, attempts, uncounted, subject, blocked)
   select p.subscription_id, p.event_seq, 'held', p.attempts, p.uncounted,
          -- A subquery finds the subject, because a join with `judged` may compare all pairs of rows.
-         (select e.subject from rowbell.events e where e.seq = p.event_seq limit 1), true
+         (select rowbell.order_key(e.subject, e.scope,
+                                   p.subscription_id = any (array(select w.id from wanted w where w.by_scope)))
+            from rowbell.events e where e.seq = p.event_seq limit 1), true
     from followers p
   on conflict (subscription_id, event_seq) do nothing
 ),

@@ -8,7 +8,7 @@
 -- jobs_waiting_subject, events_set_aside_subject, TID scan.
 \ir job_claim_start.sql
 seen as materialized (
-  select w.id as subscription_id, l.event_seq, l.at
+  select w.id as subscription_id, w.by_scope, l.event_seq, l.at
     from wanted w
    cross join lateral (
      select j.ctid as at, j.event_seq
@@ -42,11 +42,14 @@ ready as materialized (
 -- A subject is looked up once: the index may have many dead entries of a hot one.
 subjects as materialized (
   select n.subscription_id, array_agg(n.event_seq) as seqs, array_agg(n.at) as ats,
-         least((select w.event_seq from rowbell.subject_first_waiting(n.subscription_id, n.subject) w),
+         least((select w.event_seq from rowbell.subject_first_waiting(n.subscription_id, n.key) w),
                (select a.event_seq from rowbell.subject_first_failed(n.subject) a)) as obstacle
-    from (select r.*, (select e.subject from rowbell.events e where e.seq = r.event_seq) as subject
-            from ready r where r.troubled offset 0) n
-   group by n.subscription_id, n.subject
+    from (select r.*, e.subject, rowbell.order_key(e.subject, e.scope, r.by_scope) as key
+            from ready r
+            left join lateral (select v.subject, v.scope from rowbell.events v
+                                where v.seq = r.event_seq limit 1) e on true
+           where r.troubled offset 0) n
+   group by n.subscription_id, n.subject, n.key
 ),
 judged as materialized (
   select s.subscription_id, unnest(s.seqs) as event_seq, unnest(s.ats) as at, s.obstacle from subjects s

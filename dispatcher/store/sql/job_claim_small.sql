@@ -6,7 +6,7 @@ sized as materialized (
     from found f
     left join lateral (
       select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us,
-             v.subject, v.op, v.key, v.data::text, split_part(v.scope, chr(31), 1) as scope
+             v.subject, v.op, v.key, v.data::text, rowbell.scope_tenant(v.scope) as scope
         from rowbell.events v
        where v.seq = f.event_seq
          and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
