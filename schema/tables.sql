@@ -202,7 +202,7 @@ create table rowbell.jobs_waiting (
   attempts        smallint not null default 0,          -- How many attempts were made.
   last_class      text,                                 -- The class of the last attempt.
   uncounted       smallint not null default 0,          -- How many of the attempts use up no retry.
-  subject         text,                                 -- The event's subject, for ordered subscriptions only.
+  subject         text,                                 -- The event's subject (rowbell.order_key), for ordered subscriptions only.
   blocked         boolean not null default false,       -- It is held behind an earlier job of its subject.
   primary key (subscription_id, event_seq)
 );
@@ -511,6 +511,7 @@ create table rowbell.timers (
   catch_up    int,                                      -- How many of the latest missed runs fire.
   file        text,                                     -- The name of the rowbell.yaml that manages the schedule.
   error       text,                                     -- Why it could not fire at the last try.
+  latest_only boolean not null default false,           -- Whether a run cancels the waiting jobs of earlier runs.
   check (num_nonnulls(cron, zone, catch_up) in (0, 3))
 ) with (autovacuum_vacuum_scale_factor = 0.02);
 create index timers_due on rowbell.timers (due_second, owner, turn, due_at);

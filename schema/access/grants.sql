@@ -61,6 +61,7 @@ grant select on rowbell.event_types, rowbell.routes, rowbell.status to rowbell_r
 -- Not settings and secrets.
 grant select (id, name, kind, state, types, scope, condition, condition_aside, "coalesce", ordered, created_at, owner) on rowbell.subscriptions
   to rowbell_relay;
+grant select (order_by_scope) on rowbell.subscriptions to rowbell_relay;
 grant select, insert on rowbell.jobs, rowbell.jobs_waiting to rowbell_relay;   -- select: for RETURNING
 grant select on sequence rowbell.events_seq_seq to rowbell_relay;
 grant execute on function rowbell.condition_alone(jsonb, jsonpath), rowbell.condition_key(int, jsonpath), rowbell.condition_data(rowbell.events),
@@ -168,6 +169,8 @@ grant execute on function rowbell.record_at, rowbell.add_schedule to rowbell_rec
 grant execute on function rowbell.cancel_timer, rowbell.find_timer, rowbell.run_timer, rowbell.cron_times to rowbell_record, rowbell_operator;
 grant select (id, planned_at, due_at, due_second, turn, created_at, owner, scope, key, type, subject, data, cron, zone, catch_up, file, error)
   on rowbell.timers to rowbell_operator;
-grant execute on function rowbell.timers_step to rowbell_relay;
+grant select (latest_only) on rowbell.timers to rowbell_operator;
+grant select (event_seq) on rowbell.schedule_runs to rowbell_relay;
+grant execute on function rowbell.timers_step, rowbell.runs_supersede to rowbell_relay;
 grant execute on function rowbell.timer_backlog to rowbell_relay, rowbell_operator;
 grant execute on function rowbell.apply_schedule to rowbell_record, rowbell_operator;

@@ -117,6 +117,8 @@ begin atomic
     ('format', '{kafka, nats, redis}',
      '{"type": "text", "traits": ["body", "word", "trimmed"],
        "choices": ["rowbell", "cloudevents", "supabase", "hasura", "debezium"]}'),
+    ('scope_in_body', '{webhook, kafka, nats, redis}',
+     '{"type": "boolean", "traits": []}'),
     ('columns', '{index}',
      '{"type": "list", "traits": ["rebuilds"]}'),
     ('join', '{index}',
