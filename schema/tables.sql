@@ -137,6 +137,7 @@ create table rowbell.subscriptions (
   owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
   chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
   steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
+  order_by_scope  boolean not null default false,       -- Whether each tenant has its own topics, and therefore its own order.
   body_changed_at timestamptz,                          -- When an option that shapes its bodies last changed; NULL if none has.
   once_included   text[]                                -- The columns that it included before such changes. Answers may quote them.
 );
@@ -552,6 +553,13 @@ create table rowbell.document_sources (
 );
 create index document_sources_index on rowbell.document_sources (subscription_id, name);
 alter table rowbell.document_sources replica identity full;
+
+-- The runs of schedules with latest_only that may have open jobs.
+create table rowbell.schedule_runs (
+  event_seq bigint primary key,                         -- The event of the run.
+  timer_id  uuid not null                               -- The schedule.
+);
+create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
 
 -- Answers and messages of workers that may quote row values. Only job_answers reads them.
 create table rowbell.answers (

@@ -39,6 +39,7 @@ declare
   payload     text := coalesce(event.data::text, '{}');
   is_whole    boolean;
   traceparent text;
+  ending      text := '}';
 begin
   if target.settings ? 'include' or target.settings -> 'context' = 'true' then
     select v.data, v.is_body, v.traceparent into payload, is_whole, traceparent
@@ -47,8 +48,14 @@ begin
     payload := format('{"table":%s,"key":%s,"op":"%s"}',
                       to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
   end if;
-  if is_whole or target.settings ->> 'format' = 'debezium' then
-    return payload;
+  if target.settings -> 'scope_in_body' = 'true'
+     and (event.scope is not null or target.settings ->> 'format' is distinct from 'cloudevents') then
+    ending := format(',"scope":%s}', coalesce(to_json(split_part(event.scope, chr(31), 1)), 'null'));
+  end if;
+  if is_whole then
+    return left(payload, -1) || ending;
+  elsif target.settings ->> 'format' = 'debezium' then
+    return case when ending = '}' then payload else '{"payload":' || payload || ending end;
   end if;
   -- concat leaves out a member whose value is NULL.
   return concat(
@@ -60,7 +67,7 @@ begin
                      ',"source":', to_json(rowbell.source()),
                      ',"specversion":"1.0","datacontenttype":"application/json"')
          else concat(',"timestamp":', to_json(occurred), ',"subject":', coalesce(to_json(event.subject), 'null')) end,
-    ',"data":', payload, '}');
+    ',"data":', payload, ending);
 end $$;
 
 -- Tells a role which right it lacks for some row values, and what to do.

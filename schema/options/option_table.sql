@@ -118,7 +118,7 @@ begin atomic
      '{"type": "text", "traits": ["body", "word", "trimmed"],
        "choices": ["rowbell", "cloudevents", "supabase", "hasura", "debezium"]}'),
     ('scope_in_body', '{webhook, kafka, nats, redis}',
-     '{"type": "boolean", "traits": []}'),
+     '{"type": "boolean", "traits": ["body"]}'),
     ('columns', '{index}',
      '{"type": "list", "traits": ["rebuilds"]}'),
     ('join', '{index}',

@@ -19,8 +19,16 @@ const WEBHOOKS = {
   'cloud-values': { ...VALUES, format: 'cloudevents', context: true },
   supabase: { ...VALUES, format: 'supabase' },
   hasura: { ...VALUES, format: 'hasura', context: true, keep_answers: true },
+  scoped: { scope_in_body: true },
+  'cloud-scoped': { format: 'cloudevents', scope_in_body: true },
+  'supabase-scoped': { ...VALUES, format: 'supabase', scope_in_body: true },
 };
-const BROKERS = { queue: {}, debezium: { format: 'debezium' }, 'debezium-values': { ...VALUES, format: 'debezium' } };
+const BROKERS = {
+  queue: {},
+  debezium: { format: 'debezium' },
+  'debezium-values': { ...VALUES, format: 'debezium' },
+  'debezium-scoped': { format: 'debezium', scope_in_body: true },
+};
 const SCHEMA = `create table orders (id text primary key, tenant text, note text, total numeric);
   select rowbell.publish_table('orders', '{"scope": "tenant", "include": ["note", "total"]}'),
          rowbell.declare_type('orders.paid', webhook => true);
