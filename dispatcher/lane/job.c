@@ -41,9 +41,9 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
     struct job *job = memory_alloc(sizeof *job);
     struct claimed_job *claim = &job->claim;
     *claim = *claimed;
-    job->bytes =
-        pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at, &claim->subject,
-                                                  &claim->data, &claim->traceparent, &claim->denied, NULL});
+    job->bytes = pack(&job->claim_texts, (const char **[]){&claim->event_id, &claim->type, &claim->occurred_at,
+                                                           &claim->subject, &claim->scope, &claim->scoped_subject,
+                                                           &claim->data, &claim->traceparent, &claim->denied, NULL});
     job->delivery = (struct delivery){.event_seq = claim->event_seq,
                                       .attempt = claim->attempt,
                                       .is_requested = claim->is_requested,
@@ -51,6 +51,7 @@ struct job *job_new(struct job_lists *lists, const struct claimed_job *claimed, 
                                       .type = claim->type,
                                       .occurred_at = claim->occurred_at,
                                       .subject = claim->subject,
+                                      .scope = claim->scope,
                                       .data = claim->data,
                                       .is_body = claim->is_body,
                                       .traceparent = claim->traceparent};
@@ -129,10 +130,10 @@ void job_decide(struct job *job, const struct attempt_outcome *outcome, double u
     struct job_end *end = &job->end;
     end->fate = outcome->verdict == VERDICT_RETRY ? fate_of_failure(job, outcome, unit) : final_fates[outcome->verdict];
     end->pause_ms = outcome->pause_endpoint ? outcome->after_ms : 0;
-    end->subject = job->version->subscription.ordered ? job->claim.subject : NULL;
+    end->subject = job->version->subscription.ordered ? job_order_key(job) : NULL;
     end->outcome = *outcome;
-    pack(&job->end_texts,
-         (const char **[]){&end->outcome.peer, &end->outcome.response_head, &end->outcome.error, NULL});
+    pack(&job->end_texts, (const char **[]){&end->outcome.peer, &end->outcome.response_head,
+                                            &end->outcome.guarded_answer, &end->outcome.error, NULL});
 }
 
 void job_repeat(struct job *job) {
@@ -143,4 +144,5 @@ void job_repeat(struct job *job) {
 
 void job_strip(struct job *job) {
     job->end.outcome.peer = job->end.outcome.response_head = job->end.outcome.error = NULL;
+    job->end.outcome.guarded_answer = NULL;
 }

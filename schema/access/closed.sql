@@ -39,6 +39,8 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
   rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel,
   rowbell.is_following to public;
+-- It checks the grant of add_schedule itself.
+grant execute on function rowbell.set_schedule to public;
 -- These ask the server about its WAL, with the caller's rights.
 grant execute on function rowbell.timeline, rowbell.wal_position to public;
 -- Every receipt shows the source, and workers need it whatever their grants are.
@@ -89,7 +91,7 @@ grant execute on function rowbell.column_text, rowbell.plain_key, rowbell.plain_
   rowbell.scope_of_rare to public;
 -- These only compute.
 grant execute on function rowbell.event_kind, rowbell.event_table, rowbell.event_address, rowbell.fill,
-  rowbell.error_spares_no_row, rowbell.error_spares_no_table to public;
+  rowbell.error_spares_no_row, rowbell.error_spares_no_table, rowbell.order_key, rowbell.scope_tenant to public;
 -- These run with the caller's rights, so they work only for those who may call receipt_status.
 grant execute on function rowbell.wait(text, text, interval), rowbell.wait(uuid, text, interval) to public;
 

@@ -35,6 +35,7 @@ grant execute on function rowbell.published_options, rowbell.published_settings,
 grant execute on function rowbell.add_webhook, rowbell.set_webhook, rowbell.rotate_secret to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.set_subscription_state, rowbell.remove_subscription, rowbell.set_subscription_owner, rowbell.replay,
   rowbell.requeue_jobs, rowbell.retry_job, rowbell.cancel_job, rowbell.cancel_jobs, rowbell.attempt_log to rowbell_subscribe, rowbell_index, rowbell_operator;
+grant execute on function rowbell.job_body, rowbell.job_answers to rowbell_subscribe, rowbell_operator;
 grant execute on function rowbell.reassign_owned to rowbell_record, rowbell_subscribe, rowbell_index, rowbell_operator;
 grant execute on function rowbell.add_worker, rowbell.set_worker, rowbell.worker_fetch, rowbell.worker_complete, rowbell.worker_fail,
   rowbell.worker_next, rowbell.worker_extend, rowbell.worker_release, rowbell.worker_alone to rowbell_subscribe, rowbell_operator;
@@ -48,8 +49,8 @@ grant execute on function rowbell.backfill, rowbell.backfill_status, rowbell.set
 grant execute on function rowbell.plan, rowbell.plan_steps, rowbell.plan_checked, rowbell.apply, rowbell.apply_subscription, rowbell.export,
   rowbell.export_of to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_index, rowbell_operator;
 -- These search only indexes that belong to one of the caller's roles.
-grant execute on function rowbell.search_documents, rowbell.search_documents_of, rowbell.search_prefix, rowbell.search_prefix_of
-  to rowbell_app, rowbell_index, rowbell_operator;
+grant execute on function rowbell.search_documents, rowbell.search_documents_of, rowbell.search_prefix, rowbell.search_prefix_of,
+  rowbell.search_page to rowbell_app, rowbell_index, rowbell_operator;
 
 grant select on rowbell.migrations to rowbell_relay, rowbell_dispatcher, rowbell_gateway, rowbell_operator;
 grant execute on function rowbell.seal_place to rowbell_subscribe, rowbell_index, rowbell_operator;
@@ -60,6 +61,7 @@ grant select on rowbell.event_types, rowbell.routes, rowbell.status to rowbell_r
 -- Not settings and secrets.
 grant select (id, name, kind, state, types, scope, condition, condition_aside, "coalesce", ordered, created_at, owner) on rowbell.subscriptions
   to rowbell_relay;
+grant select (order_by_scope) on rowbell.subscriptions to rowbell_relay;
 grant select, insert on rowbell.jobs, rowbell.jobs_waiting to rowbell_relay;   -- select: for RETURNING
 grant select on sequence rowbell.events_seq_seq to rowbell_relay;
 grant execute on function rowbell.condition_alone(jsonb, jsonpath), rowbell.condition_key(int, jsonpath), rowbell.condition_data(rowbell.events),
@@ -69,6 +71,7 @@ grant execute on function rowbell.events_start to rowbell_relay;
 grant execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
 grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_jobs, rowbell.values_sizes, rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
+grant execute on function rowbell.answers_keep to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
 grant execute on function rowbell.notify(text, text) to rowbell_relay, rowbell_dispatcher;
 
@@ -166,6 +169,8 @@ grant execute on function rowbell.record_at, rowbell.add_schedule to rowbell_rec
 grant execute on function rowbell.cancel_timer, rowbell.find_timer, rowbell.run_timer, rowbell.cron_times to rowbell_record, rowbell_operator;
 grant select (id, planned_at, due_at, due_second, turn, created_at, owner, scope, key, type, subject, data, cron, zone, catch_up, file, error)
   on rowbell.timers to rowbell_operator;
-grant execute on function rowbell.timers_step to rowbell_relay;
+grant select (latest_only) on rowbell.timers to rowbell_operator;
+grant select (event_seq) on rowbell.schedule_runs to rowbell_relay;
+grant execute on function rowbell.timers_step, rowbell.runs_supersede to rowbell_relay;
 grant execute on function rowbell.timer_backlog to rowbell_relay, rowbell_operator;
 grant execute on function rowbell.apply_schedule to rowbell_record, rowbell_operator;

@@ -44,10 +44,12 @@ begin
   delete from rowbell.event_values;
   delete from rowbell.join_steps;
   delete from rowbell.rewrites;
+  delete from rowbell.schedule_runs;
   delete from rowbell.events_set_aside;
   delete from rowbell.jobs j where j.event_seq <> all (walks);
   delete from rowbell.jobs_waiting w where w.event_seq <> all (walks);
   delete from rowbell.attempts_stored;
+  delete from rowbell.answers;
   delete from rowbell.alerts_pending;
   update rowbell.subscription_state s
      set not_before = null, failing_since = null, last_failure_at = null, last_error = null

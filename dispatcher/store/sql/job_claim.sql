@@ -5,6 +5,7 @@
 --   subscription_id, event_seq
 --   attempts                                   including this one
 --   occurred_us, type, subject, op, key, data  of the event; all NULL if there is no such event
+--   scope                                      the first column of the event's scope
 --   too_large                                  the size of data that cannot be delivered, else NULL
 --   is_body, traceparent, denied               for @readers, from rowbell.values_of_jobs; its data replaces op and data
 --   uncounted, lost, lost_alone                as in rowbell.jobs

@@ -3,11 +3,11 @@
 \ir job_claim_sizes.sql
 share as materialized (select @most_bytes::bigint / sum(w.slots) as bytes from wanted w),
 sized as materialized (
-  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data
+  select f.at, e.type_id, f.subscription_id, f.event_seq, e.occurred_us, e.subject, e.op, e.key, e.data, e.scope
     from found f
     left join lateral (
       select v.type_id, (date_part('epoch', v.occurred_at) * 1000000)::bigint as occurred_us,
-             v.subject, v.op, v.key, v.data::text
+             v.subject, v.op, v.key, v.data::text, rowbell.scope_tenant(v.scope) as scope
         from rowbell.events v
        where v.seq = f.event_seq
          and coalesce(pg_column_size(v.data), 0) + coalesce(pg_column_size(v.subject), 0)
@@ -36,7 +36,7 @@ select s.subscription_id, s.event_seq,
         or (s.subscription_id, s.event_seq) in (select c.subscription_id, c.event_seq from claimed c))::int as attempts,
        s.occurred_us, (select n.by_id from type_names n) ->> s.type_id::text as type, s.subject,
        case when s.is_body is null then s.op end as op, s.key,
-       case when octet_length(s.text) <= 33554432 then s.text end as data,
+       case when octet_length(s.text) <= 33554432 then s.text end as data, s.scope,
        case when octet_length(s.text) > 33554432 then octet_length(s.text) end as too_large,
        s.is_body, s.traceparent, s.denied
   -- Without readers, nothing is joined or sorted.

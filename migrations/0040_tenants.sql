@@ -1,0 +1,58 @@
+-- Schedules that leave only their latest run waiting, brokers that keep each tenant's order, and kept answers.
+-- compatible_from: 6
+-- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
+
+alter table rowbell.subscriptions add order_by_scope boolean not null default false;
+alter table rowbell.timers add latest_only boolean not null default false;
+
+-- A foreign key would slow down the firing of every timer. A row goes with its event at the latest.
+create table rowbell.schedule_runs (
+  event_seq bigint primary key,
+  timer_id  uuid not null
+);
+create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
+
+-- Relays and operators that were granted their rights by hand go on working.
+do $$
+declare
+  needed record;
+begin
+  for needed in
+      select distinct n.added, a.grantee::regrole
+        from (values ('rowbell.events'::regclass, 'fanout', 'UPDATE', 'select (event_seq) on rowbell.schedule_runs'),
+                     ('rowbell.events', 'fanout', 'UPDATE', 'select (order_by_scope) on rowbell.subscriptions'),
+                     ('rowbell.timers', 'catch_up', 'SELECT', 'select (latest_only) on rowbell.timers'))
+             as n (relation, known, privilege, added)
+        join pg_class c on c.oid = n.relation
+        join pg_attribute t on t.attrelid = c.oid and t.attname = n.known
+       cross join aclexplode(c.relacl || t.attacl) a
+       where a.privilege_type = n.privilege and a.grantee not in (0, c.relowner) loop
+    execute format('grant %s to %s', needed.added, needed.grantee);
+  end loop;
+end $$;
+
+-- Earlier changes are not known, so the upgrade counts as one.
+alter table rowbell.subscriptions add body_changed_at timestamptz default now(), add once_included text[];
+alter table rowbell.subscriptions alter body_changed_at drop default;
+
+create table rowbell.answers (
+  event_seq       bigint not null,
+  subscription_id int not null,
+  started_at      timestamptz not null,
+  published_ids   int[] not null,
+  columns         text[] not null,
+  answer          text not null,
+  primary key (event_seq, subscription_id, started_at)
+);
+
+-- Internal functions whose parameters have changed, or that are gone. upgrade_after.sql finds them by their new names.
+do $$
+declare
+  earlier record;
+begin
+  for earlier in
+      select f.oid::regprocedure as signature, f.proname from pg_proc f
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname = any ('{search_for}') loop
+    execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_40');
+  end loop;
+end $$;
