@@ -137,6 +137,8 @@ function_files = files(
   'subscribe/subscription_check.sql',
   'subscribe/subscription_store.sql',
 
+  'contract/type_catalog.sql',
+
   'housekeeping/prune_rows.sql',
   'housekeeping/prune.sql',
   'housekeeping/set_aside.sql',

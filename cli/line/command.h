@@ -96,6 +96,7 @@ bool run_schedule_remove(struct cli *cli, struct error *ret_error);
 bool run_doctor(struct cli *cli, struct error *ret_error);
 bool run_status(struct cli *cli, struct error *ret_error);
 bool run_history(struct cli *cli, struct error *ret_error);
+bool run_type_list(struct cli *cli, struct error *ret_error);
 bool run_generate_client(struct cli *cli, struct error *ret_error);
 bool run_tail(struct cli *cli, struct error *ret_error);
 bool run_console(struct cli *cli, struct error *ret_error);

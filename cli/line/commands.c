@@ -270,6 +270,12 @@ static const struct command_option tail_options[] = {
     {0},
 };
 
+static const struct command_option contract_options[] = {
+    FLAG("subscription", "NAME", "only what this webhook, broker or worker gets"),
+    FLAG("type", "PATTERN,...", "only these event types: order.paid, 'posts.*'"),
+    {0},
+};
+
 static const struct command_option generate_client_options[] = {
     FLAG("module", "NAME", "the module name of rowbell.js in imports (rowbell)"),
     {0},
@@ -332,6 +338,7 @@ const struct command commands[] = {
     {"published set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
      published_set_options, run_published_set},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
+    {"type list", "", 0, 0, "List the event types that can be subscribed to", contract_options, run_type_list},
     {"plan", "", 0, 0, "Show how the database differs from rowbell.yaml; exit with 5 if it does", plan_options,
      run_plan},
     {"apply", "", 0, 0, "Make the database match rowbell.yaml", apply_options, run_apply},

@@ -113,6 +113,10 @@ grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_di
   rowbell.warn_unknown_types, rowbell.kind_events, rowbell.text_similarity,
   rowbell.attempt_code, rowbell.attempts_of, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
+-- Event types. These show only what the caller manages or may subscribe to.
+grant execute on function rowbell.list_types
+  to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_operator;
+
 -- An application's tests.
 grant execute on function rowbell.clear_events, rowbell.recorded_events to rowbell_operator;
 

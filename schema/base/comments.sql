@@ -35,6 +35,11 @@ begin
       ('managed', 'fingerprints', 'Of the secrets that were applied last, and of its former names.'),
       ('managed', 'origin', 'The role that has stored the sources, and a digest of the URL at that time.'),
 
+      ('type_schemas', null, 'What the owners of declared types say about their data. Events are not checked by it.'),
+      ('type_schemas', 'type', 'The name in event_types.'),
+      ('type_schemas', 'schema', 'The JSON Schema of the data; NULL if there is none.'),
+      ('type_schemas', 'example', 'Data for documents and test events; NULL if there is none.'),
+
       ('event_types', null, 'The types of events: three for each published table, declared types, and Rowbell''s own.'),
       ('event_types', 'id', 'The number that events store.'),
       ('event_types', 'type', 'The name, such as posts.update or order.paid.'),
@@ -460,6 +465,7 @@ begin
       ('apply', 'Makes tables, types, subscriptions and schedules match a document.'),
       ('export', 'Returns what the caller may manage, as a document for rowbell.apply.'),
       ('declare_type', 'Declares a type of domain event.'),
+      ('list_types', 'Lists the event types that can be subscribed to, or that a subscription gets.'),
       ('record', 'Records a domain event in the current transaction.'),
       ('event_seq', 'Returns the sequence number in the id of an event.'),
       ('source', 'Returns the id that tells the events of this installation from those of others.'),
