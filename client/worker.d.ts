@@ -30,7 +30,15 @@ export interface Job<Data = any> {
 export type Handler<Data = any> = (job: Job<Data>) => unknown;
 
 /** A handler for each event type. "*" gets all other types. */
-export type Handlers<Events = Record<string, any>> = { [Type in keyof Events]: Handler<Events[Type]> };
+export type Handlers<Events = Record<string, any>> = { [Type in keyof Events]: Handler<Required<Events>[Type]> };
+
+/** A job of any of these types. Its `type` tells which `data` it has. */
+export type JobOf<Events> = { [Type in keyof Events]-?: Job<Required<Events>[Type]> & { readonly type: Type } }[keyof Events];
+
+/** Handlers for some of the types, and "*" for the others. */
+export type SomeHandlers<Events> = "*" extends keyof Events
+  ? never
+  : Partial<Handlers<Events>> & { "*": (job: JobOf<Events>) => unknown };
 
 export interface WorkerOptions {
   /** How many handlers run at once. Default: 1. */
@@ -71,10 +79,13 @@ export class Postpone extends Error {
 /** Throw it to poison the job at once. */
 export class PermanentError extends Error {}
 
-/** Works on the jobs of a worker subscription. It opens one connection of its own, with the settings of the pool. */
+/**
+ * Works on the jobs of a worker subscription. It opens one connection of its own, with the settings of the pool.
+ * `rowbell generate types` writes `Events`.
+ */
 export function startWorker<Events = Record<string, any>>(
   pool: Pool,
   subscription: string,
-  handlers: Handlers<NoInfer<Events>>,
+  handlers: Handlers<NoInfer<Events>> | NoInfer<SomeHandlers<Events>>,
   options?: WorkerOptions,
 ): Worker;

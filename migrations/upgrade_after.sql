@@ -58,6 +58,7 @@ begin
   for needed in
       select n.added, a.grantee::regrole
         from (values (12, 'search_documents', 'search_documents_of'), (39, 'condition_on_values', 'condition_verdicts'),
+                     (40, 'declare_type', 'set_type_schema'),
                      (39, 'values_to_send', 'values_of_jobs'), (39, 'values_bytes', 'values_sizes')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop

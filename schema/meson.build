@@ -138,6 +138,13 @@ function_files = files(
   'subscribe/subscription_store.sql',
 
   'contract/type_catalog.sql',
+  'contract/json_schema.sql',
+  'contract/declared_schemas.sql',
+  'contract/column_schemas.sql',
+  'contract/data_schemas.sql',
+  'contract/message_schemas.sql',
+  'contract/test_events.sql',
+  'contract/documents.sql',
 
   'housekeeping/prune_rows.sql',
   'housekeeping/prune.sql',

@@ -550,6 +550,13 @@ create table rowbell.document_sources (
 create index document_sources_index on rowbell.document_sources (subscription_id, name);
 alter table rowbell.document_sources replica identity full;
 
+-- What the owners of declared types say about their data. Events are not checked by it.
+create table rowbell.type_schemas (
+  type    text primary key,                             -- The name in event_types.
+  schema  jsonb,                                        -- The JSON Schema of the data; NULL if there is none.
+  example jsonb                                         -- Data for documents and test events; NULL if there is none.
+);
+
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
 create table rowbell.migrations (
   name            text primary key,                     -- The name of the file, without its extension.

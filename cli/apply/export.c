@@ -111,22 +111,6 @@ static json_object *export_document(json_object *document) {
     return file;
 }
 
-// json-c would cut an integer of the data to 64 bits. It keeps the text of a number that has an exponent.
-static json_object *parse_exactly(const char *json, struct error *ret_error) {
-    struct buffer text = {0};
-    for (bool quoted = false; *json != '\0';) {
-        size_t number = quoted ? 0 : strspn(json, "0123456789.");
-        size_t length = number > 0 ? number : quoted && *json == '\\' ? 2 : 1;
-        quoted ^= *json == '"';
-        buffer_append(&text, json, length);
-        buffer_text(&text, number > 18 && !memchr(json, '.', number) ? "e0" : "");
-        json += length;
-    }
-    json_object *parsed = result_json_parse(buffer_cstr(&text), json_type_object, ret_error);
-    buffer_free(&text);
-    return parsed;
-}
-
 // The database can hold more than one file may.
 static void warn_if_unreadable(const struct buffer *text) {
     struct error problem = {0};
@@ -146,7 +130,7 @@ bool run_export(struct cli *cli, struct error *ret_error) {
         !cli_query(cli, &sql_export, DB_VALUES(option_value(cli, "name")), &result, ret_error)) {
         return false;
     }
-    json_object *document = parse_exactly(PQgetvalue(result, 0, 0), ret_error);
+    json_object *document = result_json_parse_exactly(PQgetvalue(result, 0, 0), ret_error);
     PQclear(result);
     if (!document) {
         return false;

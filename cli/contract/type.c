@@ -1,21 +1,163 @@
-// type list, show and declare: the event types and their schemas. See docs/event-types.md.
+// type list, show and declare, and generate openapi, asyncapi and types. schema/contract/ decides what they show.
+#include "cli/contract/typescript.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
-#include "cli/line/parameters.h"
+#include "cli/line/patterns.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
+#include "common/base/json_read.h"
+#include "common/base/text_file.h"
+#include <string.h>
+
+enum { JSON_FILE_MOST_BYTES = 1 << 20 }; // rowbell.type_schema_check has the real limit
+
+// Runs a statement for --subscription and --type. `standard` is its third parameter, or NULL if it has two.
+static bool query_types(struct cli *cli, const struct db_statement *statement, const char *standard,
+                        PGresult **ret_result, struct error *ret_error) {
+    if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error)) {
+        return false;
+    }
+    struct buffer patterns = {0};
+    const char *values[] = {option_value(cli, "subscription"), patterns_array(cli, "type", &patterns), standard};
+    bool ok = cli_query(cli, statement, standard ? 3 : 2, values, ret_result, ret_error);
+    buffer_free(&patterns);
+    return ok;
+}
 
 bool run_type_list(struct cli *cli, struct error *ret_error) {
-    struct buffer patterns = {0};
-    PGresult *types = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
-              cli_query(cli, &sql_type_list,
-                        DB_VALUES(option_value(cli, "subscription"), parameter_array(cli, "type", ',', &patterns)),
-                        &types, ret_error);
-    if (ok) {
-        output_rows(types, cli->json);
+    PGresult *types;
+    if (!query_types(cli, &sql_type_list, NULL, &types, ret_error)) {
+        return false;
     }
+    output_rows(types, cli->json);
     PQclear(types);
-    buffer_free(&patterns);
+    return true;
+}
+
+// ---- type show
+
+// Prints a column under its name, with each of its lines indented.
+static void print_field(const PGresult *type, int column) {
+    const char *name = PQfname(type, column), *text = PQgetisnull(type, 0, column) ? "-" : PQgetvalue(type, 0, column);
+    struct buffer line = {0};
+    do {
+        buffer_clear(&line);
+        buffer_append(&line, text, strcspn(text, "\n"));
+        printf("%-13s", name);
+        output_text(buffer_cstr(&line));
+        putchar('\n');
+        name = "";
+        text += line.length;
+    } while (*text++ != '\0');
+    buffer_free(&line);
+}
+
+bool run_type_show(struct cli *cli, struct error *ret_error) {
+    const char *subscription = option_value(cli, "subscription");
+    PGresult *type;
+    if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) ||
+        !cli_query(cli, &sql_type_show, DB_VALUES(subscription, cli->arguments[0]), &type, ret_error)) {
+        return false;
+    }
+    bool found = PQntuples(type) > 0;
+    if (found && cli->json) {
+        output_json(output_json_row(type, 0));
+    } else if (found) {
+        for (int column = 0; column < PQfnumber(type, "body_schema"); column++) {
+            print_field(type, column);
+        }
+    }
+    PQclear(type);
+    return found || error_set(ret_error, ERROR_SQL, "there is no event type %s%s: see rowbell type list",
+                              cli->arguments[0], subscription ? " for this subscription" : "");
+}
+
+// ---- type declare
+
+// Reads a flag that has JSON, or names a file with JSON. ret_text->bytes stays NULL if the flag was not given.
+static bool read_json_flag(const struct cli *cli, const char *flag, struct buffer *ret_text, struct error *ret_error) {
+    const char *value = option_value(cli, flag);
+    if (!value) {
+        return true;
+    }
+    if (*value == '{' || *value == '[' || strcmp(value, "null") == 0) {
+        buffer_text(ret_text, value);
+    } else if (!text_file_read(value, JSON_FILE_MOST_BYTES, ret_text, ret_error)) {
+        return false;
+    }
+    struct error problem = {0};
+    struct json_document *document = json_read(buffer_cstr(ret_text), ret_text->length, &problem);
+    bool ok = document || error_set(ret_error, ERROR_USAGE, "--%s: %s", flag, problem.text);
+    json_free(document);
+    return ok;
+}
+
+bool run_type_declare(struct cli *cli, struct error *ret_error) {
+    if (option_given(cli, "webhook") && option_given(cli, "no-webhook")) {
+        return error_set(ret_error, ERROR_USAGE, "give --webhook or --no-webhook, not both");
+    }
+    const char *name = cli->arguments[0];
+    const char *webhook = option_given(cli, "webhook") ? "true" : option_given(cli, "no-webhook") ? "false" : NULL;
+    struct buffer schema = {0}, example = {0};
+    PGresult *result = NULL;
+    bool ok = read_json_flag(cli, "schema", &schema, ret_error) &&
+              read_json_flag(cli, "example", &example, ret_error) && cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
+              cli_query(cli, &sql_type_declare,
+                        DB_VALUES(name, option_value(cli, "description"), webhook, schema.bytes, example.bytes),
+                        &result, ret_error);
+    if (ok) {
+        output_done(cli->json, FIELDS("declared", name), "declared %s", name);
+    } else if (strncmp(ret_error->sqlstate, "22", 2) == 0) {
+        ret_error->code = ERROR_USAGE;
+    }
+    PQclear(result);
+    buffer_free(&schema);
+    buffer_free(&example);
+    return ok;
+}
+
+// ---- generate
+
+// Prints the document of a standard: openapi or asyncapi.
+static bool print_document(struct cli *cli, const char *standard, struct error *ret_error) {
+    PGresult *result;
+    if (!query_types(cli, &sql_type_document, standard, &result, ret_error)) {
+        return false;
+    }
+    json_object *document = result_json_parse_exactly(PQgetvalue(result, 0, 0), ret_error);
+    PQclear(result);
+    if (!document) {
+        return false;
+    }
+    puts(json_object_to_json_string_ext(document, JSON_C_TO_STRING_PRETTY | JSON_C_TO_STRING_SPACED |
+                                                      JSON_C_TO_STRING_NOSLASHESCAPE));
+    json_object_put(document);
+    return true;
+}
+
+bool run_generate_openapi(struct cli *cli, struct error *ret_error) {
+    return print_document(cli, "openapi", ret_error);
+}
+
+bool run_generate_asyncapi(struct cli *cli, struct error *ret_error) {
+    return print_document(cli, "asyncapi", ret_error);
+}
+
+bool run_generate_types(struct cli *cli, struct error *ret_error) {
+    PGresult *types;
+    if (!query_types(cli, &sql_type_describe, NULL, &types, ret_error)) {
+        return false;
+    }
+    struct buffer text = {0};
+    bool ok = PQntuples(types) > 0 ? cli->json || typescript_write(types, &text, ret_error)
+                                   : error_set(ret_error, ERROR_SQL, "no event type matches: see rowbell type list");
+    if (ok && cli->json) {
+        output_rows(types, true);
+    } else if (ok) {
+        fputs(buffer_cstr(&text), stdout);
+    }
+    buffer_free(&text);
+    PQclear(types);
     return ok;
 }

@@ -86,6 +86,7 @@ static const struct command_option resume_options[] = {
              "give the proxy names instead of checked addresses, as ROWBELL_PROXY_RESOLVES does")
 
 static const struct command_option test_options[] = {
+    FLAG("type", "TYPE", "send a made-up event of this type, marked as a test, instead of rowbell.test"),
     OUTBOUND_OPTIONS,
     {0},
 };
@@ -276,6 +277,20 @@ static const struct command_option contract_options[] = {
     {0},
 };
 
+static const struct command_option type_show_options[] = {
+    FLAG("subscription", "NAME", "as this webhook, broker or worker gets it"),
+    {0},
+};
+
+static const struct command_option type_declare_options[] = {
+    FLAG("description", "TEXT", "what the event means"),
+    FLAG("webhook", NULL, "its events may be sent to webhooks and brokers"),
+    NO_WEBHOOK_OPTION,
+    FLAG("schema", "JSON|FILE", "the JSON Schema of its data; null removes it"),
+    FLAG("example", "JSON|FILE", "data for documents and test events; null removes it"),
+    {0},
+};
+
 static const struct command_option generate_client_options[] = {
     FLAG("module", "NAME", "the module name of rowbell.js in imports (rowbell)"),
     {0},
@@ -339,6 +354,10 @@ const struct command commands[] = {
      published_set_options, run_published_set},
     {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
     {"type list", "", 0, 0, "List the event types that can be subscribed to", contract_options, run_type_list},
+    {"type show", "TYPE", 1, 1, "Show the JSON Schema and an example of an event type", type_show_options,
+     run_type_show},
+    {"type declare", "TYPE", 1, 1, "Declare a type of domain event, or change the given options of one",
+     type_declare_options, run_type_declare},
     {"plan", "", 0, 0, "Show how the database differs from rowbell.yaml; exit with 5 if it does", plan_options,
      run_plan},
     {"apply", "", 0, 0, "Make the database match rowbell.yaml", apply_options, run_apply},
@@ -424,6 +443,12 @@ const struct command commands[] = {
      deliver_options, run_deliver},
     {"generate client", "", 0, 0, "Write TypeScript: the query keys of the published tables", generate_client_options,
      run_generate_client},
+    {"generate types", "", 0, 0, "Write TypeScript: the data and the body of each event type", contract_options,
+     run_generate_types},
+    {"generate openapi", "", 0, 0, "Write the webhooks as an OpenAPI 3.1 document", contract_options,
+     run_generate_openapi},
+    {"generate asyncapi", "", 0, 0, "Write the messages as an AsyncAPI 3 document", contract_options,
+     run_generate_asyncapi},
     {"generate schema", "", 0, 0, "Write the JSON Schema of rowbell.yaml, for editors", NULL, run_generate_schema},
     {0},
 };

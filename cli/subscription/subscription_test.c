@@ -30,6 +30,7 @@
 struct test {
     struct cli *cli;
     json_object *steps; // NULL: for people
+    PGresult *sample;   // the event of --type, or NULL
     uv_loop_t loop;
     struct outbound outbound;
     struct seal_keys keys;
@@ -255,10 +256,24 @@ static struct webhook_event test_event(const struct test *test, const PGresult *
                                   .data = ret_data->bytes};
 }
 
+// With --type, turns the test event into one of that type.
+static void use_sample(const struct test *test, struct webhook_event *event) {
+    if (test->sample) {
+        event->type = option_value(test->cli, "type");
+        event->id = PQgetvalue(test->sample, 0, 0);
+        event->timestamp = PQgetvalue(test->sample, 0, 1);
+        event->subject = PQgetvalue(test->sample, 0, 2);
+        event->data = PQgetvalue(test->sample, 0, 3);
+        event->is_body = db_bool(test->sample, 0, 4);
+        event->is_sample = true;
+    }
+}
+
 static void send_event(struct test *test, const PGresult *row) {
     struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->outbound);
     struct buffer body = {0}, headers = {0}, data = {0};
-    const struct webhook_event event = test_event(test, row, &data);
+    struct webhook_event event = test_event(test, row, &data);
+    use_sample(test, &event);
     webhook_body_write(&body, test->settings.values.format, &event);
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     struct http_call call = webhook_settings_call(&test->settings, &event, db_int64(row, 0, 7), &body, &headers, list);
@@ -281,6 +296,7 @@ static void publish_event(struct test *test, const PGresult *row) {
     struct buffer data = {0};
     struct webhook_event event = test_event(test, row, &data);
     event.subject = PQgetvalue(row, 0, PQfnumber(row, "subject"));
+    use_sample(test, &event);
     struct broker_message message;
     broker_message_init(&message, &test->broker, &event, 0);
     snprintf(test->broker.seal_id, sizeof test->broker.seal_id, "test");
@@ -321,6 +337,10 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
         ok = error_set(ret_error, ERROR_SQL, "there is no subscription %s: see rowbell subscription list",
                        cli->arguments[0]);
     }
+    if (ok && option_given(cli, "type")) {
+        ok = cli_query(cli, &sql_subscription_test_event, DB_VALUES(cli->arguments[0], option_value(cli, "type")),
+                       &test.sample, ret_error);
+    }
     if (ok) {
         test.steps = cli->json ? json_object_new_array() : NULL;
         uv_loop_init(&test.loop);
@@ -336,6 +356,7 @@ bool run_subscription_test(struct cli *cli, struct error *ret_error) {
         broker_target_close(&test.broker);
     }
     PQclear(row);
+    PQclear(test.sample);
     outbound_close(&test.outbound);
     seal_keys_close(&test.keys);
     return ok;

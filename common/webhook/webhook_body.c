@@ -50,7 +50,7 @@ void webhook_body_write(struct buffer *body, const char *format, const struct we
         write_member(body, ",\"timestamp\":", event->timestamp);
         write_member(body, ",\"subject\":", event->subject);
     }
-    buffer_text(body, ",\"data\":");
+    buffer_text(body, event->is_sample ? ",\"test\":true,\"data\":" : ",\"data\":");
     buffer_text(body, event->data);
     buffer_char(body, '}');
 }

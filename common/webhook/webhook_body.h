@@ -8,6 +8,7 @@ struct webhook_event {
     const char *subject;     // may be NULL
     const char *data;        // JSON text, taken as it is
     bool is_body;            // data is the whole body already (schema/subscriptions/formats.sql)
+    bool is_sample;          // it is made up, and its body says "test":true
     const char *traceparent; // checked; may be NULL
 };
 

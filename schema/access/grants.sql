@@ -114,8 +114,10 @@ grant execute on function rowbell.seq_before, rowbell.scope_of, rowbell.scope_di
   rowbell.attempt_code, rowbell.attempts_of, rowbell.condition_alone, rowbell.condition_data to rowbell_operator;
 
 -- Event types. These show only what the caller manages or may subscribe to.
-grant execute on function rowbell.list_types
+grant execute on function rowbell.list_types, rowbell.describe_types, rowbell.document_types
   to rowbell_record, rowbell_publish, rowbell_subscribe, rowbell_operator;
+grant execute on function rowbell.set_type_schema to rowbell_record, rowbell_operator;
+grant execute on function rowbell.test_event to rowbell_operator;
 
 -- An application's tests.
 grant execute on function rowbell.clear_events, rowbell.recorded_events to rowbell_operator;

@@ -139,6 +139,8 @@ begin
   if step ->> 'object' = 'type' then
     perform rowbell.declare_type_as(step ->> 'name', step #>> '{options,description}',
                                     step #> '{options,webhook}' = 'true', ticket);
+    perform rowbell.set_type_schema_as(step ->> 'name', step #> '{options,schema}', step #> '{options,example}', ticket)
+      where step -> 'sets_schema' = 'true';
   elsif step ->> 'object' = 'subscription' then
     perform rowbell.apply_subscription(step);
   elsif step ->> 'object' = 'schedule' then

@@ -10,6 +10,7 @@
 --   denied   why the caller, who may plan it, cannot apply it
 --   locks    a table needs new triggers; published: the id of a dropped table's publication
 --   leaves   a table's present name, if its events change so that subscriptions must follow; together: plan_order.sql
+--   sets_schema  a type's schema or example changes
 --   ticket   the caller's, in a rehearsal
 
 -- Returns an error as the problem of a step.
@@ -78,18 +79,23 @@ declare
   before jsonb;
   after  jsonb;
 begin
-  perform rowbell.plan_check_keys(options, '{"description": "string", "webhook": "boolean"}');
+  perform rowbell.plan_check_keys(
+    options, '{"description": "string", "webhook": "boolean", "schema": "object", "example": "object"}');
   after := '{"description": "", "webhook": false}' || options;
   perform rowbell.declare_type_check(type, after ->> 'description');
+  perform rowbell.type_schema_check(after -> 'schema', after -> 'example');
   select * into stored from rowbell.event_types e where e.type = plan_type.type;
   before := case when stored.id is not null
-                 then jsonb_build_object('description', stored.description, 'webhook', stored.webhook) end;
+                 then jsonb_build_object('description', stored.description, 'webhook', stored.webhook)
+                      || rowbell.type_schema_options(type) end;
   perform rowbell.plan_refuse(case
     when stored.published_id is not null then 'it is a row change of a published table: choose another name'
     when before <> after and not rowbell.may_manage(caller, stored.owner) then 'another role has declared it' end);
   return case when before is distinct from after then jsonb_build_object(
     'action', case when stored.id is null then 'add' else 'change' end, 'options', after,
-    'changes', rowbell.plan_changes(before, case when stored.id is null then options else after end),
+    'changes', rowbell.plan_changes(before, case when stored.id is null then options else after end,
+                                    '{schema,example}'),
+    'sets_schema', (before -> 'schema', before -> 'example') is distinct from (after -> 'schema', after -> 'example'),
     'effects', array(select 'wider access: its events may be sent to webhooks'
                       where not stored.webhook and after -> 'webhook' = 'true')) end;
 end $$;

@@ -14,13 +14,13 @@ begin
   return target;
 end $$;
 
--- Returns the published tables that exist, without those of other tenants than the subscription's.
+-- Returns the published tables that exist, and can have rows of the subscription's scope.
 create or replace function rowbell.contract_tables(target rowbell.subscriptions) returns setof rowbell.published
 language sql stable
 begin atomic
   select p.* from rowbell.published_tables() p
    where p.relation is not null
-     and (p.tenant is null or (target).scope is null or rowbell.scope_of(p.tenant::text) = (target).scope);
+     and ((target).scope is null or p.scope is not null or rowbell.scope_of(p.tenant::text) = (target).scope);
 end;
 
 -- Returns the types that match a pattern (NULL: all) and that the subscription gets. Without one, they are those that

@@ -2,6 +2,12 @@
 -- because their parts come from the event's data, which a dispatcher never parses. CloudEvents only wraps the data: see
 -- common/webhook/webhook_body.c.
 
+-- Returns what a format calls an operation.
+create or replace function rowbell.format_operation(format text, op text) returns text
+language sql immutable
+return case op when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'
+               else case format when 'hasura' then 'MANUAL' else 'READ' end end;
+
 -- Returns the body of a row change in the subscription's format, supabase or hasura. `data` comes from
 -- rowbell.values_delivered. Members that the other product lacks go into the member `rowbell`.
 create or replace function rowbell.format_body(
@@ -13,9 +19,7 @@ declare
   default_ms constant jsonb :=
     '[5000, 300000, 1800000, 7200000, 18000000, 36000000, 50400000, 72000000, 86400000]'::jsonb;
   -- end
-  operation   constant text := case data ->> 'op'
-    when 'update' then 'UPDATE' when 'delete' then 'DELETE' when 'create' then 'INSERT'
-    else case target.settings ->> 'format' when 'hasura' then 'MANUAL' else 'READ' end end;
+  operation   constant text := rowbell.format_operation(target.settings ->> 'format', data ->> 'op');
   ours        constant jsonb := data - '{table,op,old,new}'::text[];
   schema_name constant text := coalesce(
     (select n.nspname from pg_class c join pg_namespace n on n.oid = c.relnamespace where c.oid = relation),

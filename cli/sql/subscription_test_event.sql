@@ -1,0 +1,9 @@
+-- A made-up event of a real type.
+-- Parameters:
+--   @name
+--   @type
+-- One row: id, time, subject, data, whether the data is the whole body.
+-- Locks: none. Index: subscriptions_name_key.
+select rowbell.event_id(now(), 0)::text as id,
+       to_char(now() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at, e.subject, e.data, e.is_body
+  from rowbell.test_event(@name, @type) e;

@@ -1,0 +1,32 @@
+-- The made-up events of `rowbell subscription test --type`. They come from schemas and examples, never from a row.
+
+-- Returns a test event of a type that the caller's subscription gets. data and is_body are as in values_of_jobs.
+create or replace function rowbell.test_event(
+  subscription text, type text, ticket text default rowbell.caller_ticket())
+returns table (subject text, data text, is_body boolean)
+language plpgsql strict security definer set search_path = pg_catalog, pg_temp set jit = off as $$
+#variable_conflict use_variable
+declare
+  caller constant name := rowbell.caller_of(ticket);
+  target constant rowbell.subscriptions := rowbell.contract_target(caller, subscription);
+  sample record;
+  event  rowbell.events;
+begin
+  select * into sample from rowbell.contract_schemas(caller, target, array[type]) t where t.type = type;
+  if not found then
+    raise exception 'rowbell: % gets no event type %', subscription, quote_literal(type)
+      using errcode = 'undefined_object', hint = format('See rowbell type list --subscription %s.', subscription);
+  elsif sample.example is null and sample.schema <> '{}' then
+    raise exception 'rowbell: the type % has a schema but no example', quote_literal(type)
+      using errcode = 'object_not_in_prerequisite_state', hint = 'Give it one where it is declared.';
+  end if;
+  event.seq := 0;
+  event.occurred_at := now();
+  event.scope := target.scope;
+  subject := case when sample.is_row then sample.example ->> 'table' else regexp_replace(type, '[.][^.]*$', '') end
+             || '/rowbell-test';
+  is_body := (sample.is_row and target.settings ->> 'format' in ('supabase', 'hasura')) is true;
+  data := case when is_body then rowbell.format_body(target, event, sample.example, null, 1) || '{"test": true}'
+               else coalesce(sample.example, '{}') end::text;
+  return next;
+end $$;
