@@ -1,0 +1,316 @@
+// The contract of events (docs/event-types.md): what is delivered fits what is described, and a wrong body does not.
+import assert from 'node:assert/strict';
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { test } from 'node:test';
+import { HANG, project } from '../apply/project.mjs';
+import { blocks, freePort, root, until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
+import { compile, fits, readAsyncapi, readOpenapi, typecheck } from './validators.mjs';
+
+const SLOW = { ...HANG, ...LONG };
+const EGRESS = ['--allow-egress', '127.0.0.1/32'];
+const quoted = value => `$q$${typeof value === 'string' ? value : JSON.stringify(value)}$q$`;
+
+// For each column: its type, a usual value and a rare one.
+const COLUMNS = {
+  id: ['bigint primary key', '1', '9007199254740993'],
+  status: ['state not null', 'open', 'pa"id'],
+  total: ['price', '9.50', 'NaN'],
+  ratio: ['float8', '1e300', '-Infinity'],
+  note: ['text', 'real row', 'x'.repeat(300)],
+  urgent: ['boolean', 't', 'f'],
+  token: ['uuid', 'ffffffff-ffff-ffff-ffff-ffffffffffff', null],
+  due: ['timestamptz', '2020-01-01', 'infinity'],
+  wait: ['interval', '1 day', '-1 s'],
+  sizes: ['int[]', '{1,NULL}', '{{1},{2}}'],
+  prices: ['price[]', '{1,NaN}', '{{1},{2}}'],
+  states: ['state[]', '{open,NULL}', '{{open},{open}}'],
+  paths: ['states[]', '{"{open}"}', '{}'],
+  cost: ['amount', '(EUR,42)', '(,)'],
+  costs: ['amount[]', '{"(EUR,NaN)"}', '{NULL}'],
+  labels: ['hstore', 'a=>b', 'a=>NULL'],
+  extra: ['jsonb', '{"a": 1}', '[null]'],
+  span: ['int4range', '[1,2)', 'empty'],
+  place: ['point', '(1,2)', null],
+  blob: ['oid', '1', null],
+};
+const include = Object.keys(COLUMNS);
+const row = nth => `(${Object.values(COLUMNS).map(column => column[nth] ? quoted(column[nth]) : 'null')}, 'acme')`;
+const PAID = {
+  $id: 'https://shop.example/paid', $ref: '#/$defs/a%20line',
+  $defs: { 'a line': { type: 'object', additionalProperties: false, required: ['cents'],
+    properties: { cents: { type: 'integer' }, parts: { type: 'array', items: { $ref: '#' } } } } },
+};
+const SHOP = `set client_min_messages = warning; create extension hstore;
+  create type state as enum ('open', 'pa"id'); create domain states as state[];
+  create domain price as numeric(10, 2); create type amount as (currency text, value price);
+  create table orders (${include.map(name => `${name} ${COLUMNS[name][0]}`)}, tenant text);
+  create table users (id int primary key);
+  select rowbell.publish('orders', scope => 'tenant'), rowbell.publish('users');
+  select rowbell.set_published('orders', ${quoted({ include, context: true })});
+  select rowbell.declare_type('order.paid', 'Paid', true), rowbell.declare_type('private');
+  select rowbell.set_type_schema('order.paid', ${quoted(PAID)}, '{"cents": 5}')`;
+const CHANGES = `select set_config('rowbell.context', '{"actor": 7}', true),
+    set_config('rowbell.traceparent', '00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01', true);
+  truncate orders, users; insert into users values (1);
+  insert into orders values ${row(1)}, ${row(2)}; insert into orders (id, status) values (3, 'open');
+  update orders set note = repeat('x', 70000) where id = 1; update orders set total = 1 where id = 3;
+  delete from orders where id = 3; select rowbell.record('order.paid', null, '{"cents": 1, "parts": [{"cents": 1}]}')`;
+
+// The shop, with a receiver that keeps the requests of each webhook.
+async function shop(t) {
+  const site = await project(t, SHOP);
+  const requests = {};
+  const receiver = createServer(async (request, response) => {
+    const body = JSON.parse(Buffer.concat(await request.toArray()));
+    requests[request.url.slice(1)].push({ headers: request.headers, body });
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(() => receiver.close());
+  const text = async (...words) => (await site.exits(0, ...words)).out;
+  const rows = query => JSON.parse(site.sql(`select coalesce(json_agg(r), '[]') from (${query}) r`));
+  return {
+    ...site, requests, text, rows,
+    json: async (...words) => JSON.parse(await text(...words)),
+    describe: name => Object.fromEntries(rows(`select * from rowbell.describe_types(${name ? quoted(name) : ''})`).map(type => [type.type, type])),
+    typesById: () => JSON.parse(site.sql(`select json_object_agg(rowbell.event_id(occurred_at, seq), type)
+                                            from rowbell.events join rowbell.event_types t on t.id = type_id`)),
+    addWebhook(name, options) {
+      requests[name] = [];
+      site.sql(`select rowbell.add_webhook('${name}', 'http://127.0.0.1:${receiver.address().port}/${name}', '{*}',
+                                           options => ${quoted({ allow_http: true, ...options })})`);
+    },
+  };
+}
+
+// `rowbell deliver` runs no backfill.
+async function finishBackfills(site, names) {
+  const dispatcher = spawn('rowbell-dispatcher', EGRESS, { env: site.env, stdio: 'ignore' });
+  const ended = once(dispatcher, 'exit');
+  try {
+    await until('the backfills end', () => names.every(name => site.requests[name].some(({ body }) => body.data?.tables_left === 0)), 5);
+  } finally {
+    dispatcher.kill();
+    await ended;
+  }
+}
+
+// Delivers the changes to a webhook for each of these options, and checks each request against its document.
+async function deliver(site, webhooks) {
+  for (const [name, options] of Object.entries(webhooks)) site.addWebhook(name, options);
+  site.sql(CHANGES);
+  await site.exits(0, 'deliver', ...EGRESS);
+  const backfilled = Object.keys(webhooks).filter(name => webhooks[name].backfill);
+  if (backfilled.length > 0) await finishBackfills(site, backfilled);
+  const types = site.typesById();
+  for (const [name, options] of Object.entries(webhooks)) {
+    const check = await readOpenapi(await site.json('generate', 'openapi', '--subscription', name));
+    const seen = new Set();
+    for (const request of site.requests[name]) {
+      request.type = types[request.headers['webhook-id']];
+      seen.add(request.type);
+      check(request.type, request);
+      assert.equal(request.body.test, undefined);
+      assert.throws(() => check(request.type === 'orders.create' ? 'orders.delete' : 'orders.create', request), /must/);
+    }
+    assert.equal(seen.size, options.backfill ? 8 : 6, [...seen].join());
+
+    await site.exits(0, 'subscription', 'test', name, '--type', 'orders.update', ...EGRESS);
+    const sample = site.requests[name].pop();
+    check('orders.update', sample);
+    assert.equal(sample.body.test, true);
+    assert.equal((sample.body.rowbell ?? sample.body.data).key, 'rowbell-test');
+    assert.doesNotMatch(JSON.stringify(sample), /real row|xxxxx|ffffffff-/);
+  }
+}
+
+test('delivered bodies and samples fit the OpenAPI document, and wrong ones do not', HANG, async t => {
+  const site = await shop(t);
+  await deliver(site, { hook: { include, context: true } });
+  const { body } = site.requests.hook.find(request => request.type === 'orders.create' && request.body.data.key === '1');
+  const validate = compile(site.describe('hook')['orders.create'].body_schema);
+  fits(validate, body);
+  const wrongs = [{ status: 'lost' }, { status: null }, { status: undefined }, { id: '1' }, { id: 1.5 }, { total: '9.50' },
+    { total: 1e9 }, { urgent: 0 }, { token: 'x' }, { sizes: ['1'] }, { states: ['lost'] }, { cost: {} }];
+  for (const wrong of wrongs) {
+    assert.equal(validate({ ...body, data: { ...body.data, new: { ...body.data.new, ...wrong } } }), false, JSON.stringify(wrong));
+  }
+  const omitted = site.requests.hook.flatMap(request => request.body.data.omitted?.length ?? []);
+  assert.deepEqual(new Set(omitted), new Set([1, include.length]), 'a long value, and the TRUNCATE');
+});
+
+test('each format and option has its schema, also for backfills', SLOW, async t => {
+  const site = await shop(t);
+  const all = { include, context: true, backfill: true };
+  site.sql(`select rowbell.add_worker('merged', '{*}', options => ${quoted({ include, coalesce: true })})`);
+  await deliver(site, {
+    address: { signature: 'body' },
+    some: { include: ['status'], backfill: true },
+    cloud: { ...all, backfill: false, format: 'cloudevents', numbers: 'strings', shapes: 'postgres' },
+    supabase: { ...all, format: 'supabase', shapes: 'postgres' },
+    hasura: { ...all, include: ['total', 'note'], format: 'hasura', numbers: 'strings' },
+  });
+  const check = await readOpenapi(await site.json('generate', 'openapi'));
+  for (const request of site.requests.some) check(request.type, request);
+  assert.deepEqual(site.describe('some')['orders.create'].example.new, { status: 'open' });
+
+  const merged = site.describe('merged');
+  const jobs = site.rows(`select type, data from rowbell.worker_fetch('merged', 100)`);
+  for (const job of jobs) fits(compile(merged[job.type].schema), job.data);
+  assert.ok(jobs.some(job => job.type === 'orders.update' && !job.data.old));
+  for (const type of [merged, site.describe()].flatMap(Object.values)) fits(compile(type.schema), type.example ?? {});
+  assert.match((await site.exits(1, 'generate', 'openapi', '--subscription', 'merged')).error, /is a worker: use asyncapi/);
+
+  site.sql(`select rowbell.jobs_alert_poisoned(id, 'rejected', array[(select min(seq) from rowbell.events)])
+              from rowbell.subscriptions where name = 'some'`);
+  const [alert] = site.rows(`select data from rowbell.events order by seq desc limit 1`);
+  fits(compile(site.describe()['rowbell.job.poisoned'].schema), alert.data);
+});
+
+test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
+  const site = await shop(t);
+  const port = String(await freePort());
+  const redis = spawn('redis-server', ['--bind', '127.0.0.1', '--port', port, '--save', '', '--dir', site.folder], { stdio: 'ignore' });
+  t.after(() => redis.kill());
+  await until('Redis answers', () => spawnSync('redis-cli', ['-p', port, 'ping']).status === 0);
+  const brokers = { own: {}, bare: { format: 'debezium' } };
+  for (const [name, options] of Object.entries(brokers)) {
+    site.sql(`select rowbell.add_broker('${name}', 'redis://127.0.0.1:${port}', '{*}',
+                options => ${quoted({ include, context: true, topic: `${name}.{table}`, ...options })})`);
+  }
+  site.sql(CHANGES);
+  await site.exits(0, 'deliver', ...EGRESS);
+  for (const name of Object.keys(brokers)) {
+    await site.exits(0, 'subscription', 'test', name, '--type', 'order.paid', ...EGRESS);
+    const document = await site.json('generate', 'asyncapi', '--subscription', name);
+    const check = readAsyncapi(document);
+    const entries = ['orders', 'order'].flatMap(table => JSON.parse(execFileSync('redis-cli',
+      ['-p', port, '--json', 'xrange', document.channels.events.address.replace('{table}', table), '-', '+'])));
+    const messages = entries.map(([, fields]) => Object.fromEntries(fields.flatMap((field, i) => i % 2 ? [] : [[field, fields[i + 1]]])));
+    assert.equal(new Set(messages.map(message => message.id)).size, 9);
+    for (const { key, 'content-type': contentType, value, ...headers } of messages) {
+      assert.equal(/rowbell-test$/.test(key), headers.id === messages.at(-1).id);
+      assert.equal(contentType, document.defaultContentType);
+      check(headers.type, { headers, body: JSON.parse(value) });
+      assert.throws(() => check(headers.type, { headers, body: {} }), /must/);
+    }
+  }
+});
+
+test('the page works, TypeScript checks its worker, and odd names stay text', SLOW, async t => {
+  const site = await shop(t);
+  const page = language => blocks('docs/event-types.md', language);
+  site.addWebhook('partner', { include });
+  site.sql(page('sql').join(''));
+  site.write(page('yaml')[0]);
+  assert.deepEqual(await site.plan(), []);
+  site.write('{"type": "object"}', 'sent.json');
+  site.sh(`cd ${site.folder}\n${page('sh').filter(block => !block.includes('subscription test')).join('')}`);
+
+  const odd = '"\\`${x}é~/#%';
+  const prose = 'a */ broken( /*\n// @ts-expect-error\u2028 **/';
+  const schema = { type: 'object', properties: { [prose]: { const: prose, description: prose }, $ref: { enum: [-1, null, { a: [] }] } } };
+  for (const name of [odd, odd.replace('é', 'è'), '__proto__']) {
+    site.sql(`select rowbell.declare_type(${quoted(name)}, ${quoted(prose)}, true), rowbell.set_type_schema(${quoted(name)}, ${quoted(schema)})`);
+  }
+  const document = await site.json('generate', 'asyncapi');
+  readAsyncapi(document);
+  assert.equal(Object.values(document.channels.events.messages).filter(message => message.description === prose).length, 3);
+  assert.doesNotMatch(JSON.stringify(document), /private/);
+
+  site.sql(CHANGES);
+  await site.exits(0, 'deliver', ...EGRESS);
+  site.write(await site.text('generate', 'types'), 'all.ts');
+  site.write(await site.text('generate', 'types', '--subscription', 'partner'), 'partner.ts');
+  site.write(readFileSync(`${root}client/worker.d.ts`, 'utf8').replace(/^import.*/, 'type Pool = 1; type PoolClient = 2;'), 'worker.d.ts');
+  site.write(`${page('ts')[0].replace('rowbell/worker', './worker')}
+    import type { Handler, Handlers, Job } from './worker';
+    import type { Events as All } from './all';
+    import type { Body } from './partner';
+    declare const pool: 1, console: { log(...values: unknown[]): void };
+    const bodies: Body[] = ${JSON.stringify(site.requests.partner.map(request => request.body))};
+    const odd: All[${JSON.stringify(odd)}] = ${JSON.stringify({ [prose]: prose, $ref: -1 })};
+    startWorker<All>(pool, 'w', {
+      'order.paid': job => job.data.parts?.[0].cents.toFixed(),
+      'rowbell.backfill.done': job => job.data.rows + 1,
+      // @ts-expect-error: it may be a bigint
+      'orders.update': job => job.data.new?.id?.toFixed(),
+      // @ts-expect-error: not a label
+      'orders.create': job => job.data.new?.status === 'lost',
+      '*': job => job.type === 'orders.delete' && job.data.old,
+    });
+    // @ts-expect-error: a handler is missing
+    startWorker<Events>(pool, 'w', { 'invoice.paid'() {} });
+    // @ts-expect-error: not a type
+    startWorker<Events>(pool, 'w', { 'invoice.payed'() {}, '*'() {} });
+    // @ts-expect-error: the value may be omitted
+    startWorker<Events>(pool, 'w', { 'orders.update': job => job.data.new.status.length, '*'() {} });
+    // Programs without generated types.
+    startWorker(pool, 'w', { a: job => job.data.anything, b: (job: Job<number>) => job.data, '*': job => job.data.n });
+    startWorker<{ a: 1; '*': string }>(pool, 'w', { a() {}, '*': job => job.data.length });
+    const start = <E>(handlers: Handlers<E>) => startWorker<E>(pool, 'w', handlers);
+    const own = <E>(handlers: { [K in keyof E]: Handler<E[K]> }) => startWorker<E>(pool, 'w', handlers);
+    const call = <E, K extends keyof E>(handlers: Handlers<E>, type: K, job: Job<E[K]>) => handlers[type](job);`, 'program.ts');
+  typecheck(site.folder, 'program.ts');
+});
+
+test('a schema is kept by the CLI, export and apply, and its mistakes are named', SLOW, async t => {
+  const site = await shop(t);
+  site.write('\uFEFF{"cents": 123456789012345678901234,\r\n "a": null, "b": "${X}", "c": "null", "d": {}}\r\n', 'example.json');
+  await site.exits(0, 'type', 'declare', 'order.paid', '--example', 'example.json');
+  site.sql(`select rowbell.declare_type('order.paid', 'Paid', true)`);
+  const shown = await site.json('type', 'show', 'order.paid', '--json');
+  assert.deepEqual([shown.description, shown.schema, shown.example.a], ['Paid', PAID, null]);
+  assert.match(await site.text('generate', 'openapi', '--type', 'order.*'), /123456789012345678901234/);
+  const file = await site.text('export');
+  await site.exits(0, 'type', 'declare', 'order.paid', '--example', 'null');
+  site.addWebhook('hook', {});
+  assert.match((await site.exits(1, 'subscription', 'test', 'hook', '--type', 'order.paid')).error, /no example/);
+  assert.match((await site.exits(1, 'subscription', 'test', 'hook', '--type', 'private')).error, /gets no event type/);
+  site.write(file);
+  assert.deepEqual((await site.plan()).flatMap(step => step.changes), ['example: set']);
+  await site.apply(file);
+  assert.deepEqual(await site.json('type', 'show', 'order.paid', '--json'), shown);
+
+  await site.refuses('types: {a: {schema: {type: text}}}', /schema.type must be object, array/);
+  for (const [schema, message] of [
+    ['{a: 1}', /--schema/], ['[]', /must be a JSON object/],
+    ['{"properties": {"a": "string"}}', /schema.properties.a must be a schema/],
+    ['{"items": {"required": true}}', /schema.items.required must be a JSON array/],
+    ['{"anyOf": {}}', /anyOf must be a JSON array/], ['{"x-a": {"$ref": "other.json"}}', /to another document/],
+    ['{"$ref": "#/$defs/gone"}', /must name a part/], ['{"allOf": [{"$ref": "#"}]}', /leads back to itself/],
+    [`${'{"not":'.repeat(25)}{}${'}'.repeat(25)}`, /more than 24 levels/],
+  ]) assert.match((await site.exits(2, 'type', 'declare', 'new', '--schema', schema)).error, message);
+  assert.match((await site.exits(1, 'type', 'show', 'new')).error, /there is no event type new/);
+});
+
+test('the list follows the tables, and shows a role only what it may get', SLOW, async t => {
+  const site = await shop(t);
+  site.addWebhook('hook', { include: ['status'] });
+  site.sql(`alter table orders rename status to phase; drop table users;
+            create role app in role rowbell_record, rowbell_subscribe; create role writer in role rowbell_record;
+            grant app, writer to you; set role writer; select rowbell.declare_type('mine')`);
+  assert.deepEqual(site.describe('hook')['orders.create'].example.new, { status: 'open' });
+  assert.deepEqual(await site.json('type', 'list', '--type', 'private,users.*', '--json'),
+    [{ type: 'private', kind: 'declared', table: null, webhook: false, has_schema: false, description: '' }]);
+  const as = (role, query) => site.sh(`psql -qXAt -v ON_ERROR_STOP=1 <<'END'\nset role ${role}; ${query}\nEND`).trim();
+  for (const lister of ['list_types', 'describe_types']) {
+    const query = `select string_agg(type, ' ') from rowbell.${lister}(types => '{*}')`;
+    assert.equal(as('app', query), 'order.paid orders.create orders.delete orders.update');
+    assert.equal(as('writer', query), 'mine');
+    assert.throws(() => as('app', `select rowbell.${lister}('hook')`), /there is no subscription/);
+  }
+  assert.throws(() => as('app', `select rowbell.set_type_schema('order.paid', '{}')`), /declared by another role/);
+  assert.throws(() => as('you', `select rowbell.set_type_schema('orders.create', '{}')`), /is not a declared type/);
+
+  for (const [tenant, type] of [['t1', 'int'], ['t2', 'text']]) site.sql(`create schema ${tenant}; create table ${tenant}.notes (id ${type} primary key)`);
+  await site.exits(0, 'publish', '--schema', 't*', '--schema-scope', '--include', 'id');
+  site.sql(`select rowbell.add_worker('one', '{notes.*}', 't2', '{"include": ["id"]}')`);
+  const allowed = name => [1, 'a'].filter(id =>
+    compile(site.describe(name)['notes.create'].schema)({ table: 'notes', key: '', op: 'create', version: '', new: { id } }));
+  assert.deepEqual([allowed(), allowed('one')], [[1, 'a'], ['a']]);
+});

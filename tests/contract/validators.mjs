@@ -1,0 +1,57 @@
+// Other people's validators: Ajv, the official schemas of OpenAPI and AsyncAPI, and TypeScript. None uses the network.
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { createRequire } from 'node:module';
+import { Validator } from '@seriousme/openapi-schema-validator';
+import Ajv07 from 'ajv';
+import Ajv from 'ajv/dist/2020.js';
+import addFormats from 'ajv-formats';
+
+const require = createRequire(import.meta.url);
+const FAST = { code: { optimize: false }, inlineRefs: false };
+const strict = addFormats(new Ajv({ ...FAST, allowUnionTypes: true, addUsedSchema: false }));
+const openapi = new Validator(FAST);
+let asyncapi;
+
+export const compile = schema => strict.compile(schema);
+export const fits = (validate, value) => assert.ok(validate(value), JSON.stringify([value, validate.errors]));
+
+// Returns a function that compiles the part of a document which a reference names.
+function partsOf(document) {
+  for (const schema of Object.values(document.components.schemas)) strict.validateSchema(schema, true);
+  const ajv = addFormats(new Ajv({ ...FAST, strict: false })).addSchema(document, 'document');
+  return ({ $ref }) => ajv.getSchema(`document${$ref}`);
+}
+
+// Checks an OpenAPI document. Returns a function that checks a request against it.
+export async function readOpenapi(document) {
+  assert.deepEqual(await openapi.validate(structuredClone(document)), { valid: true });
+  assert.equal((await openapi.validate({ ...document, webhooks: [] })).valid, false);
+  const part = partsOf(document);
+  return (type, { headers, body }) => {
+    const { post } = Object.values(document.webhooks).find(hook => hook.post.summary === type);
+    fits(part(post.requestBody.content[headers['content-type']].schema), body);
+    const { parameters } = document.components;
+    for (const { name, required } of Object.values(parameters)) assert.ok(!required || headers[name], name);
+    for (const name of Object.keys(headers)) assert.ok(parameters[name] || !/^(webhook|x-|trace)/.test(name), name);
+  };
+}
+
+// Checks an AsyncAPI document. Returns a function that checks a message against it.
+export function readAsyncapi(document) {
+  asyncapi ??= new Ajv07({ ...FAST, strict: false, validateFormats: false })
+    .compile(require('@asyncapi/specs/schemas/3.0.0-without-$id.json'));
+  fits(asyncapi, document);
+  assert.equal(asyncapi({ ...document, channels: [] }), false);
+  const part = partsOf(document);
+  return (type, { headers, body }) => {
+    fits(part(Object.values(document.channels.events.messages).find(message => message.name === type).payload), body);
+    fits(compile({ ...document.components.messageTraits.headers.headers, additionalProperties: false }), headers);
+  };
+}
+
+export function typecheck(folder, file) {
+  const flags = '--noEmit --strict --skipLibCheck --target es2022 --lib es2022 --module preserve'.split(' ');
+  const { status, stdout } = spawnSync(process.execPath, [require.resolve('typescript/bin/tsc'), ...flags, file], { cwd: folder });
+  assert.equal(status, 0, String(stdout));
+}
