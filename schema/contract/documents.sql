@@ -8,9 +8,9 @@ return case when type collate "C" ~ '^[A-Za-z0-9][A-Za-z0-9._-]*$' then type
                  || '-' || left(encode(sha256(convert_to(type, 'UTF8')), 'hex'), 12) end;
 
 -- Returns a reference to a part of the document.
-create or replace function rowbell.document_link(variadic path text[]) returns json
+create or replace function rowbell.document_link(section text, name text) returns json
 language sql stable
-return json_build_object('$ref', '#/' || array_to_string(path, '/'));
+return json_build_object('$ref', '#/' || section || '/' || name);
 
 -- Returns the OpenAPI document. `messages` has the type and description, and `schemas` the body, for each key.
 create or replace function rowbell.openapi_document(
@@ -25,10 +25,10 @@ return json_build_object(
   'webhooks', (select json_object_agg(m.key, json_build_object('post', json_build_object(
       'operationId', m.key, 'summary', m.value -> 'type', 'description', m.value -> 'description',
       'parameters',
-      array(select rowbell.document_link('components', 'parameters', h.name) from rowbell.contract_headers(target) h),
+      array(select rowbell.document_link('components/parameters', h.name) from rowbell.contract_headers(target) h),
       'requestBody', json_build_object('required', true, 'content', json_build_object(
         rowbell.body_content_type(target),
-        json_build_object('schema', rowbell.document_link('components', 'schemas', m.key)))),
+        json_build_object('schema', rowbell.document_link('components/schemas', m.key)))),
       'responses', '{"2XX": {"description": "The event is delivered."}}'::json)))
     from json_each(messages) m),
   'components', json_build_object(
@@ -59,8 +59,8 @@ begin
                        from regexp_matches(topic, '[{]([a-z]+)[}]', 'g') as name),
       'messages', (select json_object_agg(m.key, json_build_object(
           'name', m.value -> 'type', 'description', m.value -> 'description',
-          'traits', array[rowbell.document_link('components', 'messageTraits', 'headers')],
-          'payload', rowbell.document_link('components', 'schemas', m.key)))
+          'traits', array[rowbell.document_link('components/messageTraits', 'headers')],
+          'payload', rowbell.document_link('components/schemas', m.key)))
         from json_each(messages) m)))),
     'operations', json_build_object(
       'sendEvents', json_build_object('action', 'send', 'channel', rowbell.document_link('channels', 'events'))),

@@ -53,7 +53,7 @@ begin
     return rowbell.schema_object(
       scope || jsonb_build_object('payload', rowbell.schema_moved(data, '/properties/payload')));
   elsif format in ('supabase', 'hasura') and is_row then
-    return rowbell.schema_union(variadic array(
+    return rowbell.schema_union(array(
       select rowbell.schema_object(rowbell.format_members(format, form) || scope, mark)
         from jsonb_array_elements(coalesce(data -> 'anyOf', jsonb_build_array(data))) as form));
   elsif format = 'cloudevents' then

@@ -16,6 +16,7 @@ const OTHER_PAGES = {
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'timers.md': 'tests/docs/timers.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
+  'event-types.md': 'tests/contract',
   'row-values.md': 'tests/docs/values.test.mjs',
   'scaling.md': 'tests/docs/scaling.test.mjs',
   'indexing.md': 'tests/docs/commands.test.mjs',

@@ -174,8 +174,8 @@ async function changingCommands({ command }, database, seq) {
   for (const label of ['schedule list', 'timer list']) await command(label);
   for (const label of ['timer show', 'timer run', 'timer cancel']) await command(label, ['added']);
   await command('schedule remove', ['other']);
-  for (const label of ['type declare', 'type show']) await command(label, ['order.declared']);
-  for (const label of ['type list', 'generate types']) await command(label, ['--type', 'order.declared']);
+  for (const label of ['type declare', 'type show']) await command(label, ['order.private']);
+  for (const label of ['type list', 'generate types']) await command(label, ['--type', 'order.private']);
   await command('secrets rekey', ['--dry-run'], { variables: { ROWBELL_SECRET_KEY: Buffer.alloc(32).toString('base64') } });
 }
 
