@@ -28,7 +28,7 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
-      ('subscriptions',      'access exclusive',    39,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    40,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('index_walks',        'access exclusive',    33,   1),
@@ -40,6 +40,7 @@ begin
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
       ('search',             'access exclusive',    15,   1),
+      ('timers',             'access exclusive',    40,   3),
       ('published',          'access exclusive',    38,   3),
       ('installation',       'access exclusive',    28,   3),
       ('event_types',        'access exclusive',    15,   3))

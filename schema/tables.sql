@@ -136,7 +136,8 @@ create table rowbell.subscriptions (
                                                         -- Sealed secrets open only with this id. It never changes.
   owner           name not null default current_user,   -- Members of this role may change it. A name, because a restore changes OIDs.
   chosen_by       name,                                 -- The role that chose a worker's types and scope; NULL for an operator.
-  steered_by      name[]                                -- Operators who chose its condition. It reads only values that they may read.
+  steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
+  order_by_scope  boolean not null default false        -- Whether each tenant has its own topics, and therefore its own order.
 );
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
@@ -200,7 +201,7 @@ create table rowbell.jobs_waiting (
   attempts        smallint not null default 0,          -- How many attempts were made.
   last_class      text,                                 -- The class of the last attempt.
   uncounted       smallint not null default 0,          -- How many of the attempts use up no retry.
-  subject         text,                                 -- The event's subject, for ordered subscriptions only.
+  subject         text,                                 -- The event's subject (rowbell.order_key), for ordered subscriptions only.
   blocked         boolean not null default false,       -- It is held behind an earlier job of its subject.
   primary key (subscription_id, event_seq)
 );
@@ -509,6 +510,7 @@ create table rowbell.timers (
   catch_up    int,                                      -- How many of the latest missed runs fire.
   file        text,                                     -- The name of the rowbell.yaml that manages the schedule.
   error       text,                                     -- Why it could not fire at the last try.
+  latest_only boolean not null default false,           -- Whether a run cancels the waiting jobs of earlier runs.
   check (num_nonnulls(cron, zone, catch_up) in (0, 3))
 ) with (autovacuum_vacuum_scale_factor = 0.02);
 create index timers_due on rowbell.timers (due_second, owner, turn, due_at);
@@ -549,6 +551,13 @@ create table rowbell.document_sources (
 );
 create index document_sources_index on rowbell.document_sources (subscription_id, name);
 alter table rowbell.document_sources replica identity full;
+
+-- The runs of schedules with latest_only that may have open jobs.
+create table rowbell.schedule_runs (
+  event_seq bigint primary key,                         -- The event of the run.
+  timer_id  uuid not null                               -- The schedule.
+);
+create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
 
 -- What the owners of declared types say about their data. Events are not checked by it.
 create table rowbell.type_schemas (
