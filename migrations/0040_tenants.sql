@@ -56,3 +56,9 @@ begin
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_40');
   end loop;
 end $$;
+-- A foreign key would lock event_types. Types are never deleted.
+create table rowbell.type_schemas (
+  type    text primary key,
+  schema  jsonb,
+  example jsonb
+);

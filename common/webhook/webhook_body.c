@@ -47,7 +47,7 @@ static void write_envelope(struct buffer *body, const char *format, const struct
         write_member(body, ",\"timestamp\":", event->timestamp);
         write_member(body, ",\"subject\":", event->subject);
     }
-    buffer_text(body, ",\"data\":");
+    buffer_text(body, event->is_sample ? ",\"test\":true,\"data\":" : ",\"data\":");
     buffer_text(body, event->data);
 }
 

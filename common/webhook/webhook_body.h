@@ -12,6 +12,7 @@ struct webhook_event {
     const char *traceparent;        // checked; may be NULL
     const char *scope;              // the first column of its scope, as stored; "*": all scopes; NULL: none
     const char *subscription_scope; // NULL if the subscription spans tenants
+    bool is_sample;                 // it is made up, and its body says "test":true
 };
 
 // True if the message has its scope in a header. The receiver of a single tenant need not learn its internal name.
