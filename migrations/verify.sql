@@ -88,18 +88,17 @@ problems as (
    where not exists (select from installed) and (m.admin_option or o.rolname = 'rowbell_owner') and m.member not in (select t.oid from trusted t)
   union all
   select 4, 'schema rowbell', format('it belongs to %I, and not to rowbell_owner', h.owner_name),
-         case when exists (select from pg_class c where c.relnamespace = h.oid and c.relname = 'migrations')
-              then 'it was migrated without roles: give --no-roles again'
-              when h.is_empty then format('it is empty: connect as %I, or drop schema rowbell', h.owner_name)
-              else 'if this database was migrated with --no-roles, give --no-roles again; else look at what is in it, and drop schema rowbell cascade' end
+         case when h.is_empty then format('it is empty: connect as %I, or drop schema rowbell', h.owner_name)
+              else 'it holds no installation: look at what is in it, and drop schema rowbell cascade' end
     from installed h cross join settings s where s.roles and h.owner_name <> 'rowbell_owner'
   union all
   select 4, 'schema rowbell',
          case when h.owner_name = 'rowbell_owner' then 'it belongs to rowbell_owner: it was made with roles'
               else format('it belongs to %I, who could run code with the rights of %I here', h.owner_name, current_user) end,
          case when h.owner_name = 'rowbell_owner' then 'leave --no-roles out'
-              else format('connect as %I, or, if you trust that role with your rights, say so: --trust %1$I; if it is not yours, drop schema '
-                          'rowbell cascade', h.owner_name) end
+              else format('connect as %I, or, if you trust that role with your rights, say so: --trust %1$I%2$s', h.owner_name,
+                          case when not exists (select from pg_class c where c.relnamespace = h.oid and c.relname = 'installation')
+                               then '; if it is not yours, drop schema rowbell cascade' end) end
     from home h cross join settings s where not s.roles and h.owner not in (select t.oid from trusted t)
   union all
   select 5, 'schema rowbell', format('%s may create objects in it', case a.grantee when 0 then 'everybody' else a.grantee::regrole::text end),

@@ -16,7 +16,7 @@ static const struct command_option migrate_options[] = {
     FLAG("verbose", NULL, "list each file that was applied, besides the summary"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
     FLAG("sql", NULL, "write it as one statement that any driver can run, for a framework's migration"),
-    FLAG("no-roles", NULL, "do not create or use roles (for managed databases)"),
+    FLAG("no-roles", NULL, "do not create or use roles (for managed databases); needed only to install"),
     FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
     FLAG("yes", NULL, "confirm --uninstall"),
     FLAG("trust", "ROLE,...",

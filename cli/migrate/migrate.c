@@ -75,7 +75,7 @@ struct database {
     PGresult *records_result; // owned; NULL: never migrated
     struct migration_record *records;
     size_t record_count;
-    bool exists, owned_by_role, recorded, has_tables;
+    bool exists, owned_by_role, recorded, has_tables, without_roles;
     char *missing_grant; // owned; NULL: this login may become rowbell_owner
 };
 
@@ -130,6 +130,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
     database->owned_by_role = db_bool(schema, 0, 1);
     database->recorded = db_bool(schema, 0, 2);
     database->has_tables = db_bool(schema, 0, 3);
+    database->without_roles = db_bool(schema, 0, 7);
     if (!PQgetisnull(schema, 0, 6)) {
         database->missing_grant = memory_copy_text(PQgetvalue(schema, 0, 6));
     }
@@ -344,14 +345,15 @@ static bool uninstall(struct cli *cli, const struct database *database, struct e
     return drops || dry_run || error_set(ret_error, ERROR_USAGE, "migrate: nothing was dropped: add --yes to confirm");
 }
 
-static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
+static bool run_once(struct cli *cli, struct error *ret_error) {
     bool status = option_given(cli, "status"), changes = !status && !option_given(cli, "dry-run");
     bool uninstalls = option_given(cli, "uninstall");
     struct database database = {0};
     struct migration_plan plan = {0};
-    bool ok = begin(cli, changes, ret_error) && read_schema(cli, &database, ret_error) &&
-              verify(cli, uninstalls || (status && database.exists) ? database.owned_by_role : roles, ret_error) &&
-              (!database.recorded || read_records(cli, &database, ret_error));
+    bool ok = begin(cli, changes, ret_error) && read_schema(cli, &database, ret_error);
+    bool roles = !option_given(cli, "no-roles") && !database.without_roles;
+    ok = ok && verify(cli, uninstalls || (status && database.exists) ? database.owned_by_role : roles, ret_error) &&
+         (!database.recorded || read_records(cli, &database, ret_error));
     if (!ok) {
         goto done;
     }
@@ -378,6 +380,9 @@ static bool run_once(struct cli *cli, bool roles, struct error *ret_error) {
     }
     if (ok && !cli->json) {
         print_summary(&plan, roles, changes);
+        if (!roles && !option_given(cli, "no-roles")) {
+            puts("this installation does not use Rowbell's roles; docs/roles.md says how to change that");
+        }
     }
 done:
     migration_plan_close(&plan);
@@ -386,9 +391,9 @@ done:
 }
 
 // The work for each table, in short transactions. What a failure leaves undone is found again by the next call.
-static bool renew_tables(struct cli *cli, bool roles, struct error *ret_error) {
+static bool renew_tables(struct cli *cli, struct error *ret_error) {
     struct buffer begin = {0};
-    migration_sql_renewal_begin(&begin, roles);
+    migration_sql_renewal_begin(&begin);
     PGresult *renewals = NULL;
     bool ok = cli_script(cli, buffer_cstr(&begin), ret_error) &&
               cli_query(cli, &sql_migration_renewals, 0, NULL, &renewals, ret_error) &&
@@ -415,11 +420,11 @@ static bool is_busy(const struct error *error) {
 }
 
 // Repeats `work` for a minute while other transactions are in its way. `undone` says what a failed try leaves.
-static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, bool roles, struct error *), const char *undone,
+static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct error *), const char *undone,
                           struct error *ret_error) {
-    bool roles = !option_given(cli, "no-roles"), ok = true, told = false;
+    bool ok = true, told = false;
     uint64_t give_up_ms = clock_ms() + BUSY_MOST_MS;
-    while (ok && !(ok = work(cli, roles, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
+    while (ok && !(ok = work(cli, ret_error)) && is_busy(ret_error) && clock_ms() < give_up_ms) {
         progress_clear();
         if (!told) {
             fprintf(stderr, "rowbell: %s: %s: trying again for a minute\n", ret_error->text, undone);

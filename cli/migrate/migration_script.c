@@ -4,10 +4,23 @@
 #include "common/rules/locks.h"
 #include <string.h>
 
-// What follows the advisory lock: the flags, and verify.sql as an error.
+// A script is written without a database, so it learns only when it runs whether the installation has roles.
+static const char has_roles[] = "current_setting('rowbell.no_roles') = 'off'";
+
+// True for the steps that an installation without roles leaves out.
+static bool needs_roles(const struct migration_step *step) {
+    return step->kind == MIGRATION_ROLES || step->kind == MIGRATION_GRANTS;
+}
+
+// What follows the advisory lock: the flags, the installation's own --no-roles, and verify.sql as an error.
 static void append_verify(struct buffer *sql, const struct cli *cli, bool roles) {
     buffer_text(sql, migration_sql_lock_timeout);
     migration_sql_mode(sql, cli, roles);
+    buffer_format(sql,
+                  "do $$ begin\n"
+                  "  perform set_config('rowbell.no_roles', 'on', true) from (\n%s) as s where s.without_roles;\n"
+                  "end $$;\n",
+                  sql_migration_schema.sql);
     buffer_format(
         sql,
         "do $verify$\ndeclare\n  problems text;\nbegin\n"
@@ -50,9 +63,9 @@ static void append_last_steps(struct buffer *sql) {
 }
 
 // \gexec sends each row as one command, which commits the previous transaction and begins its own.
-static void append_renewals(struct buffer *sql, bool roles) {
+static void append_renewals(struct buffer *sql) {
     struct buffer begin = {0};
-    migration_sql_renewal_begin(&begin, roles);
+    migration_sql_renewal_begin(&begin);
     buffer_format(sql, "%sselect $begin$commit;\n%s$begin$ || r.statement from (\n%s) r \\gexec\ncommit;\n",
                   buffer_cstr(&begin), buffer_cstr(&begin), sql_migration_renewals.sql);
     buffer_free(&begin);
@@ -77,15 +90,17 @@ void migration_script_psql(struct buffer *sql, const struct cli *cli, const stru
                           "select not exists (select from rowbell.migrations where name = '%s') as pending \\gset\n"
                           "\\if :pending\n",
                           step->name);
+        } else if (needs_roles(step)) {
+            buffer_format(sql, "select %s as has_roles \\gset\n\\if :has_roles\n", has_roles);
         }
         append_step(sql, plan, step);
-        if (step->kind == MIGRATION_TABLES) {
+        if (step->kind == MIGRATION_TABLES || needs_roles(step)) {
             buffer_text(sql, "\\endif\n");
         }
     }
     append_last_steps(sql);
     buffer_text(sql, "commit;\n");
-    append_renewals(sql, roles);
+    append_renewals(sql);
 }
 
 // Appends `text` in dollar quotes, and frees it. It can hold the names of roles, so the tag is one that it lacks.
@@ -129,11 +144,13 @@ static void append_plain_step(struct buffer *block, const struct migration_plan 
         buffer_format(block, "if not exists (select from rowbell.migrations where name = '%s') then\n", step->name);
     } else if (step->kind == MIGRATION_FUNCTIONS) {
         buffer_text(block, "if functions_pending then\n");
+    } else if (needs_roles(step)) {
+        buffer_format(block, "if %s then\n", has_roles);
     }
     struct buffer statements = {0};
     append_step(&statements, plan, step);
     append_execute(block, &statements);
-    if (step->kind == MIGRATION_TABLES || step->kind == MIGRATION_FUNCTIONS) {
+    if (step->kind == MIGRATION_TABLES || step->kind == MIGRATION_FUNCTIONS || needs_roles(step)) {
         buffer_text(block, "end if;\n");
     } else if (step->kind == MIGRATION_BOOTSTRAP) {
         append_functions_pending(block, plan);

@@ -69,10 +69,14 @@ void migration_sql_mode(struct buffer *sql, const struct cli *cli, bool roles) {
     append_setting(sql, "owner", option_value(cli, "owner"));
 }
 
-void migration_sql_renewal_begin(struct buffer *sql, bool roles) {
+void migration_sql_renewal_begin(struct buffer *sql) {
     buffer_text(sql, "begin isolation level read committed read write;\n");
     migration_sql_settings(sql);
-    buffer_format(sql, "%s%s", migration_sql_lock_timeout, roles ? "set local role rowbell_owner;\n" : "");
+    buffer_text(sql, migration_sql_lock_timeout);
+    buffer_text(sql, "do $$ begin\n"
+                     "  perform set_config('role', 'rowbell_owner', true) from pg_namespace\n"
+                     "   where nspname = 'rowbell' and pg_get_userbyid(nspowner) = 'rowbell_owner';\n"
+                     "end $$;\n");
 }
 
 // The first migration calls WAL functions that Aurora refuses, and its checksum forbids an edit. So it runs with an

@@ -14,6 +14,6 @@ void migration_sql_setting_names(struct buffer *sql);
 // The flags that verify.sql and the checks read.
 void migration_sql_mode(struct buffer *sql, const struct cli *cli, bool roles);
 // Begins a transaction for one statement of migration_renewals.sql, with the settings and the role of the migration.
-void migration_sql_renewal_begin(struct buffer *sql, bool roles);
+void migration_sql_renewal_begin(struct buffer *sql);
 // A file, and its row in rowbell.migrations.
 void migration_sql_step(struct buffer *sql, const struct migration_step *step);

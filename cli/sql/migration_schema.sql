@@ -1,6 +1,7 @@
 -- Checks the schema, its owner, the migrations table, and the caller's right to create a schema. missing_grant: the
 -- grant that the caller needs to become rowbell_owner, or NULL. One row. Locks: none. Reads only the catalog, because
 -- an untrusted role may own these objects.
+-- without_roles: Rowbell was installed with --no-roles. The schema's owner tells that in every version.
 select n.nspname is not null as schema_exists,
        coalesce(pg_get_userbyid(n.nspowner) = 'rowbell_owner', false) as owned_by_role,
        exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations') as recorded,
@@ -10,6 +11,8 @@ select n.nspname is not null as schema_exists,
        case when not coalesce(pg_has_role(to_regrole('rowbell_owner'),
                                           case when has_options then 'set' else 'member' end), false)
             then format('grant rowbell_owner to %I%s', current_user,
-                        case when has_options then ' with set true' else '' end) end as missing_grant
+                        case when has_options then ' with set true' else '' end) end as missing_grant,
+       exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations')
+         and pg_get_userbyid(n.nspowner) <> 'rowbell_owner' as without_roles
   from (values (current_setting('server_version_num')::int >= 160000)) as since_16 (has_options)
   left join pg_namespace n on n.nspname = 'rowbell';

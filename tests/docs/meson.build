@@ -17,6 +17,7 @@ test_scripts += {'guides-e2e': {
     'backfill.test.mjs',
     'commands.test.mjs',
     'dev_test.test.mjs',
+    'roles.test.mjs',
     'scaling.test.mjs',
     'timers.test.mjs',
     'values.test.mjs',

@@ -297,8 +297,10 @@ START_TEST(test_migrate_without_roles_as_the_database_owner) {
     ck_assert_int_eq(sql_int(owner, "select count(*) from rowbell.events"), 3);
     PQfinish(owner);
     // What it was made as, it stays.
+    expect_status(RUN("migrate", "--database-url", owner_url), 0);
+    expect_text(out, "nothing to do");
     expect_status(RUN("migrate"), 4);
-    expect_text(err, "give --no-roles again");
+    expect_text(err, "connect as owner_of_");
     ck_assert_ptr_null(strstr(err, "drop schema"));
     snprintf(sql, sizeof sql, "reassign owned by owner_of_%s to current_user; drop role owner_of_%s", database,
              database);
