@@ -28,6 +28,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
 RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway demo operator console rekey app; do \
       install -d -o 999 -g 999 -m 700 /secrets/$name; done
 COPY --from=build /out/usr/bin/ /usr/bin/
+COPY --from=build /build/packaging/docker-env /usr/bin/
 COPY packaging/docker/docker-setup packaging/docker/docker-entrypoint /usr/bin/
 COPY migrations/roles.sql /usr/share/rowbell/
 USER nobody

@@ -24,6 +24,9 @@ install_data('monitoring/alerts.yml', 'monitoring/dashboard.json', install_dir: 
 # systemd reads the environment files as root, so no other user needs access to them.
 install_emptydir(config_directory, install_mode: 'rwx------')
 
+# Only the Docker image has this program.
+executable('docker-env', 'docker/docker_env.c', include_directories: root, c_args: strict, dependencies: common)
+
 if meson.can_run_host_binaries()
   foreach program : [cli_program, relay_program, dispatcher_program, gateway_program]
     name = program.name()

@@ -1,5 +1,6 @@
 #include "cli/line/database_list.h"
 #include "cli/line/expansion.h"
+#include "common/base/env_line.h"
 #include "common/base/text_file.h"
 #include "common/base/typed.h"
 #include "common/db/db_url.h"
@@ -10,6 +11,9 @@
 enum { FILE_MOST_BYTES = 1 << 20 };
 
 static bool read_url(const char *text, char **ret_url, struct error *ret_error) {
+    if (text[0] == '$' && text[1] != '{') {
+        return error_set(ret_error, ERROR_USAGE, "a variable needs braces: write ${NAME}");
+    }
     struct expansion expansion = {0};
     struct buffer expanded = {0};
     bool ok = expansion_run(&expansion, text, &expanded, ret_error);
@@ -21,20 +25,21 @@ static bool read_url(const char *text, char **ret_url, struct error *ret_error) 
            db_url_check(*ret_url, ret_error);
 }
 
-static bool read_line(struct database_list *list, const char *line, struct error *ret_error) {
-    size_t length = strspn(line, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.");
-    const char *equals = line + length + strspn(line + length, " \t");
-    if (length == 0 || length > DATABASE_NAME_MOST || *equals != '=') {
+static bool read_line(struct database_list *list, const struct env_line *line, struct error *ret_error) {
+    if (line->name.length == 0 || line->name.length > DATABASE_NAME_MOST) {
         return error_set(ret_error, ERROR_USAGE,
-                         "expected NAME=URL, with a name of up to %d letters, digits, dots, dashes and underscores",
-                         DATABASE_NAME_MOST);
+                         "expected NAME=URL, with a name of up to %d letters, digits, dots, dashes and underscores: %s",
+                         DATABASE_NAME_MOST, line->name.length == 0 ? line->problem : "the name is longer");
+    }
+    if (line->problem) {
+        return error_set(ret_error, ERROR_USAGE, "%s", line->problem);
     }
     if (list->count == DATABASES_MOST) {
         return error_set(ret_error, ERROR_USAGE, "more than %d databases: split the file", DATABASES_MOST);
     }
     struct listed_database *added = &list->items[list->count++];
-    snprintf(added->name, sizeof added->name, "%.*s", (int)length, line);
-    if (!read_url(equals + 1, &added->url, ret_error)) {
+    snprintf(added->name, sizeof added->name, "%s", buffer_cstr(&line->name));
+    if (!read_url(buffer_cstr(&line->value), &added->url, ret_error)) {
         return false;
     }
     for (const struct listed_database *earlier = list->items; earlier < added; earlier++) {
@@ -58,9 +63,11 @@ bool database_list_read(struct database_list *list, const char *path, struct err
     bool ok = text_file_read(path, FILE_MOST_BYTES, &text, ret_error) || error_wrap(ret_error, "--databases");
     char *rest = text.bytes;
     for (int number = 1; ok && rest; number++) {
-        const char *line = strsep(&rest, "\n");
-        ok = *line == '\0' || *line == '#' || read_line(list, line, ret_error) ||
-             error_wrap(ret_error, "%s:%d", path, number);
+        struct env_line line;
+        if (env_line_read(strsep(&rest, "\n"), &line)) {
+            ok = read_line(list, &line, ret_error) || error_wrap(ret_error, "%s:%d", path, number);
+            env_line_close(&line);
+        }
     }
     buffer_free(&text);
     if (ok && list->count == 0) {

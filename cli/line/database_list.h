@@ -1,4 +1,4 @@
-// database_list: the file of --databases. Each line is NAME=URL, empty, or a comment after #. A URL may refer to
+// database_list: the file of --databases. Its lines are NAME=URL, as env_line.h reads them. A URL may refer to
 // variables (expansion.h). Reports use the names, so they never show a URL.
 #pragma once
 #include "common/base/error.h"

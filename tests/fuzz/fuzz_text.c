@@ -1,5 +1,6 @@
 // Bytes of strangers on their way into other languages: PostgreSQL's array literals, JSON, a terminal. Read back, they
 // are what they were.
+#include "common/base/env_line.h"
 #include "common/base/json_read.h"
 #include "common/base/plain_text.h"
 #include "common/db/db_array.h"
@@ -32,6 +33,22 @@ static void check_json(const char *text, size_t length) {
     buffer_free(&json);
 }
 
+// Any text is safe to read as a line of a file like .env. In quotes, it is read as itself.
+static void check_env_line(const char *text) {
+    struct env_line line;
+    if (env_line_read(text, &line)) {
+        require(line.problem || (line.name.length > 0 && line.name.length + line.value.length < strlen(text)));
+        env_line_close(&line);
+    }
+    if (!strchr(text, '\'')) {
+        struct buffer quoted = {0};
+        buffer_format(&quoted, "export A = '%s' # it's a comment", text);
+        require(env_line_read(quoted.bytes, &line) && !line.problem && strcmp(buffer_cstr(&line.value), text) == 0);
+        env_line_close(&line);
+        buffer_free(&quoted);
+    }
+}
+
 static void each_int(void *arg, int value) {
     ++*(int *)arg;
 }
@@ -46,6 +63,7 @@ FUZZ_TARGET(text) {
     db_array_each_int(text, each_int, &count);
     buffer_free(&array);
     check_json(exact, length);
+    check_env_line(text);
     plain_text_make(text, length);
     require(strlen(text) == length && utf8_is_valid(text, length));
     for (const char *c = text; *c; c++) {
