@@ -102,6 +102,11 @@ begin
     raise exception 'rowbell: %', fault using errcode = 'object_not_in_prerequisite_state';
   end if;
   fault := rowbell.table_denied(reader, publication, columns);
+  if fault is null and row_security_active(publication.relation::oid) then
+    fault := format('row-level security restricts what login %I reads of table %s, whatever the policies say: it needs '
+                    'BYPASSRLS or, unless row security is forced, the role of the table''s owner',
+                    current_user, table_sql);
+  end if;
   if fault is not null then
     raise exception '%', fault using errcode = 'insufficient_privilege';
   end if;

@@ -501,7 +501,7 @@ static const struct {
     {"alter schema app owner to %s", "the owner of schema app is not trusted"},
     {"alter role %s bypassrls; alter table app.posts enable row level security;"
      "create policy p on app.posts using (own.note())",
-     "row-level security"},
+     "row-level security restricts what login"},
     {"create foreign data wrapper w; create server s foreign data wrapper w;"
      "create foreign table app.far () inherits (app.posts) server s; grant select on app.far to %s",
      "app.far is not a table"},
