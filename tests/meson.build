@@ -15,8 +15,8 @@
 test_programs = {}
 test_scripts = {}
 foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'deploys', 'dispatcher',
-                  'docs', 'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'markers', 'migrate', 'package', 'reconcile', 'relay', 'restore',
-                  'sim', 'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
+                  'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest', 'hostile', 'index', 'markers', 'migrate', 'package', 'reconcile',
+                  'relay', 'restore', 'sim', 'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach
 

@@ -13,6 +13,7 @@ const HANG = { timeout: 600_000 };
 const OTHER_PAGES = {
   'start.md': 'tests/docs/examples.test.mjs',
   'frameworks.md': 'tests/frameworks',
+  'saas.md': 'tests/examples',
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'timers.md': 'tests/docs/timers.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',

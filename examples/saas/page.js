@@ -1,0 +1,30 @@
+// The live page. The stream only says that a row has changed; the rows come from the API, under row security.
+import { connect } from 'rowbell';
+
+const token = new URLSearchParams(location.search).get('token') ?? '';
+document.cookie = `token=${encodeURIComponent(token)}; SameSite=Strict`;
+
+/** @param {{title: string, done: boolean, comments: string[]}} task */
+function taskItem({ title, done, comments }) {
+  const item = document.createElement('li');
+  item.textContent = [done ? `${title} (done)` : title, ...comments].join(' · ');
+  return item;
+}
+
+let latestRequest = 0;
+
+/** Shows the present tasks. An answer that a later request has overtaken is dropped. */
+async function refresh() {
+  const request = ++latestRequest;
+  const tasks = await (await fetch('/tasks')).json();
+  if (request === latestRequest) document.querySelector('ul')?.replaceChildren(...tasks.map(taskItem));
+}
+
+connect('http://127.0.0.1:8080/events', {
+  withCredentials: true,
+  share: token,
+  onReady: refresh,
+  onChange: refresh,
+  onReset: refresh,
+  onState: state => document.querySelector('output')?.replaceChildren(state),
+});

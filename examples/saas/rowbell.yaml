@@ -1,0 +1,22 @@
+# saas_deploy applies this at every deploy. Customers' webhooks are not here: add_endpoint in schema.sql adds them.
+tables:
+  tasks:
+    scope: tenant
+    include: [title, done]
+  comments:
+    scope: tenant
+    include: [tenant, task_id, body]   # the join below needs both columns of the foreign key
+types:
+  task.due:
+    description: It is time to remind of a task
+subscriptions:
+  search:
+    kind: index
+    target: postgres
+    types: tasks.*
+    columns: [title]
+    join: [comments.body]
+  reminders:
+    kind: worker
+    types: task.due
+    owner: saas_app
