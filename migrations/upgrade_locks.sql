@@ -31,6 +31,7 @@ begin
       ('subscriptions',      'access exclusive',    39,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
+      ('history',            'access exclusive',    40,   1),
       ('index_walks',        'access exclusive',    33,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
@@ -40,6 +41,7 @@ begin
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),
       ('search',             'access exclusive',    15,   1),
+      ('timers',             'access exclusive',    40,   3),
       ('published',          'access exclusive',    38,   3),
       ('installation',       'access exclusive',    28,   3),
       ('event_types',        'access exclusive',    15,   3))

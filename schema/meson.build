@@ -165,6 +165,7 @@ function_files = files(
   'apply/references.sql',
   'apply/export_omissions.sql',
   'apply/declared.sql',
+  'apply/managing_file.sql',
   'apply/plan_step.sql',
   'apply/plan_table.sql',
   'apply/plan_effects.sql',

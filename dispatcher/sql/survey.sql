@@ -20,6 +20,14 @@ select g.metric, g.label, null, g.value
                             ('rowbell_oldest_due_age_seconds', 'outbox',
                              greatest(e.oldest_due_seconds, 0))) g(metric, label, value)
 union all
+select g.metric, t.state, null, g.value
+  from (select s.state, count(p.state) as tables, sum(greatest(p.rows_expected - p.rows_read, 0)) as rows_left
+          from unnest('{queued,running,paused,failing}'::text[]) as s (state)
+          left join (rowbell.backfills b cross join rowbell.backfill_progress(b.subscription_id) p) on p.state = s.state
+         group by s.state) t
+ cross join lateral (values ('rowbell_backfill_tables', t.tables),
+                            ('rowbell_backfill_remaining_rows', t.rows_left)) g(metric, value)
+union all
 select 'rowbell_oldest_transaction_age_seconds', null, null, greatest(extract(epoch from now() - min(t.since)), 0)
   from (select o.since from rowbell.old_snapshots() o
         union all

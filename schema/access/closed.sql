@@ -60,6 +60,10 @@ grant execute on function rowbell.document_sources_note, rowbell.document_tables
 -- These keep a dispatcher's turns in settings of the caller's session, and read with the caller's rights.
 grant execute on function rowbell.backfill_leads, rowbell.backfill_turn_take, rowbell.backfill_turn_end,
   rowbell.index_turn_begin, rowbell.index_turn_length, rowbell.index_turn_is_over to public;
+-- These read with the caller's rights.
+grant execute on function rowbell.backfill_progress, rowbell.backfill_walk to public;
+-- It answers only for what the caller may change.
+grant execute on function rowbell.managing_file to public;
 -- These measure and render the values that their caller passes.
 grant execute on function rowbell.value_is_small, rowbell.value_is_simple, rowbell.json_is_deep, rowbell.json_digits,
   rowbell.type_contains, rowbell.type_has_numbers, rowbell.value_least_bytes, rowbell.money_locale,

@@ -122,7 +122,9 @@ grant execute on function rowbell.clear_events, rowbell.recorded_events to rowbe
 
 -- Status and gauges.
 grant execute on function rowbell.heartbeat to rowbell_relay, rowbell_dispatcher, rowbell_gateway;
-grant select on rowbell.processes, rowbell.history, rowbell.growth to rowbell_operator;
+grant select on rowbell.processes, rowbell.history, rowbell.subscription_history, rowbell.growth to rowbell_operator;
+grant select (file, published_id, subscription_id) on rowbell.managed to rowbell_operator;
+grant select (last_run_at, last_seq) on rowbell.timers to rowbell_operator;
 grant execute on function rowbell.sample_history, rowbell.sample_growth to rowbell_dispatcher;
 grant execute on function rowbell.event_backlog, rowbell.subscription_backlog, rowbell.lane_backlog to rowbell_dispatcher, rowbell_operator;
 grant execute on function rowbell.old_snapshots, rowbell.inactive_slots to rowbell_dispatcher;

@@ -238,6 +238,33 @@ language sql stable
 return (select w from rowbell.index_walks w where w.subscription_id = subscription and w.phase <> 'done'
          order by w.version_mark is null, w.name collate "C" limit 1);
 
+-- Returns the rows of rowbell.backfill_status, with the caller's rights. Commands and metrics also use it.
+create or replace function rowbell.backfill_progress(subscription int)
+returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint,
+               detail text, started_at timestamptz, updated_at timestamptz)
+language plpgsql stable rows 3 set search_path = pg_catalog, pg_temp as $$
+declare
+  first constant text := (rowbell.backfill_walk(subscription)).name;
+begin
+  return query
+    select w.name,
+           case when w.phase = 'done' then case when w.covered_to > 0 then 'done' else 'cancelled' end
+                when b.paused then 'paused'
+                when w.name = first and b.error is not null then 'failing'
+                when w.version_mark is null then 'queued'
+                else 'running' end,
+           w.rows_sent, w.refused, w.rows_done, w.rows_expected,
+           case when w.phase = 'done' then w.refused_rows[1]
+                when w.name <> first or b.paused then null
+                when b.error is not null then b.error
+                when b.due_at < now() - interval '5 s' then 'it waits for a dispatcher'
+                else 'it waits for ' || b.waits_for end,
+           w.started_at, w.updated_at
+      from rowbell.index_walks w left join rowbell.backfills b on b.subscription_id = w.subscription_id
+     where w.subscription_id = subscription
+     order by w.name collate "C";
+end $$;
+
 -- PUBLIC
 -- Returns the last backfill of each table of a webhook, a broker or a worker.
 --   state          queued, running, paused, failing (it is tried again), done or cancelled
@@ -262,23 +289,6 @@ language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
   caller constant name := rowbell.caller_of(ticket, 'rowbell.backfill_status');
   target constant rowbell.subscriptions := rowbell.backfill_subscription(caller, subscription, false);
-  first  constant text := (rowbell.backfill_walk(target.id)).name;
 begin
-  return query
-    select w.name,
-           case when w.phase = 'done' then case when w.covered_to > 0 then 'done' else 'cancelled' end
-                when b.paused then 'paused'
-                when w.name = first and b.error is not null then 'failing'
-                when w.version_mark is null then 'queued'
-                else 'running' end,
-           w.rows_sent, w.refused, w.rows_done, w.rows_expected,
-           case when w.phase = 'done' then w.refused_rows[1]
-                when w.name <> first or b.paused then null
-                when b.error is not null then b.error
-                when b.due_at < now() - interval '5 s' then 'it waits for a dispatcher'
-                else 'it waits for ' || b.waits_for end,
-           w.started_at, w.updated_at
-      from rowbell.index_walks w left join rowbell.backfills b on b.subscription_id = w.subscription_id
-     where w.subscription_id = target.id
-     order by w.name collate "C";
+  return query select * from rowbell.backfill_progress(target.id);
 end $$;

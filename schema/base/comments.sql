@@ -352,6 +352,8 @@ begin
       ('timers', 'catch_up', 'How many of the latest missed runs fire.'),
       ('timers', 'file', 'The name of the rowbell.yaml that manages the schedule.'),
       ('timers', 'error', 'Why it could not fire at the last try.'),
+      ('timers', 'last_run_at', 'When the schedule last fired, or was run by hand.'),
+      ('timers', 'last_seq', 'The event of that run.'),
 
       ('truncating', null, 'A TRUNCATE of a table tree that is running now, so that it makes only one event. '
        'A setting would not do: a writer could change it.'),
@@ -415,6 +417,16 @@ begin
       ('history', 'p99_ms', 'The 99th percentile of the durations of both; NULL if there were none.'),
       ('history', 'events_per_second', 'Since the previous sample; NULL if there is none.'),
       ('history', 'last_seq', 'The newest event.'),
+      ('history', 'has_subscriptions', 'Whether subscription_history includes this sample.'),
+
+      ('subscription_history', null, 'The samples of each subscription. A step without jobs or attempts has no row.'),
+      ('subscription_history', 'step_minutes', 'The length of the step: 1, kept for an hour, or 60, kept for a week.'),
+      ('subscription_history', 'subscription_id', 'See subscriptions.'),
+      ('subscription_history', 'started_at', 'When the step began.'),
+      ('subscription_history', 'backlog', 'The most jobs that a sample found undelivered.'),
+      ('subscription_history', 'delivered', 'The sum of the successful attempts of its samples.'),
+      ('subscription_history', 'failed', 'The sum of the unsuccessful ones.'),
+      ('subscription_history', 'p99_ms', 'The highest p99_ms of its samples.'),
 
       ('growth', null, 'A forecast for each table that has a retention, for status and doctor.'),
       ('growth', 'name', 'The table.'),

@@ -28,13 +28,18 @@ end $$;
 -- Fires a locked timer: deletes it, or advances it if it is a schedule, and records its event.
 create or replace function rowbell.timer_fire(timer rowbell.timers) returns void
 language plpgsql as $$
+declare
+  recorded uuid;
 begin
   if timer.cron is null then
     delete from rowbell.timers t where t.id = timer.id;
   else
     timer.data := rowbell.schedule_advance(timer);
   end if;
-  perform rowbell.timer_record('rowbell', timer);
+  recorded := rowbell.timer_record('rowbell', timer);
+  if timer.cron is not null then
+    update rowbell.timers t set last_run_at = now(), last_seq = rowbell.event_seq(recorded) where t.id = timer.id;
+  end if;
 end $$;
 
 -- Returns the turns (rowbell.timers.turn) of at most `most` scopes that have a due timer of this owner in this second.

@@ -170,6 +170,9 @@ begin
     timer.data := rowbell.schedule_data(timer.data, now(), null);
   end if;
   recorded := rowbell.timer_record('rowbell.run_timer', timer);
+  if timer.cron is not null then
+    update rowbell.timers t set last_run_at = now(), last_seq = rowbell.event_seq(recorded) where t.ctid = place;
+  end if;
   kept := rowbell.lastval_put(kept);
   perform rowbell.wake_relay() from rowbell.installation i where i.wake = 'notify' and rowbell.relays_sleep();
   return recorded;

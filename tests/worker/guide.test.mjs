@@ -67,7 +67,8 @@ test('documented_workers: each example works, and survives a closed connection a
 
 test('snooze_health: a postponed job is no failure, and hides none', HANG, async t => {
   const q = await queue(t);
-  const HEALTH = `select health || ' ' || (select failed from rowbell.recent_outcomes(100)) from rowbell.subscription_backlog(100) where name = 'w'`;
+  const HEALTH = `select health || ' ' || (select failed from rowbell.recent_outcomes(100) where subscription_id is null)
+                    from rowbell.subscription_backlog(100) where name = 'w'`;
   const end = how => q.value(`select rowbell.worker_fail(token, ${how}) from rowbell.worker_fetch('w')`);
   await q.add(numbers(3));
   await assert.rejects(end(`'later', retry_after => '7 days 1 s'`), /retry_after must be 0 to 7 days/);
