@@ -1,4 +1,5 @@
 // publish, published and unpublish: start, change and stop the capture of a table, through their SQL functions.
+#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -12,6 +13,7 @@
 #include "common/db/db_array.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 struct relation {
@@ -207,6 +209,7 @@ static bool publish(struct cli *cli, const struct db_statement *statement, struc
     if (!ok) {
         goto done;
     }
+    managed_note_change(cli, "table", relation.oid, relation.name);
     // A table's owner may lack the right to read our tables. The output is shorter then.
     struct error unreadable = {0};
     const char *shown[] = {relation.oid, relation.name};
@@ -249,7 +252,7 @@ static bool choose_tables(struct cli *cli, const char *options, PGresult **ret_t
 }
 
 static const char *const outcomes[] = {"published", "changed", "unchanged", "failed"};
-enum { OUTCOME_FAILED = 3, OUTCOMES };
+enum { OUTCOME_CHANGED = 1, OUTCOME_FAILED = 3, OUTCOMES };
 
 static void tell_outcome(json_object *list, const char *name, int outcome, const struct error *failure) {
     if (list) {
@@ -287,6 +290,9 @@ static bool publish_each(struct cli *cli, const PGresult *tables, const char *op
         PQclear(result);
         counts[outcome]++;
         tell_outcome(list, PQgetvalue(tables, done, 1), outcome, &failure);
+        if (outcome == OUTCOME_CHANGED) {
+            managed_note_change(cli, "table", PQgetvalue(tables, done, 0), PQgetvalue(tables, done, 1));
+        }
     }
     if (list) {
         output_json(list);
@@ -355,8 +361,13 @@ bool run_published_set(struct cli *cli, struct error *ret_error) {
 bool run_unpublish(struct cli *cli, struct error *ret_error) {
     struct relation relation = {0};
     PGresult *result = NULL;
-    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error) &&
-              cli_query(cli, &sql_unpublish, 1, &relation.oid, &result, ret_error);
+    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && relation_find(cli, &relation, ret_error);
+    char *file = ok ? managed_file(cli, "table", relation.oid) : NULL;
+    ok = ok && cli_query(cli, &sql_unpublish, 1, &relation.oid, &result, ret_error);
+    if (ok) {
+        managed_warn(file, "table", relation.name);
+    }
+    free(file);
     if (ok && cli->json) {
         output_json(output_json_row(result, 0));
     } else if (ok) {

@@ -17,7 +17,7 @@ static const struct {
     const struct db_statement *statement;
 } sections[] = {
     {"failing", &sql_status_failing},          {"backlog", &sql_status_backlog}, {"processes", &sql_status_processes},
-    {"subscriptions", &sql_subscription_list}, {"tables", &sql_status_tables},
+    {"subscriptions", &sql_subscription_list}, {"tables", &sql_status_tables},   {"backfills", &sql_status_backfills},
 };
 enum { SECTIONS = sizeof sections / sizeof *sections };
 

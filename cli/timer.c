@@ -1,4 +1,5 @@
 // timer: lists, shows, cancels and runs timers; adds, lists and removes schedules.
+#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -12,7 +13,7 @@
 #include <string.h>
 
 enum { LIMIT_USUAL = 50, LIMIT_MOST = 100000 };
-enum { ID, KEY, IS_SCHEDULE }; // the columns of timer_find.sql
+enum { ID, KEY, IS_SCHEDULE, MANAGING_FILE }; // the columns of timer_find.sql
 
 static bool list(struct cli *cli, const struct db_statement *statement, struct error *ret_error) {
     int64_t limit = LIMIT_USUAL;
@@ -99,6 +100,7 @@ static bool cancel(struct cli *cli, bool only_schedule, struct error *ret_error)
         output_done(cli->json, FIELDS("timer", id, "state", "cancelled"), "%s %s is %s",
                     is_schedule ? "schedule" : "timer", is_schedule ? PQgetvalue(found, 0, KEY) : id,
                     is_schedule ? "removed" : "cancelled");
+        managed_warn(db_text(found, 0, MANAGING_FILE), "schedule", PQgetvalue(found, 0, KEY));
     }
     PQclear(found);
     PQclear(result);
@@ -158,6 +160,7 @@ bool run_schedule_add(struct cli *cli, struct error *ret_error) {
         printf("schedule %s fires next at:\n", name);
         output_table(times);
     }
+    managed_note_change(cli, "schedule", name, name);
     PQclear(times);
     return true;
 }

@@ -14,9 +14,6 @@ function svg(tag, attributes, ...children) {
   return fill(made, children);
 }
 
-// `rowbell history` has a sample for each minute, or 60 for a longer range.
-const stepOf = (range) => Math.max(MINUTE, range.seconds / 60) * WIDTH / range.seconds;
-
 function splitAtGaps(samples, step) {
   const runs = [];
   samples.forEach((sample, i) => {
@@ -45,12 +42,12 @@ function stackedBar(sample, series, scale, step) {
 }
 
 // `series` is [{ key, tone, label }]: one is drawn as a line, several as stacked bars. `history` is oldest first.
-// The headline shows `latest`, or the sample under the pointer. `range` is { label, seconds }.
+// The headline shows `latest`, or the sample under the pointer. `range` is { label, seconds, step }.
 export function chart({ title, unit, series, format }, history, latest, range) {
   const known = (sample) => series.every(({ key }) => Number.isFinite(sample[key]));
   const total = (sample) => series.reduce((sum, { key }) => sum + sample[key], 0);
   const samples = history.filter(known).map((sample) => ({ ...sample, x: WIDTH * (1 - sample.age_seconds / range.seconds) }));
-  const step = stepOf(range);
+  const step = range.step * WIDTH / range.seconds;
   const peak = Math.max(0, ...samples.map(total));
   const scale = HEIGHT / (peak || 1);
   const stacked = series.length > 1;

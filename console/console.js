@@ -7,6 +7,7 @@
 import { address, currentAddress } from "./address.js";
 import { loadCommands, run, setToken } from "./api.js";
 import { attemptList, failureList } from "./attempts.js";
+import { tableList, typeList } from "./catalog.js";
 import { element, fill, make } from "./dom.js";
 import { eventDetail, eventList } from "./events.js";
 import { field, formValues } from "./form.js";
@@ -29,6 +30,8 @@ const views = new Map([
   ["failures", failureList],
   ["timers", timerList],
   ["timers/*", timerDetail],
+  ["tables", tableList],
+  ["types", typeList],
 ]);
 
 let current = null; // { view, ids, filters, drawn: the data on the screen, as JSON }

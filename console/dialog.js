@@ -1,5 +1,6 @@
 // Every change goes through this dialog. It shows the exact command lines before it runs them. An action has:
 //   label, says      the button's text, and a sentence about the effect
+//   warning          optional: what the user should know before the command runs
 //   command          the command, with fixed `args` and `options`
 //   fields, values   a form and its initial values; by default they become options
 //   calls(now, old)  optional: turns the present and initial values into { args, options } for each run of the command
@@ -22,6 +23,7 @@ const notice = (tone, text) => make("p", { className: `notice ${tone}` }, text);
 class ActionDialog {
   constructor(action) {
     this.action = action;
+    this.warning = action.warning && notice("warn", action.warning);
     this.fields = div("fields", action.fields?.map((it) => field(it, action.values?.[it.name])));
     this.initial = formValues(this.fields); // not action.values: an input drops line breaks, which would look like an edit
     this.lines = make("pre", { id: "confirm-command", tabIndex: 0 });
@@ -31,6 +33,7 @@ class ActionDialog {
     const form = make("form", { oninput: () => this.update(), onsubmit: (event) => this.onSubmit(event) },
       make("h2", { id: "confirm-title" }, action.label),
       make("p", { className: "soft" }, action.says),
+      this.warning,
       this.fields, this.lines, this.result, div("actions", this.close, this.submit));
     // The dialog is removed when it closes, together with any secret that it shows.
     this.dialog = make("dialog", { "aria-labelledby": "confirm-title", onclose: () => this.dialog.remove() }, form);
@@ -92,6 +95,7 @@ class ActionDialog {
     const done = outputs.length > 0;
     fill(this.result, done && div("", this.action.result(outputs)), notices);
     this.submit.hidden = this.fields.hidden = done;
+    if (done) this.warning?.remove(); // the command has printed its own
     if (!this.dialog.open && (notices.length > 0 || outputs[0].secret)) {
       document.body.append(this.dialog); // it was closed early, but the user must see this
       this.dialog.showModal();

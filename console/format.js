@@ -34,6 +34,7 @@ const tones = new Map(Object.entries({
   ...eventStates, ...jobStates, ...attemptClasses,
   active: "good", paused: "warn", failing: "bad", disabled: "bad",
   ok: "good", critical: "bad", warning: "warn",
+  queued: "busy", done: "good", "not captured": "bad",
 }));
 // The words for a name that commands use, such as http_4xx or fanned-out.
 const spelled = new Map(Object.entries({ dns: "DNS", tls: "TLS", http_4xx: "HTTP 4xx", http_5xx: "HTTP 5xx", sse: "stream" }));

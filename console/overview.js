@@ -1,37 +1,12 @@
 // The first view: what needs attention, the charts, the queues, and the processes.
-import { address, choices } from "./address.js";
-import { chart, GAP_SECONDS } from "./chart.js";
+import { address } from "./address.js";
+import { openBackfills } from "./backfills.js";
+import { GAP_SECONDS } from "./chart.js";
 import { div, make, section, small, table } from "./dom.js";
 import { findings } from "./findings.js";
-import { bytes, clock, count, duration, milliseconds, number, when } from "./format.js";
-import { ranges } from "./list.js";
+import { bytes, count, number, when } from "./format.js";
+import { installationCharts, rangeOf } from "./history.js";
 import { subscriptionTable } from "./subscriptions.js";
-
-// Each key is a column of `rowbell history`.
-const charts = [
-  { title: "Oldest due age", format: duration, series: [{ key: "oldest_due_seconds", tone: "busy" }] },
-  { title: "Failing endpoints", format: number, series: [{ key: "failing", tone: "bad" }] },
-  { title: "Backlog", unit: "events and jobs", format: count, series: [{ key: "backlog", tone: "busy" }] },
-  {
-    title: "Outcomes per minute",
-    format: number,
-    series: [{ key: "failed", label: "Failed", tone: "bad" }, { key: "delivered", label: "Delivered", tone: "good" }],
-  },
-  { title: "Attempt duration, p99", format: milliseconds, series: [{ key: "p99_ms", tone: "busy" }] },
-  { title: "Events per second", format: number, series: [{ key: "events_per_second", tone: "busy" }] },
-];
-
-const historyColumns = (range) => [
-  ["Time", (sample) => clock(sample.sampled_at, range)],
-  ...charts.flatMap(({ title, format, series }) =>
-    series.map(({ key, label }) => [label ?? title, (sample) => format(sample[key]), "number"])),
-];
-
-// An unknown range in the address means the default.
-function rangeOf(filters) {
-  const [value, label] = ranges.find(([it]) => it === filters.range) ?? ranges.find(([it]) => it === "1h");
-  return { value, label, seconds: parseInt(value, 10) * { m: 60, h: 3600, d: 86400 }[value.at(-1)] };
-}
 
 function overTime(history, lastHour, status, range) {
   // The gauges come from status, so they are current even when no dispatcher takes samples.
@@ -41,13 +16,7 @@ function overTime(history, lastHour, status, range) {
     failing: status.subscriptions_failing,
     backlog: status.events_pending + status.events_retrying + status.jobs_open + status.jobs_waiting + status.jobs_held,
   };
-  return [
-    div("above", choices("Time range", [""], {}, "range", ranges, range.value)),
-    div("charts", charts.map((it) => chart(it, history, latest, range))),
-    make("details", { id: "numbers" },
-      make("summary", {}, "Show the charts as a table"),
-      section(null, table("history", [...history].reverse(), historyColumns(range), "No samples yet. A dispatcher takes one every minute."))),
-  ];
+  return installationCharts(history, latest, range);
 }
 
 function cards(status, view, states) {
@@ -91,6 +60,7 @@ export const overview = {
       cards(status, "events", ["pending", "retrying", "poisoned"]),
       cards(status, "jobs", ["open", "waiting", "held", "poisoned"])),
     section("Subscriptions", subscriptionTable(status.subscriptions, 10)),
+    openBackfills(status.backfills),
     div("columns",
       section("Processes", table("processes", status.processes, processColumns, "No process is running.")),
       section("Largest tables", table("tables", status.tables, tableColumns))),

@@ -2,11 +2,13 @@
 import { pause, replay, requeue, resume, sendTest } from "./actions.js";
 import { eventLink, link, subscriptionLink } from "./address.js";
 import { attemptColumns } from "./attempts.js";
+import { startBackfill, subscriptionBackfills } from "./backfills.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { code, count, duration, number, state, when, words } from "./format.js";
+import { count, duration, number, state, when, words } from "./format.js";
+import { rangeOf, subscriptionCharts } from "./history.js";
 import { filter } from "./list.js";
 import { kindOf } from "./rules.js";
-import { settingPairs } from "./settings.js";
+import { chosenOptions, defaultOptions } from "./settings.js";
 import { addBroker, addWebhook, changeSubscription, rotateSecret } from "./webhook.js";
 
 const WORST_FIRST = ["disabled", "failing", "paused", "ok"];
@@ -60,14 +62,12 @@ const delivery = (it) => record([
 
 const settings = (it) => record([
   ["Kind", words(it.kind)],
-  ["Types", it.types.join(", ")],
-  ["Scope", it.scope ?? "all"],
-  ["Condition", code(it.condition)],
-  ["Ordered", it.ordered && "by subject"],
+  ["Managed by", it.file && `the file named '${it.file}'`],
+  ...chosenOptions(it.options),
+  ["Types", it.options.length === 0 && it.types.join(", ")], // the stream has no options
   ["Secret", it.signs_with],
   ["Owner", it.owner],
   ["Created", when(it.created_at)],
-  ...settingPairs(it.settings),
 ]);
 
 const walkColumns = [
@@ -80,25 +80,29 @@ const walkColumns = [
 
 export const subscriptionDetail = {
   title: ([name]) => name,
-  async load(read, _, [name]) {
+  async load(read, filters, [name]) {
     const it = await read("subscription show", [name]);
     // The stream logs no attempts. The time limit keeps the search short for a quiet subscription.
     const log = kindOf(it.kind).repairs && await read("attempt list", [], { subscription: name, since: "1d", limit: "10", page: true });
-    return { it, log, walks: it.kind === "index" && await read("index status", [name]) };
+    const history = await read("history", [], { subscription: name, range: rangeOf(filters).value });
+    return { it, log, history, walks: it.kind === "index" && await read("index status", [name]) };
   },
   tools: ({ it }) => kindOf(it.kind).repairs && [
     it.poisoned > 0 && requeue("Requeue poisoned", "job", { subscription: it.name }),
     it.kind === "webhook" && [sendTest(it.name), changeSubscription(it), rotateSecret(it.name)],
     it.kind === "broker" && [sendTest(it.name), changeSubscription(it)],
-    kindOf(it.kind).replays && replay(it.name),
+    kindOf(it.kind).replays && [replay(it.name), startBackfill(it.name)],
     it.state === "active" ? pause(it.name) : resume(it.name),
   ],
-  draw: ({ it, log, walks }) => [
-    div("columns", section("Delivery", delivery(it)), section("Settings", settings(it))),
+  draw: ({ it, log, history, walks }, filters) => [
+    div("columns", section("Delivery", delivery(it)), section("Settings", settings(it), defaultOptions(it.options))),
+    subscriptionBackfills(it),
     walks && section("Rebuilds", table("walks", walks, walkColumns, "No table has been indexed yet.")),
+    subscriptionCharts(it, history, rangeOf(filters), Boolean(log)),
     log && [
       section("Latest attempts", table("log", log.rows, [["Event", eventLink], ...attemptColumns], "No recent attempts.")),
       div("actions",
+        kindOf(it.kind).replays && link("Its event types", ["types"], { subscription: it.name }),
         link("All attempts", ["attempts"], { subscription: it.name }),
         link("Failures by error", ["failures"], { subscription: it.name })),
     ],

@@ -4,12 +4,13 @@ import { actionButton } from "./dialog.js";
 import { div, make, record, section, small, table } from "./dom.js";
 import { code, number, state, when } from "./format.js";
 import { filter } from "./list.js";
+import { managedWarning } from "./managed.js";
 
 /**
  * A row of `timer list`, `schedule list` or `timer show`.
  * @typedef {{ id: string, planned_at: string, type: string, scope: ?string, cron: ?string, error: ?string, name?: string, key?: ?string,
  *   subject?: ?string, zone?: ?string, owner?: string, data?: unknown, catch_up?: ?number, file?: ?string, created_at?: string,
- *   next_try_at?: ?string }} Timer
+ *   next_try_at?: ?string, last_run_at?: ?string, last_event?: ?number }} Timer
  * @typedef {(command: string, args: string[], options?: object) => Promise<any>} Read
  * @typedef {[string, (timer: Timer) => unknown, string?]} Column
  */
@@ -21,7 +22,7 @@ function gone(message) {
 }
 
 /** @param {Timer} timer */
-const buttons = ({ id, cron }) => [
+const buttons = ({ id, cron, file }) => [
   actionButton({
     label: "Run now",
     says: cron ? "Its event is recorded now. The planned runs stay." : "Its event is recorded now instead of later.",
@@ -32,25 +33,34 @@ const buttons = ({ id, cron }) => [
   actionButton({
     label: cron ? "Remove" : "Cancel timer",
     says: cron ? "The schedule never fires again, unless somebody adds or applies it again." : "Its event will not be recorded.",
+    warning: managedWarning(file),
     command: "timer cancel",
     args: [id],
     result: () => gone(cron ? "It is removed." : "It is cancelled."),
   }),
 ];
 
+/** Links to the event of a schedule's last run, for as long as that is kept. @param {Timer} timer */
+const lastRun = ({ last_run_at: time, last_event: seq }) => (seq ? link(when(time), ["events", seq]) : when(time));
+
 /** @type {Column[]} */
 const lastColumns = [
-  ["Type", (it) => it.type],
+  ["Type", (it) => it.type, "labelled"],
   ["Scope", (it) => it.scope, "text"],
-  ["Fires", (it) => div("", when(it.planned_at), it.error && [" ", state("failing"), small(it.error)]), "text"],
+  ["Fires", (it) => [when(it.planned_at), it.error && [" ", state("failing"), small(it.error)]], "text labelled"],
   ["Actions", (it) => div("actions", buttons(it)), "buttons"],
 ];
 /** @type {Column[]} */
-const timerColumns = [["Timer", (it) => link(it.key ?? it.id, ["timers", it.id]), "text"], ["Subject", (it) => it.subject, "text"], ...lastColumns];
+const timerColumns = [
+  ["Timer", (it) => link(it.key ?? it.id, ["timers", it.id]), "text whole"],
+  ["Subject", (it) => it.subject, "text labelled"],
+  ...lastColumns,
+];
 /** @type {Column[]} */
 const scheduleColumns = [
-  ["Name", (it) => link(it.name, ["timers", it.id]), "text"],
-  ["Cron", (it) => div("", code(it.cron), small(it.zone))],
+  ["Name", (it) => div("", link(it.name, ["timers", it.id]), it.file && small(`file ${it.file}`)), "text"],
+  ["Cron", (it) => [code(it.cron), " ", make("span", { className: "soft" }, it.zone)]],
+  ["Last run", lastRun, "labelled"],
   ...lastColumns,
 ];
 
@@ -82,6 +92,7 @@ export const timerDetail = {
       ["ID", code(it.id)],
       [it.cron ? "Name" : "Key", it.key],
       ["Fires", when(it.planned_at)],
+      ["Last run", lastRun(it)],
       ["Cron", code(it.cron)],
       ["Zone", it.zone],
       ["Missed runs that fire", number(it.catch_up)],

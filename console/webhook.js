@@ -1,6 +1,7 @@
 // Forms that add and change a webhook or a broker. They need `rowbell console --edit-webhooks`.
 import { actionButton } from "./dialog.js";
 import { make, snippet } from "./dom.js";
+import { managedWarning } from "./managed.js";
 import { formFields } from "./rules.js";
 
 // Check boxes come last.
@@ -63,6 +64,7 @@ export function changeSubscription(subscription) {
   return actionButton({
     label: "Change",
     says: "An empty field means the default. Use the command line for headers, logins and certificates.",
+    warning: managedWarning(subscription.file),
     command: "subscription set",
     fields: shown,
     values,

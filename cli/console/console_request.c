@@ -20,7 +20,7 @@
 const struct runnable runnables[] = {
     {"status", "", CONSOLE_READ, 3000},
     {"doctor", "", CONSOLE_READ, 15000},
-    {"history", "range=", CONSOLE_READ, 10000},
+    {"history", "range= subscription=", CONSOLE_READ, 10000},
     {"event list", EVENT_FILTERS PAGING, CONSOLE_READ, 0},
     {"event show", "body", CONSOLE_READ, 0},
     {"job list", JOB_FILTERS PAGING, CONSOLE_READ, 0},
@@ -31,6 +31,8 @@ const struct runnable runnables[] = {
     {"subscription list", "", CONSOLE_READ, 3000},
     {"subscription show", "", CONSOLE_READ, 0},
     {"index status", "", CONSOLE_READ, 0},
+    {"published list", "", CONSOLE_READ, 10000},
+    {"type list", "subscription=", CONSOLE_READ, 10000},
     {"timer list", TIMER_FILTERS, CONSOLE_READ, 0},
     {"timer show", "", CONSOLE_READ, 0},
     {"schedule list", TIMER_FILTERS, CONSOLE_READ, 0},
@@ -42,6 +44,7 @@ const struct runnable runnables[] = {
     {"requeue events", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
     {"requeue jobs", JOB_FILTERS " matching all dry-run", CONSOLE_OPERATE, 0},
     {"replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
+    {"backfill", "table= rate= no-wait pause resume cancel", CONSOLE_OPERATE, 0},
     {"subscription pause", "", CONSOLE_OPERATE, 0},
     {"subscription resume", "rate=", CONSOLE_OPERATE, 0},
     {"subscription enable", "rate=", CONSOLE_OPERATE, 0},
@@ -152,6 +155,16 @@ static bool add_options(struct command_line *line, const struct runnable *runnab
     return true;
 }
 
+// True if the request starts a backfill and would wait for its end, which may take days.
+static bool follows_backfill(const struct runnable *runnable, const struct json_value *options) {
+    static const char *const flags[] = {"no-wait", "pause", "resume", "cancel"};
+    bool follows = strcmp(runnable->path, "backfill") == 0;
+    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
+        follows = follows && !json_is(json_member(options, flags[i]), JSON_TRUE);
+    }
+    return follows;
+}
+
 bool command_line_read(const struct json_value *request, const struct runnable *runnable, struct command_line *line) {
     const struct json_value *options = json_member(request, "options"), *arguments = json_member(request, "arguments");
     if ((options && !json_is(options, JSON_OBJECT)) || (arguments && !json_is(arguments, JSON_ARRAY))) {
@@ -164,6 +177,9 @@ bool command_line_read(const struct json_value *request, const struct runnable *
     }
     free(path);
     add_word(line, "--json");
+    if (follows_backfill(runnable, options)) {
+        add_word(line, "--no-wait");
+    }
     if (options && !add_options(line, runnable, options)) {
         return false;
     }

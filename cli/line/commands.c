@@ -249,6 +249,7 @@ static const struct command_option prune_options[] = {
 
 static const struct command_option history_options[] = {
     FLAG("range", "DURATION", "how far to look back, up to 7d; above 1h, samples are merged into 60 rows (1h)"),
+    FLAG("subscription", "NAME", "only this subscription; above 1h, it has a row for each hour"),
     {0},
 };
 static const struct command_option status_options[] = {

@@ -4,5 +4,6 @@
 -- Rows: one or none. Locks: none. Index: timers_pkey.
 select t.id, t.planned_at, t.type, t.subject, t.scope, t.key, t.owner, t.data,
        t.cron, t.zone, t.catch_up, t.file, t.created_at, t.error,
-       case when t.error is not null then t.due_at end as next_try_at
+       case when t.error is not null then t.due_at end as next_try_at, t.last_run_at,
+       (select e.seq from rowbell.events e where e.seq = t.last_seq) as last_event
   from rowbell.timers t where t.id = @id::uuid;

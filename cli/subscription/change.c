@@ -1,4 +1,5 @@
 // change: the commands `subscription add`, `set` and `rotate-secret`.
+#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/line/option_flags.h"
@@ -214,6 +215,7 @@ bool run_subscription_set(struct cli *cli, struct error *ret_error) {
     ok = ok && connect_with_types(cli, changes, ret_error) && store_changes(cli, &credentials, changes, ret_error);
     if (ok) {
         output_done(cli->json, FIELDS("name", cli->arguments[0]), "subscription %s was changed", cli->arguments[0]);
+        managed_note_change(cli, "subscription", cli->arguments[0], cli->arguments[0]);
     }
     credentials_close(&credentials);
     json_object_put(changes);

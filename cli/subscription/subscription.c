@@ -1,14 +1,18 @@
 // subscription: the commands that apply to all kinds of subscriptions.
+#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
+#include "cli/line/result_json.h"
 #include "cli/sql.h"
+#include "cli/subscription/option_list.h"
 #include "cli/subscription/option_values.h"
 #include "common/db/db_row.h"
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 #include <unistd.h>
@@ -22,20 +26,44 @@ static bool no_such_subscription(const struct cli *cli, struct error *ret_error)
                      cli->arguments[0]);
 }
 
-bool run_subscription_show(struct cli *cli, struct error *ret_error) {
-    PGresult *row;
-    if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error) ||
-        !cli_query(cli, &sql_subscription_show, 1, cli->arguments, &row, ret_error)) {
+// Prints the row of subscription_show.sql, its options and its backfills.
+static bool print_subscription(const struct cli *cli, const PGresult *row, const PGresult *backfills,
+                               struct error *ret_error) {
+    json_object *json = output_json_row(row, 0); // its settings are unparsed text
+    json_object *parsed = result_json_parse(json_object_to_json_string(json), json_type_object, ret_error);
+    if (!parsed) {
+        json_object_put(json);
         return false;
     }
-    bool found = PQntuples(row) == 1 || no_such_subscription(cli, ret_error);
-    if (found && cli->json) {
-        output_json(output_json_row(row, 0));
-    } else if (found) {
-        output_record(row, 0);
+    json_object *options = option_list_new(parsed);
+    json_object_put(parsed);
+    json_object_object_add(json, "options", options);
+    if (cli->json) {
+        json_object_object_add(json, "backfills", output_json_rows(backfills));
+        output_json(json);
+        return true;
     }
+    output_record(row, 0);
+    option_list_print(options);
+    if (PQntuples(backfills) > 0) {
+        puts("\nbackfills:");
+        output_table(backfills);
+    }
+    json_object_put(json);
+    return true;
+}
+
+bool run_subscription_show(struct cli *cli, struct error *ret_error) {
+    const char *name = cli->arguments[0];
+    PGresult *row = NULL, *backfills = NULL;
+    bool ok = cli_connect(cli, CONNECT_FOR_WORK, ret_error) &&
+              cli_query(cli, &sql_subscription_show, DB_VALUES(name, cli->json ? "true" : "false"), &row, ret_error) &&
+              (PQntuples(row) == 1 || no_such_subscription(cli, ret_error)) &&
+              cli_query(cli, &sql_subscription_backfills, DB_VALUES(name), &backfills, ret_error) &&
+              print_subscription(cli, row, backfills, ret_error);
     PQclear(row);
-    return found;
+    PQclear(backfills);
+    return ok;
 }
 
 // Runs a statement that returns whether the subscription exists.
@@ -61,6 +89,7 @@ bool run_subscription_set_owner(struct cli *cli, struct error *ret_error) {
         return false;
     }
     output_done(cli->json, FIELDS("name", name, "owner", owner), "subscription %s belongs to %s", name, owner);
+    managed_note_change(cli, "subscription", name, name);
     return true;
 }
 
@@ -78,8 +107,17 @@ static bool confirm_removal(const struct cli *cli, struct error *ret_error) {
 }
 
 bool run_subscription_remove(struct cli *cli, struct error *ret_error) {
-    return confirm_removal(cli, ret_error) && change(cli, &sql_subscription_remove, 1, cli->arguments, ret_error) &&
-           print_state(cli, "removed", "and its jobs were removed");
+    if (!confirm_removal(cli, ret_error) || !cli_connect(cli, CONNECT_FOR_WORK, ret_error)) {
+        return false;
+    }
+    char *file = managed_file(cli, "subscription", cli->arguments[0]);
+    bool ok = change(cli, &sql_subscription_remove, 1, cli->arguments, ret_error);
+    if (ok) {
+        print_state(cli, "removed", "and its jobs were removed");
+        managed_warn(file, "subscription", cli->arguments[0]);
+    }
+    free(file);
+    return ok;
 }
 
 bool run_subscription_pause(struct cli *cli, struct error *ret_error) {

@@ -373,7 +373,7 @@ test('a worker subscription has no webhook buttons', async () => {
     assert.equal(await rowbell('subscription', 'add', 'worker', 'mailer', '--type', 'order.*').ended, 0);
     await open('subscriptions/mailer');
     await has('#view', 'worker');
-    assert.deepEqual(await page.locator('#tools button').allInnerTexts(), ['Replay', 'Pause']);
+    assert.deepEqual(await page.locator('#tools button').allInnerTexts(), ['Replay', 'Backfill', 'Pause']);
 });
 
 test('a timer is shown and run, and a schedule is removed', async () => {
@@ -398,8 +398,83 @@ test('a timer is shown and run, and a schedule is removed', async () => {
     await has('#timers', 'No timers match.');
 });
 
+test('a backfill is started, paused, resumed and cancelled, and the overview shows it meanwhile', async () => {
+    await psql(`select rowbell.add_worker('copier', '{posts.*}'); select rowbell.set_subscription_state('copier', 'paused')`);
+    await open('subscriptions/copier');
+    await button('Backfill').click();
+    await input('Table').fill('nothing');
+    await confirm('no published table');
+    await button('Backfill').click();
+    await input('Rows per second').fill('1/h');
+    assert.equal(await shownCommand(), 'rowbell backfill copier --no-wait --rate=1/h');
+    await confirm('It is started.');
+    await button('Pause backfill').click();
+    await confirm('It is paused.');
+    await open('');
+    await has('#backfills', 'paused');
+    await page.locator('#backfills').getByRole('link', { name: 'copier' }).click();
+    await button('Resume backfill').click();
+    await confirm('It continues.');
+    await button('Pause backfill').waitFor();
+    await button('Cancel backfill').click();
+    await confirm('It is cancelled.');
+    await has('#backfills', 'cancelled');
+    assert.equal(await button('Cancel backfill').count(), 0);
+});
+
+test('a subscription has charts of its own', async () => {
+    await psql(`update rowbell.subscriptions set created_at = now() - interval '1 day' where name in ('copier', 'mailer');
+                insert into rowbell.history values (now() - interval '3 hours', 0, 0, 0, 0, 0, 1, 1, 0, true);
+                insert into rowbell.subscription_history
+                select 60, id, date_bin('1 hour', now() - interval '3 hours', 'epoch'), 7000, 40, 2, 250
+                  from rowbell.subscriptions where name = 'copier'`);
+    await open('subscriptions/copier');
+    await page.getByRole('link', { name: '6 hours' }).click();
+    await page.getByRole('img', { name: 'Outcomes per minute over the last 6 hours: peak 42' }).waitFor();
+    await open('subscriptions/mailer?range=6h');
+    await page.getByRole('img', { name: 'Outcomes per minute over the last 6 hours: peak 0' }).waitFor();
+});
+
+test('tables and types are listed and searched, and a joined index is shown as it was declared', async () => {
+    await psql(`create table studios (id int primary key, name text);
+                create table films (id int primary key, title text, studio_id int references studios);
+                create index on films (studio_id);
+                select rowbell.publish('studios'), rowbell.publish_table('films', '{"include": ["title"]}');
+                select rowbell.add_index('catalog', '{films.*}', null, '{"target": "postgres", "join": ["studios.name"]}')`);
+    await open('types?search=+FILMS.up');
+    assert.deepEqual(await page.locator('#types b').allInnerTexts(), ['films.update']);
+    await page.getByRole('link', { name: 'films', exact: true }).click();
+    await has('#tables', 'include title');
+    assert.deepEqual(await page.locator('#tables b').allInnerTexts(), ['public.films']);
+    await open('subscriptions/mailer');
+    await page.getByRole('link', { name: 'Its event types' }).click();
+    await has('#types', 'order.paid');
+    assert.doesNotMatch(await page.locator('#types').innerText(), /films/);
+    await open('subscriptions/catalog');
+    await page.locator('#defaults summary').click();
+    const settings = await page.locator('section', { hasText: 'Settings' }).innerText();
+    assert.match(settings, /Joined columns\s+studios\.name[^]*Language\s+simple/);
+    assert.doesNotMatch(settings, /theirs|unindexed|retry/i);
+});
+
+test('a dialog warns before it changes what a file manages, and a schedule links to its last run', async () => {
+    await psql(`insert into rowbell.managed (file, subscription_id) select 'store', id from rowbell.subscriptions where name = 'shop';
+                update rowbell.timers set file = 'store' where key = 'kept'`);
+    for (const [path, label] of [['subscriptions/shop', 'Change'], ['timers?key=kept', 'Remove']]) {
+        await open(path);
+        await has('#view', 'store');
+        await button(label).last().click();
+        await has('dialog[open] .notice', "The file named 'store' manages this.");
+        await closeDialog();
+    }
+    await button('Run now').last().click();
+    await confirm('is recorded');
+    await page.locator('[data-label="Last run"] a').click();
+    await has('#view dl', 'alarm');
+});
+
 test('axe finds no violation, and nothing is wider than a phone', async () => {
-    const paths = ['', 'events', 'events/1', 'jobs', 'attempts?limit=10', 'failures', 'timers', 'subscriptions/shop'];
+    const paths = ['', 'events', 'events/1', 'jobs', 'attempts?limit=10', 'failures', 'timers', 'tables', 'types', 'subscriptions/shop'];
     async function check(what) {
         const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }));
         assert.deepEqual(violations.map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`), [], what);

@@ -43,10 +43,38 @@ async function runShop() {
         select setseed(0.4);
         insert into rowbell.history
         select now() - ago * interval '1 minute', random() * 0.8 + 4 * burst, (ago < 11)::int, greatest(110 - 10 * ago, random() * 4 + 30 * burst),
-               rate * 60, case when ago < 11 then 9 + random() * 6 else 0 end, 110 + random() * 40 + 160 * burst, rate, 0
+               rate * 60, case when ago < 11 then 9 + random() * 6 else 0 end, 110 + random() * 40 + 160 * burst, rate, 0, true
           from generate_series(0, 58) ago, exp((ago - 36) ^ 2 / -6) burst,
                round((1.5 + sin(ago / 8.0) / 4 + random() / 4 + burst)::numeric, 1) rate;
+        update rowbell.subscriptions set created_at = now() - interval '9 days';
+        delete from rowbell.subscription_history;
+        insert into rowbell.subscription_history
+        select step, s.id, date_bin(step * interval '1 minute', h.sampled_at, 'epoch'), max(h.backlog),
+               sum(h.delivered * (1 - h.failing) / 2), sum(h.failed), max(h.p99_ms)
+          from rowbell.history h, rowbell.subscriptions s, unnest('{1,60}'::int[]) step where s.name = 'warehouse' group by 1, 2, 3;
         analyze`);
+}
+
+// Adds a file with tables, a joined index and a schedule, and a backfill that is under way.
+async function addCatalog() {
+    const file = {
+        name: 'storefront',
+        tables: { brands: {}, products: { include: ['title', 'price'], soft_delete: 'deleted_at', webhook: true } },
+        subscriptions: {
+            catalog: { kind: 'index', target: 'postgres', types: ['products.*'], join: ['brands.name'] },
+            erp: { kind: 'webhook', url: `http://127.0.0.1:${partners.address().port}/erp`, allow_http: true, types: ['products.*'] },
+        },
+        types: { 'report.due': { description: 'The nightly report is due' } },
+        schedules: { nightly: { cron: '0 3 * * *', type: 'report.due' } },
+    };
+    await psql(`
+        create table brands (id int primary key, name text);
+        create table products (id int primary key, title text, price int, deleted_at date, brand_id int references brands);
+        create index on products (brand_id);
+        insert into products select generate_series(1, 900);
+        analyze products`);
+    await psql(`select rowbell.apply('${JSON.stringify(file)}'); select rowbell.run_timer(key => 'nightly'), rowbell.backfill('erp', rate => 10)`);
+    await psqlWait('select max(rows_sent) > 20 from rowbell.index_walks');
 }
 
 async function takePictures(browser) {
@@ -63,6 +91,7 @@ async function takePictures(browser) {
         if (await page.locator('#problem').isVisible()) throw new Error(await page.locator('#problem').innerText());
         await prepare?.();
         await page.screenshot({ path: `${directory}/console-${name}.png`, fullPage });
+        await page.keyboard.press('Escape'); // closes a dialog
     }
     async function selectRows() {
         for (const row of [0, 1, 2]) await page.locator('tbody input').nth(row).check();
@@ -74,8 +103,15 @@ async function takePictures(browser) {
     await picture('phone-overview', '', { width: 380, height: 1500, colorScheme: 'dark' });
     await picture('day', '?range=24h');
     for (const path of ['subscriptions', 'jobs', 'events', 'events/3', 'failures']) await picture(`phone-${path.replace('/', '-')}`, path, { width: 380 });
-    for (const path of ['subscriptions/warehouse', 'events', 'events/3', 'attempts', 'failures']) await picture(path.replace('/', '-'), path);
+    for (const path of ['events', 'events/3', 'attempts', 'failures']) await picture(path.replace('/', '-'), path);
     await picture('form', 'subscriptions/billing', { prepare: () => page.getByRole('button', { name: 'Change' }).click() });
+    await addCatalog();
+    for (const [prefix, width] of [['', 1280], ['phone-', 380]]) {
+        for (const path of ['subscriptions/warehouse', 'subscriptions/erp', 'subscriptions/catalog', 'tables', 'types', 'timers', '']) {
+            await picture(prefix + (path.replace('/', '-') || 'backfills'), path, { width, fullPage: true });
+        }
+        await picture(`${prefix}managed`, 'subscriptions/erp', { width, prepare: () => page.getByRole('button', { name: 'Change' }).click() });
+    }
 }
 
 await new Promise((resolve) => partners.listen(0, '127.0.0.1', resolve));

@@ -31,7 +31,7 @@ START_TEST(schemas_are_published_without_their_exclusions) {
     expect_json(
         "j -> 0 @> '{\"relation\": \"t1.log\", \"found\": false}' and jsonb_array_length(j) = 4 and j -> 1 = "
         "'{\"relation\": \"t1.notes\", \"name\": \"notes\", \"key\": [\"id\"], \"webhook\": true, \"found\": true, "
-        "\"options\": {\"schema_scope\": true, \"watch\": [\"v\"], \"soft_delete\": \"v\"}}'");
+        "\"file\": null, \"options\": {\"schema_scope\": true, \"watch\": [\"v\"], \"soft_delete\": \"v\"}}'");
     expect_status(RUN("published", "list"), 0);
     expect_text(out, "public.posts");
 }

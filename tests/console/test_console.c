@@ -404,6 +404,16 @@ START_TEST(a_longer_history_is_kept_and_merged) {
 }
 END_TEST
 
+// No dispatcher runs, so a command that followed the backfill would never end.
+START_TEST(the_console_does_not_wait_for_a_backfill) {
+    set_up();
+    sql_run(conn, "select rowbell.publish('posts'); select rowbell.add_worker('copier', '{posts.*}')");
+    CONSOLE();
+    expect_run("{\"command\":\"backfill\",\"arguments\":[\"copier\"],\"options\":{\"pause\":[]}}", 200);
+    expect_json("j ->> 'command' = 'rowbell backfill --no-wait copier'");
+}
+END_TEST
+
 START_TEST(jobs_are_counted_by_state) {
     set_up();
     add_endpoint("a", "https://a.example/");
@@ -470,6 +480,7 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tests, test_console_caches_until_an_action);
     tcase_add_test(tests, test_history_samples_the_last_minute);
     tcase_add_test(tests, a_longer_history_is_kept_and_merged);
+    add_long_test(tests, the_console_does_not_wait_for_a_backfill);
     tcase_add_test(tests, jobs_are_counted_by_state);
     tcase_add_test(tests, the_body_that_is_shown_is_the_one_that_was_sent);
     tcase_add_test(tests, test_history_is_sampled_by_a_dispatcher);

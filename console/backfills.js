@@ -1,0 +1,92 @@
+// The progress of backfills, and the buttons that start, pause, resume and cancel one.
+import { subscriptionLink } from "./address.js";
+import { actionButton } from "./dialog.js";
+import { div, make, section, small, table } from "./dom.js";
+import { number, state, when } from "./format.js";
+
+/**
+ * One table of a backfill. Only the rows of `rowbell status` name their subscription.
+ * @typedef {{ subscription?: string, table: string, state: string, sent: number, skipped: number, rows_read: number,
+ *   rows_expected: ?number, updated_at: string, detail: ?string }} Backfill
+ * @typedef {[string, (backfill: Backfill) => unknown, string?]} Column
+ */
+
+/** @param {Backfill} backfill */
+const isUnderWay = (backfill) => !["done", "cancelled"].includes(backfill.state);
+
+/** The expected rows are an estimate, which may be missing or too low. @param {Backfill} backfill */
+function progress(backfill) {
+  const { rows_read: read, rows_expected: expected } = backfill;
+  if (!isUnderWay(backfill) || !expected || expected < read) return `${number(read)} read`;
+  return div("",
+    make("progress", { max: expected, value: read, "aria-label": `Rows read of ${backfill.table}` }),
+    small(`${number(read)} of about ${number(expected)} read`));
+}
+
+/** @type {Column[]} */
+const columns = [
+  ["Table", (it) => it.table, "text"],
+  ["State", (it) => div("", state(it.state), it.detail && small(it.detail)), "text"],
+  ["Rows", progress, "whole"],
+  ["Sent", (it) => number(it.sent), "number"],
+  ["Skipped", (it) => number(it.skipped), "number"],
+  ["Updated", (it) => when(it.updated_at), "labelled"],
+];
+
+/**
+ * Returns a button that runs `rowbell backfill`, and then says `done`.
+ * @param {string} name @param {string} done @param {object} action
+ */
+const button = (name, done, action) =>
+  actionButton({ command: "backfill", args: [name], result: () => done, ...action });
+
+/** @param {string} name */
+export const startBackfill = (name) => button(name, "It is started.", {
+  label: "Backfill",
+  says: `Sends ${name} the existing rows of its tables. A table that is under way continues, at the new rate.`,
+  options: { "no-wait": true },
+  fields: [
+    { name: "table", label: "Table", example: "all" },
+    { name: "rate", label: "Rows per second", example: "no limit" },
+  ],
+});
+
+/** @param {string} name */
+const pause = (name) => button(name, "It is paused.", {
+  label: "Pause backfill",
+  says: "No more rows are read until it is resumed. Live events are still sent.",
+  options: { pause: true },
+});
+
+/** @param {string} name */
+const resume = (name) => button(name, "It continues.", {
+  label: "Resume backfill",
+  says: "It continues where it was paused.",
+  options: { resume: true },
+});
+
+/** @param {string} name */
+const cancel = (name) => button(name, "It is cancelled.", {
+  label: "Cancel backfill",
+  says: "Rows that are queued already are still delivered. A new backfill starts from the first row.",
+  options: { cancel: true },
+  fields: [{ name: "table", label: "Table", example: "all" }],
+});
+
+/**
+ * Shows the last backfill of each table of one subscription, if it had any.
+ * @param {{ name: string, backfills: Backfill[] }} subscription
+ */
+export function subscriptionBackfills({ name, backfills }) {
+  const isPaused = backfills.some((it) => it.state === "paused");
+  return backfills.length > 0 && section("Backfill",
+    table("backfills", backfills, columns),
+    backfills.some(isUnderWay) && div("actions", isPaused ? resume(name) : pause(name), cancel(name)));
+}
+
+/** @type {Column} */
+const subscriptionColumn = ["Name", (it) => make("b", {}, subscriptionLink(it.subscription)), "text"];
+
+/** Shows the backfills of all subscriptions, if any is under way. @param {Backfill[]} backfills */
+export const openBackfills = (backfills) =>
+  backfills.length > 0 && section("Backfills", table("backfills", backfills, [subscriptionColumn, ...columns]));

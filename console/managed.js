@@ -1,0 +1,9 @@
+// What the page says about an object that a rowbell.yaml manages (docs/apply.md).
+
+/**
+ * Returns the warning for an action that the next apply would undo, or null without a file.
+ * @param {?string} [file]
+ */
+export const managedWarning = (file) => (file
+  ? `The file named '${file}' manages this. Make the change there too: rowbell apply restores what the file says.`
+  : null);
