@@ -1,8 +1,8 @@
 // publish, published and unpublish: start, change and stop the capture of a table, through their SQL functions.
-#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
+#include "cli/line/managed.h"
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/line/progress.h"

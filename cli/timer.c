@@ -1,8 +1,8 @@
 // timer: lists, shows, cancels and runs timers; adds, lists and removes schedules.
-#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
+#include "cli/line/managed.h"
 #include "cli/line/output.h"
 #include "cli/line/parameters.h"
 #include "cli/sql.h"

@@ -1,7 +1,7 @@
 // change: the commands `subscription add`, `set` and `rotate-secret`.
-#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
+#include "cli/line/managed.h"
 #include "cli/line/option_flags.h"
 #include "cli/line/output.h"
 #include "cli/line/patterns.h"

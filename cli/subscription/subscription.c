@@ -1,9 +1,9 @@
 // subscription: the commands that apply to all kinds of subscriptions.
-#include "cli/apply/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
 #include "cli/line/list.h"
+#include "cli/line/managed.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
 #include "cli/line/result_json.h"

@@ -1,4 +1,4 @@
--- Tells commands that a file manages the object that they change (cli/apply/managed.h).
+-- Tells commands that a file manages the object that they change (cli/line/managed.h).
 
 -- Returns the name of that file. Returns NULL if there is none, or if the caller may not change the object.
 --   kind          subscription, table or schedule

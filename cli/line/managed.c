@@ -1,4 +1,4 @@
-#include "cli/apply/managed.h"
+#include "cli/line/managed.h"
 #include "cli/line/arguments.h"
 #include "cli/line/connect.h"
 #include "cli/sql.h"
