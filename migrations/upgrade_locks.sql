@@ -31,6 +31,7 @@ begin
       ('subscriptions',      'access exclusive',    40,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
+      ('history',            'access exclusive',    40,   1),
       ('index_walks',        'access exclusive',    33,   1),
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),

@@ -415,7 +415,8 @@ create table rowbell.history (
   failed             bigint not null,                   -- Unsuccessful attempts that ended in that minute, except postponed ones.
   p99_ms             real,                              -- The 99th percentile of the durations of both; NULL if there were none.
   events_per_second  real,                              -- Since the previous sample; NULL if there is none.
-  last_seq           bigint not null                    -- The newest event.
+  last_seq           bigint not null,                   -- The newest event.
+  has_subscriptions  boolean not null default false     -- Whether subscription_history includes this sample.
 );
 
 -- A forecast for each table that has a retention, for status and doctor.
