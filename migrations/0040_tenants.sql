@@ -1,4 +1,4 @@
--- Schedules that leave only their latest run waiting, brokers that keep each tenant's order, and kept answers.
+-- The runs of schedules, each tenant's order, kept answers, the schemas of types, and each subscription's history.
 -- compatible_from: 6
 -- Runs once, as rowbell_owner (with --no-roles: as whoever migrates), in one transaction.
 
@@ -11,25 +11,6 @@ create table rowbell.schedule_runs (
   timer_id  uuid not null
 );
 create index schedule_runs_timer on rowbell.schedule_runs (timer_id);
-
--- Relays and operators that were granted their rights by hand go on working.
-do $$
-declare
-  needed record;
-begin
-  for needed in
-      select distinct n.added, a.grantee::regrole
-        from (values ('rowbell.events'::regclass, 'fanout', 'UPDATE', 'select (event_seq) on rowbell.schedule_runs'),
-                     ('rowbell.events', 'fanout', 'UPDATE', 'select (order_by_scope) on rowbell.subscriptions'),
-                     ('rowbell.timers', 'catch_up', 'SELECT', 'select (latest_only) on rowbell.timers'))
-             as n (relation, known, privilege, added)
-        join pg_class c on c.oid = n.relation
-        join pg_attribute t on t.attrelid = c.oid and t.attname = n.known
-       cross join aclexplode(c.relacl || t.attacl) a
-       where a.privilege_type = n.privilege and a.grantee not in (0, c.relowner) loop
-    execute format('grant %s to %s', needed.added, needed.grantee);
-  end loop;
-end $$;
 
 -- Earlier changes are not known, so the upgrade counts as one.
 alter table rowbell.subscriptions add body_changed_at timestamptz default now(), add once_included text[];
@@ -45,17 +26,6 @@ create table rowbell.answers (
   primary key (event_seq, subscription_id, started_at)
 );
 
--- Internal functions whose parameters have changed, or that are gone. upgrade_after.sql finds them by their new names.
-do $$
-declare
-  earlier record;
-begin
-  for earlier in
-      select f.oid::regprocedure as signature, f.proname from pg_proc f
-       where f.pronamespace = 'rowbell'::regnamespace and f.proname = any ('{search_for}') loop
-    execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_40');
-  end loop;
-end $$;
 -- A foreign key would lock event_types. Types are never deleted.
 create table rowbell.type_schemas (
   type    text primary key,
@@ -79,22 +49,26 @@ create table rowbell.subscription_history (
   primary key (step_minutes, started_at, subscription_id)
 );
 
--- Operators and dispatchers that were granted their rights by hand go on working.
+-- Processes and operators that were granted their rights by hand go on working.
 do $$
 declare
   needed record;
 begin
   for needed in
       select distinct n.added, a.grantee::regrole
-        from (values ('rowbell.timers'::regclass, 'cron', 'select (last_run_at, last_seq) on rowbell.timers'),
-                     ('rowbell.history', 'backlog', 'select on rowbell.subscription_history'),
-                     ('rowbell.index_walks', 'phase', 'select on rowbell.backfills'),
-                     ('rowbell.published', 'name', 'select (file, published_id, subscription_id) on rowbell.managed'))
-             as n (relation, known, added)
+        from (values ('rowbell.events'::regclass, 'fanout', 'UPDATE', 'select (event_seq) on rowbell.schedule_runs'),
+                     ('rowbell.events', 'fanout', 'UPDATE', 'select (order_by_scope) on rowbell.subscriptions'),
+                     ('rowbell.timers', 'catch_up', 'SELECT',
+                      'select (latest_only, last_run_at, last_seq) on rowbell.timers'),
+                     ('rowbell.history', 'backlog', 'SELECT', 'select on rowbell.subscription_history'),
+                     ('rowbell.index_walks', 'phase', 'SELECT', 'select on rowbell.backfills'),
+                     ('rowbell.published', 'name', 'SELECT',
+                      'select (file, published_id, subscription_id) on rowbell.managed'))
+             as n (relation, known, privilege, added)
         join pg_class c on c.oid = n.relation
         join pg_attribute t on t.attrelid = c.oid and t.attname = n.known
        cross join aclexplode(c.relacl || t.attacl) a
-       where a.privilege_type = 'SELECT' and a.grantee not in (0, c.relowner) loop
+       where a.privilege_type = n.privilege and a.grantee not in (0, c.relowner) loop
     execute format('grant %s to %s', needed.added, needed.grantee);
   end loop;
 end $$;
@@ -106,7 +80,7 @@ declare
 begin
   for earlier in
       select f.oid::regprocedure as signature, f.proname from pg_proc f
-       where f.pronamespace = 'rowbell'::regnamespace and f.proname = any ('{recent_outcomes}') loop
+       where f.pronamespace = 'rowbell'::regnamespace and f.proname = any ('{recent_outcomes, search_for}') loop
     execute format('alter function %s rename to %I', earlier.signature, earlier.proname || '_before_40');
   end loop;
 end $$;
