@@ -36,6 +36,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   type_name   constant text := (select t.type from rowbell.event_types t where t.id = event.type_id);
   occurred    constant text := to_char(event.occurred_at at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"');
+  tenant      constant text := rowbell.scope_tenant(event.scope);
   payload     text := coalesce(event.data::text, '{}');
   is_whole    boolean;
   traceparent text;
@@ -49,8 +50,8 @@ begin
                       to_json(rowbell.event_table(type_name, event.op)), to_json(coalesce(event.key, '')), event.op);
   end if;
   if target.settings -> 'scope_in_body' = 'true'
-     and (event.scope is not null or target.settings ->> 'format' is distinct from 'cloudevents') then
-    ending := format(',"scope":%s}', coalesce(to_json(split_part(event.scope, chr(31), 1)), 'null'));
+     and (tenant is not null or target.settings ->> 'format' is distinct from 'cloudevents') then
+    ending := format(',"scope":%s}', coalesce(to_json(tenant), 'null'));
   end if;
   if is_whole then
     return left(payload, -1) || ending;
