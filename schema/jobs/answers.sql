@@ -78,6 +78,22 @@ begin
            limit 1);
 end $$;
 
+-- True if an attempt's peer is an address that needs no --allow-egress. The ranges cover those of common/net/egress.c,
+-- which tests/deliveries checks. The last test is for ISATAP, which carries an IPv4 address.
+create or replace function rowbell.peer_is_public(peer text) returns boolean
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
+declare
+  address constant inet := substring(peer from '^[[]?([0-9a-f.:]+)[]]?:[0-9]+$')::inet;
+begin
+  return case family(address)
+    when 4 then not address <<= any ('{0.0.0.0/8, 10.0.0.0/8, 100.64.0.0/10, 127.0.0.0/8, 169.254.0.0/16, 172.16.0.0/12,
+                                       192.0.0.0/24, 192.0.2.0/24, 192.88.99.0/24, 192.168.0.0/16, 198.18.0.0/15,
+                                       198.51.100.0/24, 203.0.113.0/24, 224.0.0.0/3}')
+    when 6 then address << '2000::/3' and not address <<= any ('{2001::/23, 2001:db8::/32, 2002::/16, 3fff::/20}')
+                and (address & '::fdff:ffff:0:0') <> '::5efe:0:0'
+    else false end;
+end $$;
+
 -- PUBLIC
 -- Returns the attempts of one of the caller's jobs, oldest first, each with the beginning of the webhook's answer, or
 -- with the worker's message. If that is not shown, `hidden` says why.
@@ -90,18 +106,23 @@ declare
   target      constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
   keeps       constant boolean := target.settings @> '{"keep_answers": true}';
   is_withheld boolean;
+  is_internal boolean;
   kept        rowbell.answers;
 begin
-  for attempt, started_at, class, status, answer, is_withheld in
+  for attempt, started_at, class, status, answer, is_withheld, is_internal in
       select a.attempt, a.started_at, a.class, a.status,
              case when target.kind = 'webhook' and a.status is not null then a.response_head
                   when target.kind = 'worker' and a.class = 'failed' then a.error end,
              a.error ~ '; its (answer|message) is [a-z ]+, because it may quote row values'
-               or target.settings ? 'include' and not keeps and a.status is not null and a.response_head is null
+               or target.settings ? 'include' and not keeps and a.status is not null and a.response_head is null,
+             target.kind = 'webhook' and a.status is not null and not rowbell.peer_is_public(a.peer)
         from rowbell.attempts_of(seq) a where a.subscription_id = target.id order by a.started_at, a.attempt loop
     select * into kept from rowbell.answers k
      where k.event_seq = seq and k.subscription_id = target.id and k.started_at = job_answers.started_at;
-    if found then
+    -- Whoever chooses a URL could otherwise read the services that --allow-egress opens, such as a search engine.
+    if is_internal and not rowbell.is_operator(caller) then
+      hidden := 'the answer came from a private address, so only operators see it';
+    elsif found then
       hidden := rowbell.answer_denied(caller, kept);
       if hidden is not null and rowbell.acts_as(caller, target.owner) then   -- a member does not inherit BYPASSRLS
         hidden := rowbell.answer_denied(target.owner, kept);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { test } from 'node:test';
@@ -134,6 +135,16 @@ test('deliveries', async t => {
     assert.equal(asSupport('event', 'show', created, '--body', '--subscription', 'hasura').stdout, last);
     assert.match(asSupport('job', 'show', 'hasura', created).stdout, /response head +bad: .*private/);
     assert.match(asSupport('job', 'show', 'worker', created).stdout, /error .*private/);
+  });
+
+  await t.test('deliveries: no address that needs --allow-egress counts as public', async () => {
+    const source = readFileSync(new URL('../../common/net/egress.c', import.meta.url), 'utf8');
+    const ranges = [...source.matchAll(/\{"([0-9a-f.:]+)", (\d+), "/g)].map(([, prefix, bits]) => `${prefix}/${bits}`);
+    assert.ok(ranges.length >= 32);
+    const found = await query(`select distinct peer from unnest($1::inet[]) range, unnest(array[range, broadcast(range)]) edge,
+      format(case family(edge) when 4 then '%s:443' else '[%s]:443' end, host(edge)) peer where rowbell.peer_is_public(peer)`,
+    [...ranges, '::ffff:10.0.0.1', '2600::200:5efe:10.0.0.1', '11.0.0.1', '2600::1']);
+    assert.deepEqual(found.map(row => row.peer).sort(), ['11.0.0.1:443', '[2600::1]:443']);
   });
 
   await t.test('deliveries: a body that may differ says so, and answers go with their events', async () => {

@@ -31,6 +31,17 @@ async function failPayroll(as, meanwhile = '') {
 const SHOWN = /zqpayqz/, HIDDEN = /null,"hidden":"the \w+ [a-z ]+ row values/;
 
 export const CASES = {
+  async 'only operators read an answer from a private address'(as) {
+    await as('hr', "select rowbell.add_webhook('probe', 'https://probe.example/', '{pay.*}')");
+    await as('admin', `insert into rowbell.attempts_stored
+        (subscription_id, event_seq, attempt, started_at, class, status, peer, response_head)
+      select id, 1, n, now(), 'http_4xx', 400, peer, 'text' from rowbell.subscriptions,
+        unnest('{11.0.0.1:443, 10.0.0.1:9200, null}'::text[]) with ordinality p (peer, n) where name = 'probe'`);
+    const answers = "select answer from rowbell.job_answers('probe', 1)";
+    assert.deepEqual(await column(as('hr', answers)), ['text', null, null]);
+    assert.deepEqual(await column(as('op', answers)), ['text', 'text', 'text']);
+  },
+
   async 'bodies and answers need the right to their values today'(as) {
     const read = await failPayroll(as);
     for (const [change, expected] of [['select', HIDDEN], ['grant select (secret) on pay to op', SHOWN],
