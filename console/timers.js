@@ -10,6 +10,7 @@ import { managedWarning } from "./managed.js";
  * A row of `timer list`, `schedule list` or `timer show`.
  * @typedef {{ id: string, planned_at: string, type: string, scope: ?string, cron: ?string, error: ?string, name?: string, key?: ?string,
  *   subject?: ?string, zone?: ?string, owner?: string, data?: unknown, catch_up?: ?number, file?: ?string, created_at?: string,
+ *   latest_only?: ?boolean,
  *   next_try_at?: ?string, last_run_at?: ?string, last_event?: ?number }} Timer
  * @typedef {(command: string, args: string[], options?: object) => Promise<any>} Read
  * @typedef {[string, (timer: Timer) => unknown, string?]} Column
@@ -96,6 +97,7 @@ export const timerDetail = {
       ["Cron", code(it.cron)],
       ["Zone", it.zone],
       ["Missed runs that fire", number(it.catch_up)],
+      ["Earlier runs that wait", it.latest_only ? "are cancelled by the next" : null],
       ["Type", it.type],
       ["Subject", it.subject],
       ["Scope", it.scope],
