@@ -514,6 +514,8 @@ create table rowbell.timers (
   file        text,                                     -- The name of the rowbell.yaml that manages the schedule.
   error       text,                                     -- Why it could not fire at the last try.
   latest_only boolean not null default false,           -- Whether a run cancels the waiting jobs of earlier runs.
+  last_run_at timestamptz,                              -- When the schedule last fired, or was run by hand.
+  last_seq    bigint,                                   -- The event of that run.
   check (num_nonnulls(cron, zone, catch_up) in (0, 3))
 ) with (autovacuum_vacuum_scale_factor = 0.02);
 create index timers_due on rowbell.timers (due_second, owner, turn, due_at);
@@ -571,6 +573,25 @@ create table rowbell.answers (
   columns         text[] not null,                      -- The columns that it had included until then. A reader needs the right to them.
   answer          text not null,                        -- The beginning of the text.
   primary key (event_seq, subscription_id, started_at)
+);
+
+-- What the owners of declared types say about their data. Events are not checked by it.
+create table rowbell.type_schemas (
+  type    text primary key,                             -- The name in event_types.
+  schema  jsonb,                                        -- The JSON Schema of the data; NULL if there is none.
+  example jsonb                                         -- Data for documents and test events; NULL if there is none.
+);
+
+-- The samples of each subscription. A step without jobs or attempts has no row.
+create table rowbell.subscription_history (
+  step_minutes    int not null,                         -- The length of the step: 1, kept for an hour, or 60, kept for a week.
+  subscription_id int not null,                         -- See subscriptions.
+  started_at      timestamptz not null,                 -- When the step began.
+  backlog         bigint not null,                      -- The most jobs that a sample found undelivered.
+  delivered       bigint not null,                      -- The sum of the successful attempts of its samples.
+  failed          bigint not null,                      -- The sum of the unsuccessful ones.
+  p99_ms          real,                                 -- The highest p99_ms of its samples.
+  primary key (step_minutes, started_at, subscription_id)
 );
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.
