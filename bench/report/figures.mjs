@@ -55,6 +55,12 @@ const drained = (output, system) => `${[1, 2].map((nth) => `${round(after(drain(
 /** @type {(output: string[], row: string) => string} */
 const paced = (output, row) => `${time(after(output, row, 1))}, ${time(after(output, row, 2))} at ${round(after(output, row))}/s`;
 
+/** The rows per second of the first backfill. @type {(output: string[]) => number} */
+function backfillRate(output) {
+    const [, rows, seconds] = /^(\d+) rows +([\d.]+) s/m.exec(output.join('\n')) ?? [];
+    return Number(rows) / Number(seconds);
+}
+
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
     ordinary: [
@@ -115,6 +121,16 @@ export const TABLES = {
         ['kafka', `${system}: median and p99 latency, with defaults and tuned`, (o) => `${paced(o, `${system}, defaults`)}; ${paced(o, `${system}, tuned`)}`],
         ['kafka', `${system}: commits of four writers beside it`, (o) => `${round(after(o.slice(o.findIndex((line) => line.startsWith('| writers'))).slice(0, 4), system))}/s`],
     ])),
+    keys: [
+        ['kafka', 'into Kafka, keys in turn: against 0.2.0', (o) => factors(o, 'kafka_vs_beside')],
+        ['kafka', 'four events of a key in a row: against keys in turn', (o) => factors(o, 'kafka_bursts')],
+        ['kafka', 'one key; against 0.2.0', (o) => `${round(after(o, 'one key, Rowbell'))} events/s; ${factors(o, 'kafka_hot_key')}`],
+        ['kafka', 'the values of five columns: against addresses', (o) => factors(o, 'kafka_values')],
+        ['backfill', 'a backfill of 100,000 rows with values, to a webhook; against 0.2.0',
+            (o) => `${round(backfillRate(o))} rows/s; ${factors(o, 'backfill_vs_beside')}`],
+        ['backfill', 'p99 of another webhook beside it', (o) => factors(o, 'backfill_others_p99')],
+        ['backfill', 'its time and memory with ten times the rows', (o) => factors(o, 'backfill_time_tenfold', 'backfill_memory_tenfold')],
+    ],
     strain: [
         ['timers', 'CPU of idle relays with a million future timers', (o) => factors(o, 'timers_idle')],
         ['timers', 'the latest timer of an idle installation, from its time to its fan-out', (o) => time(ratio(o, 'timers_latest_ms'))],
