@@ -9,6 +9,7 @@ tables:
 types:
   task.due:
     description: It is time to remind of a task
+    schema: {type: object, required: [id], properties: {id: {type: string}}}   # for rowbell generate types
 subscriptions:
   search:
     kind: index
