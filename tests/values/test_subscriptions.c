@@ -144,6 +144,9 @@ START_TEST(values_wait_for_the_processes_of_the_last_release) {
     sql_run(admin, "select rowbell.heartbeat('rowbell-relay', 1, 'h', 1, '0.1.0', 0, 0, '')");
     EXPECT_ERROR(one, "55000", "select rowbell.add_worker('w', '{orders.*}', 'a', %s)", json(PAID));
     worker("plain", "a", "");
+    sql_run(admin, "select rowbell.add_broker('b', 'redis://b.example', '{orders.*}'),"
+                   "       rowbell.heartbeat('rowbell-dispatcher', 2, 'h', 2, '0.2.0', 0, 0, '')");
+    EXPECT_ERROR(admin, "22023", "select rowbell.set_broker('b', %s)", json("`topic`: `app.{scope}`"));
 }
 
 START_TEST(a_command_gets_the_values_and_the_trace) {
