@@ -14,7 +14,7 @@ begin
 end $$;
 
 -- Returns a row for each noted run of a schedule and each subscription that got it. The state is that of
--- rowbell.job_states, or `delivered`, or `requested` for a ready job that somebody has requeued or replayed.
+-- rowbell.job_states, or `delivered`, or `requested` for an open job that somebody has requeued or replayed.
 create or replace function rowbell.run_jobs(schedule uuid)
 returns table (subscription int, seq bigint, queued_at timestamptz, state text)
 language sql stable
@@ -23,7 +23,9 @@ begin atomic
          coalesce((select case when j.lease_until >= now() then 'running'
                                when j.uncounted > j.attempts then 'requested' else 'ready' end
                      from rowbell.jobs j where j.subscription_id = f.id and j.event_seq = e.seq),
-                  (select w.state from rowbell.jobs_waiting w where w.subscription_id = f.id and w.event_seq = e.seq),
+                  (select case when w.state in ('waiting', 'held') and w.uncounted > w.attempts then 'requested'
+                               else w.state end
+                     from rowbell.jobs_waiting w where w.subscription_id = f.id and w.event_seq = e.seq),
                   'delivered')
     from rowbell.schedule_runs r
    -- offset 0 forces a lookup by index.

@@ -66,6 +66,10 @@ test('latest_only: it spares other schedules, requeued and locked jobs, and the 
     fanOut();
     assert.equal(await jobs('down'), 'ready ready - - ready');
     assert.equal(await jobs('choosy'), 'ready - ready');
+    await admin(`select rowbell.set_subscription_state('down', 'paused');
+      select rowbell.requeue_jobs('down', states => '{cancelled}')`);
+    await runs();
+    assert.match(await jobs('down'), /^\w+ \w+ held held - held$/);
   });
 
 test('latest_only: a run keeps its place in a backlog that moves', { ...HANG, ...LONG }, async t => {
