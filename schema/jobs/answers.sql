@@ -96,20 +96,21 @@ end $$;
 
 -- PUBLIC
 -- Returns the attempts of one of the caller's jobs, oldest first, each with the beginning of the webhook's answer, or
--- with the worker's message. If that is not shown, `hidden` says why.
+-- with the worker's message. If that is not shown, `hidden` says why. is_private: the answer came from an address
+-- that needs --allow-egress, so do not pass it on to whoever chose the URL.
 create or replace function rowbell.job_answers(
   subscription text, seq bigint, ticket text default rowbell.caller_ticket())
-returns table (attempt smallint, started_at timestamptz, class text, status smallint, answer text, hidden text)
+returns table (attempt smallint, started_at timestamptz, class text, status smallint, answer text, hidden text,
+               is_private boolean)
 language plpgsql stable security definer rows 10 set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
   caller      constant name := rowbell.caller_of(ticket);
   target      constant rowbell.subscriptions := rowbell.subscription_require(caller, subscription);
   keeps       constant boolean := target.settings @> '{"keep_answers": true}';
   is_withheld boolean;
-  is_internal boolean;
   kept        rowbell.answers;
 begin
-  for attempt, started_at, class, status, answer, is_withheld, is_internal in
+  for attempt, started_at, class, status, answer, is_withheld, is_private in
       select a.attempt, a.started_at, a.class, a.status,
              case when target.kind = 'webhook' and a.status is not null then a.response_head
                   when target.kind = 'worker' and a.class = 'failed' then a.error end,
@@ -120,8 +121,8 @@ begin
     select * into kept from rowbell.answers k
      where k.event_seq = seq and k.subscription_id = target.id and k.started_at = job_answers.started_at;
     -- Whoever chooses a URL could otherwise read the services that --allow-egress opens, such as a search engine.
-    if is_internal and not rowbell.is_operator(caller) then
-      hidden := 'the answer came from a private address, so only operators see it';
+    if is_private and not rowbell.is_operator(caller) then
+      hidden := 'the answer came from a private address or proxy, so only operators see it';
     elsif found then
       hidden := rowbell.answer_denied(caller, kept);
       if hidden is not null and rowbell.acts_as(caller, target.owner) then   -- a member does not inherit BYPASSRLS

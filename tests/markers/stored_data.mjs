@@ -40,6 +40,7 @@ export const CASES = {
     const answers = "select answer from rowbell.job_answers('probe', 1)";
     assert.deepEqual(await column(as('hr', answers)), ['text', null, null]);
     assert.deepEqual(await column(as('op', answers)), ['text', 'text', 'text']);
+    assert.deepEqual(await column(as('op', answers.replace('answer ', 'is_private '))), [false, true, true]);
   },
 
   async 'bodies and answers need the right to their values today'(as) {
