@@ -32,10 +32,12 @@ create table comments (
 );
 create index on comments (tenant, task_id);
 
--- Which webhook belongs to which tenant.
+-- Which webhook belongs to which tenant. Each can have ten.
 create table endpoints (
   name   text primary key default gen_random_uuid(),
-  tenant text not null default current_tenant() references tenants
+  tenant text not null default current_tenant() references tenants,
+  nth    int not null constraint ten_endpoints_at_most check (nth <= 10),
+  unique (tenant, nth)
 );
 
 alter table tasks enable row level security;
@@ -51,7 +53,9 @@ grant select on tenants to saas_app;
 -- Adds a webhook with values. Plain HTTP is only for trying it on this machine.
 create function add_endpoint(url text) returns table (name text, secret text)
 language sql security definer set search_path = pg_catalog, pg_temp as $$
-  with endpoint as (insert into public.endpoints default values returning *)
+  with endpoint as (
+    insert into public.endpoints (nth)
+    select count(*) + 1 from public.endpoints where tenant = public.current_tenant() returning *)
   select e.name, w.secret
     from endpoint e,
          rowbell.add_webhook(e.name, url, '{tasks.*,comments.*}', scope => e.tenant, options => jsonb_build_object(
