@@ -80,6 +80,7 @@ export const sendTest = (name) => actionButton({
   says: "A test event is sent from the console's machine, and every step is explained. Nothing is stored.",
   command: "subscription test",
   args: [name],
+  fields: [{ name: "scope", label: "Scope", example: "that of the subscription" }],
   result: ([output]) => testSteps(output.steps),
 });
 

@@ -48,7 +48,7 @@ const struct runnable runnables[] = {
     {"subscription pause", "", CONSOLE_OPERATE, 0},
     {"subscription resume", "rate=", CONSOLE_OPERATE, 0},
     {"subscription enable", "rate=", CONSOLE_OPERATE, 0},
-    {"subscription test", "", CONSOLE_OPERATE, 0},
+    {"subscription test", "scope=", CONSOLE_OPERATE, 0},
     {"subscription add webhook", WEBHOOK_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription add kafka", BROKER_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription add nats", BROKER_OPTIONS, CONSOLE_EDIT, 0},
