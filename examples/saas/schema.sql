@@ -55,7 +55,9 @@ create function add_endpoint(url text) returns table (name text, secret text)
 language sql security definer set search_path = pg_catalog, pg_temp as $$
   with endpoint as (
     insert into public.endpoints (nth)
-    select count(*) + 1 from public.endpoints where tenant = public.current_tenant() returning *)
+    select min(n) from generate_series(1, 11) n
+     where n not in (select nth from public.endpoints where tenant = public.current_tenant())
+    returning *)
   select e.name, w.secret
     from endpoint e,
          rowbell.add_webhook(e.name, url, '{tasks.*,comments.*}', scope => e.tenant, options => jsonb_build_object(
