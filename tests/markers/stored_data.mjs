@@ -32,7 +32,7 @@ const SHOWN = /zqpayqz/, HIDDEN = /null,"hidden":"the \w+ [a-z ]+ row values/;
 
 export const CASES = {
   async 'only operators read an answer from a private address'(as) {
-    await as('hr', "select rowbell.add_webhook('probe', 'https://probe.example/', '{pay.*}')");
+    await as('hr', "select rowbell.add_webhook('probe', 'https://probe.example/', '{pay.*}', 'a')");
     await as('admin', `insert into rowbell.attempts_stored
         (subscription_id, event_seq, attempt, started_at, class, status, peer, response_head)
       select id, 1, n, now(), 'http_4xx', 400, peer, 'text' from rowbell.subscriptions,

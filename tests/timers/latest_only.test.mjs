@@ -69,7 +69,7 @@ test('latest_only: it spares other schedules, requeued and locked jobs, and the 
     await admin(`select rowbell.set_subscription_state('down', 'paused');
       select rowbell.requeue_jobs('down', states => '{cancelled}')`);
     await runs();
-    assert.match(await jobs('down'), /^\w+ \w+ held held - held$/);
+    assert.equal(await jobs('down'), 'held held waiting waiting - held');
   });
 
 test('latest_only: a run keeps its place in a backlog that moves', { ...HANG, ...LONG }, async t => {
