@@ -21,8 +21,8 @@ export async function project(t, schema = TABLES, options = {}) {
   const run = async (...words) => {
     const child = spawn('rowbell', words, { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] });
     const result = { out: '', error: '' };
-    child.stdout.on('data', bytes => { result.out += bytes; });
-    child.stderr.on('data', bytes => { result.error += bytes; });
+    child.stdout.setEncoding('utf8').on('data', text => { result.out += text; });
+    child.stderr.setEncoding('utf8').on('data', text => { result.error += text; });
     [result.status] = await once(child, 'close');
     return result;
   };

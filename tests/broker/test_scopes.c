@@ -32,7 +32,8 @@ START_TEST(backfills_tombstones_replays_and_tests_have_the_scope) {
     ADD("--type", "notes.*", "--topic", "rowbell.{scope}", "--tombstones", "--backfill", "--format", "debezium",
         "--scope-in-body");
     start_fleet();
-    sql_wait(conn, HANG_MS, "select not exists (select from rowbell.backfills)");
+    // A slow step postpones its backfill by ten times its duration.
+    sql_wait(conn, 3 * HANG_MS, "select not exists (select from rowbell.backfills)");
     sql_run(conn, "delete from notes");
     wait_delivered();
     sql_run(conn, "select rowbell.retry_job('bus', seq) from rowbell.events where op = 'delete'");

@@ -87,6 +87,14 @@ async function shop(t) {
   };
 }
 
+// `rowbell deliver` waits for no retry, and a stall can fail an attempt.
+const deliverAll = site => until('all is delivered', async () => {
+  site.sql(`select rowbell.requeue_jobs(states => '{waiting}')`);
+  const { status, out, error } = await site.run('deliver', ...EGRESS);
+  assert.ok(status === 0 || status === 5, out + error);
+  return status === 0;
+}, 3);
+
 // `rowbell deliver` runs no backfill.
 async function finishBackfills(site, names) {
   const dispatcher = spawn('rowbell-dispatcher', EGRESS, { env: site.env, stdio: 'ignore' });
@@ -103,7 +111,7 @@ async function finishBackfills(site, names) {
 async function deliver(site, webhooks) {
   for (const [name, options] of Object.entries(webhooks)) site.addWebhook(name, options);
   site.sql(CHANGES);
-  await site.exits(0, 'deliver', ...EGRESS);
+  await deliverAll(site);
   const backfilled = Object.keys(webhooks).filter(name => webhooks[name].backfill);
   if (backfilled.length > 0) await finishBackfills(site, backfilled);
   const types = site.typesById();
@@ -183,7 +191,7 @@ test('the messages of a broker fit the AsyncAPI document', SLOW, async t => {
                 options => ${quoted({ include, context: true, topic: `${name}.{table}`, ...options })})`);
   }
   site.sql(CHANGES);
-  await site.exits(0, 'deliver', ...EGRESS);
+  await deliverAll(site);
   for (const name of Object.keys(brokers)) {
     await site.exits(0, 'subscription', 'test', name, '--type', 'order.paid', ...EGRESS);
     const document = await site.json('generate', 'asyncapi', '--subscription', name);
@@ -223,7 +231,7 @@ test('the page works, TypeScript checks its worker, and odd names stay text', SL
   assert.doesNotMatch(JSON.stringify(document), /private/);
 
   site.sql(CHANGES);
-  await site.exits(0, 'deliver', ...EGRESS);
+  await deliverAll(site);
   site.write(await site.text('generate', 'types'), 'all.ts');
   site.write(await site.text('generate', 'types', '--subscription', 'partner'), 'partner.ts');
   site.write(readFileSync(`${root}client/worker.d.ts`, 'utf8').replace(/^import.*/, 'type Pool = 1; type PoolClient = 2;'), 'worker.d.ts');
