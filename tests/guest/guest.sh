@@ -177,7 +177,8 @@ story() {
 
     for program in "${programs[@]}"; do ended "$program"; done
     for program in posts comments orders; do tried rowbell unpublish "$program"; done
-    must sql 'drop schema rowbell cascade'
+    # Autovacuum gives way only after a second, which is this login's lock_timeout.
+    must sql "set lock_timeout = '1min'; drop schema rowbell cascade"
     [ "$(sql "select count(*) from pg_trigger where tgname like '%rowbell%'")" = 0 ] || { say 'a trigger is left' && exit 1; }
     step "removed ($again commands had to be run again)"
     sleep 0.5 # the application goes on without us
