@@ -54,10 +54,10 @@ static void print_field(const PGresult *type, int column) {
 }
 
 bool run_type_show(struct cli *cli, struct error *ret_error) {
-    const char *subscription = option_value(cli, "subscription");
+    const char *subscription = option_value(cli, "subscription"), *name = cli->arguments[0];
     PGresult *type;
     if (!cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) ||
-        !cli_query(cli, &sql_type_show, DB_VALUES(subscription, cli->arguments[0]), &type, ret_error)) {
+        !cli_query(cli, &sql_type_show, DB_VALUES(subscription, name), &type, ret_error)) {
         return false;
     }
     bool found = PQntuples(type) > 0;
@@ -69,8 +69,8 @@ bool run_type_show(struct cli *cli, struct error *ret_error) {
         }
     }
     PQclear(type);
-    return found || error_set(ret_error, ERROR_SQL, "there is no event type %s%s: see rowbell type list",
-                              cli->arguments[0], subscription ? " for this subscription" : "");
+    return found || error_set(ret_error, ERROR_SQL, "there is no event type %s%s: see rowbell type list", name,
+                              subscription ? " for this subscription" : "");
 }
 
 // ---- type declare
