@@ -1,6 +1,6 @@
 // Puts the recorded figures into the docs, between <!-- bench:NAME --> and <!-- /bench -->.
 import { readFileSync } from 'node:fs';
-import { HEADLINE, TABLES } from './figures.mjs';
+import { COLUMNS, HEADLINE, TABLES } from './figures.mjs';
 
 /** @typedef {Record<string, {command: string, versions: string, output: string[]}>} Results */
 /** @typedef {import('./figures.mjs').Figure} Figure */
@@ -9,17 +9,17 @@ const DOCUMENTS = ['README.md', 'docs/performance.md'];
 const SECTION = /(<!-- bench:(\w+) -->\n).*?(<!-- \/bench -->)/gs;
 
 /** @type {(figures: Figure[], results: Results) => {run: string, what: string, result: string}[]} */
-const recorded = (figures, results) =>
-    figures.filter(([run]) => results[run]).map(([run, what, result]) => ({ run, what, result: result(results[run].output) }));
+const recorded = (figures, results) => figures.filter(([run]) => results[run])
+    .map(([run, what, ...cells]) => ({ run, what, result: cells.map((cell) => cell(results[run].output)).join(' | ') }));
 
 /** @type {(results: Results, run: string) => string} */
 const machineOf = (results, run) => results[run].output[0].replace(/, fsync.*| \(Debian.*?\)|\((R|TM)\)/g, '')
     .replace(/(\d+) kB/, (_, kb) => `${Math.round(kb / 2 ** 20)} GiB`);
 
-/** @type {(figures: Figure[], results: Results) => string} */
-function table(figures, results) {
+/** @type {(figures: Figure[], results: Results, columns?: string[]) => string} */
+function table(figures, results, columns = ['result']) {
     const rows = recorded(figures, results).map(({ run, what, result }) => `| ${what} | ${result} | \`${run}\` |`);
-    return ['| what | result | run |', '|---|---|---|', ...rows].join('\n');
+    return [`| what | ${columns.join(' | ')} | run |`, `|---|${'---:|'.repeat(columns.length)}---|`, ...rows].join('\n');
 }
 
 /** @param {Results} results */
@@ -37,11 +37,11 @@ function machines(results) {
     if (!main) return 'No run is recorded.';
     const exceptions = others.map((machine) => {
         const names = runs.filter((run) => machineOf(results, run) === machine).map((run) => `\`${run}\``);
-        return `- Only ${names.join(', ')}: ${machine}.`;
+        return `- Machine of ${names.join(', ')}: ${machine}.`;
     });
     // Only a run that needs a peer installs it, so the longest list is the whole one.
     const [software] = runs.map((run) => results[run].versions).sort((a, b) => b.length - a.length);
-    return [`- Machine: ${main}.`, `- Software: ${software}.`, ...exceptions].join('\n');
+    return [`- Machine: ${main}.`, ...exceptions, `- Software: ${software}.`].join('\n');
 }
 
 /**
@@ -55,7 +55,7 @@ export function renderDocs(root, results) {
         if (name === 'headline') return headline(results);
         if (name === 'machines') return machines(results);
         if (!TABLES[name]) throw new Error(`there is no section bench:${name}; bench/report/figures.mjs has the tables`);
-        return table(TABLES[name], results);
+        return table(TABLES[name], results, COLUMNS[name]);
     };
     return Object.fromEntries(DOCUMENTS.map((path) => [path,
         readFileSync(root + path, 'utf8').replace(SECTION, (_, opening, name, closing) => `${opening}\n${section(name)}\n\n${closing}`)]));

@@ -1,6 +1,7 @@
 // The figures of the docs, in words. Each reads the recorded output of one run of plan.mjs.
 
-/** @typedef {[run: string, what: string, result: (output: string[]) => string]} Figure */
+/** @typedef {(output: string[]) => string} Cell One number with its unit. */
+/** @typedef {[run: string, what: string, ...cells: Cell[]]} Figure A row. It has one cell, or one for each of its table's COLUMNS. */
 
 /**
  * The median over the rounds of the number that the pattern captures.
@@ -24,36 +25,37 @@ const ratio = (output, name) => after(output, `ratio ${name}`);
 
 /** @param {number} value */
 const round = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
-/** @param {number} share */
-const percent = (share) => `${round(100 * share)} %`;
+/** @param {number} fraction */
+const percent = (fraction) => `${round(100 * fraction)} %`;
 /** @param {number} ms */
 const time = (ms) => (ms < 1000 ? `${round(ms)} ms` : `${round(ms / 1000)} s`);
-/** @type {(output: string[], ...names: string[]) => string} */
-const shares = (output, ...names) => names.map((name) => percent(ratio(output, name))).join(', ');
-/** @type {(output: string[], ...names: string[]) => string} */
-const factors = (output, ...names) => names.map((name) => `${round(ratio(output, name))}×`).join(', ');
+/** @param {number} value */
+const times = (value) => `${round(value)}×`;
+/** @type {(suffix: string) => (value: number) => string} */
+const unit = (suffix) => (value) => round(value) + suffix;
+/** @param {number} us */
+const microTime = (us) => time(us / 1000);
 
-/** @type {(output: string[], replicas: number) => string} */
-const pathRate = (output, replicas) => `${round(after(output, `${replicas}`, 1))} events/s`;
-/** @type {(output: string[], replicas: number) => string} */
-const path = (output, replicas) => `${pathRate(output, replicas)}; p99 ${time(after(output, `${replicas}`, 5))} to a webhook, `
-    + `${time(after(output, `${replicas}`, 6))} to a stream`;
-/** @type {(output: string[], ...steps: string[]) => string} */
-const cpu = (output, ...steps) => steps.map((step) => `${round(after(output, `${step} \\(µs\\)`))} µs`).join(', ');
-/** @type {(output: string[], nth: number) => string} */
-const latency = (output, nth) => time(after(output, '20', nth) / 1000);
+/** @type {(start: string, nth: number, show: (value: number) => string) => Cell} */
+const cell = (start, nth, show) => (output) => show(after(output, start, nth));
+/** @type {(name: string) => Cell} */
+const factor = (name) => cell(`ratio ${name}`, 0, times);
+/** @type {(name: string) => Cell} */
+const share = (name) => cell(`ratio ${name}`, 0, percent);
+/** @type {(step: string) => Cell} */
+const cpu = (step) => cell(`${step} \\(µs\\)`, 0, unit(' µs'));
 
-/** @type {(output: string[], rate: string) => string} */
-const ordinary = (output, rate) => `${round(after(output, rate, 2))}×, ${round(after(output, rate, 1))} cores; `
-    + `to a webhook: median ${time(after(output, rate, 3))}, p99 ${time(after(output, rate, 4))}`;
+/** @type {(nth: number, show: (value: number) => string) => Cell[]} */
+const atEachRate = (nth, show) => ['20', '200', '1,000'].map((rate) => cell(rate, nth, show));
 
-/** The first table of the run kafka. Later ones begin their rows with the same words. @type {(output: string[]) => string[]} */
-const drain = (output) => output.slice(0, output.findIndex((line) => line.startsWith('| latency')));
-/** @type {(output: string[], system: string) => string} */
-const drained = (output, system) => `${[1, 2].map((nth) => `${round(after(drain(output), system, nth))} µs`).join(', ')}; `
-    + `${round(after(drain(output), system, 4))} MiB`;
-/** @type {(output: string[], row: string) => string} */
-const paced = (output, row) => `${time(after(output, row, 1))}, ${time(after(output, row, 2))} at ${round(after(output, row))}/s`;
+/**
+ * The cells of Rowbell and Debezium from one table of the run kafka, whose tables begin their rows with the same words.
+ * @type {(table: string, nth: number, show: (value: number) => string, variant?: string) => Cell[]}
+ */
+const connectors = (table, nth, show, variant = '') => ['Rowbell', 'Debezium'].map((system) => (output) => {
+    const start = output.findIndex((line) => line.startsWith(`| ${table}`));
+    return show(after(output.slice(start, output.indexOf('', start)), system + variant, nth));
+});
 
 /** The rows per second of the first backfill. @type {(output: string[]) => number} */
 function backfillRate(output) {
@@ -61,95 +63,136 @@ function backfillRate(output) {
     return Number(rows) / Number(seconds);
 }
 
+/** The headings of the tables that have several cells in a row. @type {Record<string, string[]>} */
+export const COLUMNS = {
+    ordinary: ['20 commits/s', '200 commits/s', '1,000 commits/s'],
+    path: ['one of each process', 'four of each'],
+    latency: ['median', 'p99'],
+    workers: ['graphile-worker', 'pg-boss', 'River'],
+    debezium: ['Rowbell', 'Debezium'],
+};
+
 /** @type {Record<string, Figure[]>} */
 export const TABLES = {
     ordinary: [
-        ['ordinary', 'no commits', (o) => `${round(after(o, '0', 1))} cores`],
-        ['ordinary', '20 commits/s', (o) => ordinary(o, '20')],
-        ['ordinary', '200 commits/s', (o) => ordinary(o, '200')],
-        ['ordinary', '1,000 commits/s', (o) => ordinary(o, '1,000')],
-        ['ordinary', 'at 200/s: WAL; bytes kept for an event, and for one of its deliveries',
-            (o) => `${round(after(o, '200', 5))}×; ${round(after(o, '200', 6))}, ${round(after(o, '200', 7))}`],
-        ['ordinary', 'graphile-worker behind a trigger, without a stream: 20 and 200 commits/s',
-            (o) => `${round(after(o, 'graphile 20', 1))}×, ${round(after(o, 'graphile 200', 1))}×`],
+        ['ordinary', 'from commit to webhook, median', ...atEachRate(3, time)],
+        ['ordinary', 'from commit to webhook, p99', ...atEachRate(4, time)],
+        ['ordinary', 'cores that PostgreSQL uses', ...atEachRate(1, round)],
+        ['ordinary', "PostgreSQL's CPU time, against an unpublished table", ...atEachRate(2, times)],
+        ['ordinary', 'WAL, against an unpublished table', ...atEachRate(5, times)],
+        ['ordinary', 'bytes kept for an event', ...atEachRate(6, round)],
+        ['ordinary', 'bytes kept for one of its deliveries', ...atEachRate(7, round)],
+    ],
+    baselines: [
+        ['ordinary', 'cores that PostgreSQL uses for an idle Rowbell', cell('0', 1, round)],
+        ['ordinary', "graphile-worker at 20 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 20', 1, times)],
+        ['ordinary', "graphile-worker at 200 commits/s: PostgreSQL's CPU time, against a plain table", cell('graphile 200', 1, times)],
     ],
     path: [
-        ['path', 'one of each process', (o) => path(o, 1)],
-        ['path', 'four of each, on the same cores', (o) => path(o, 4)],
-        ['sse_latency', 'commit to stream, one commit every 20 ms, with `--pace 0s`', (o) => `median ${latency(o, 2)}, p99 ${latency(o, 3)}`],
-        ['sse_latency', 'the same to a plain LISTEN client', (o) => `median ${latency(o, 0)}, p99 ${latency(o, 1)}`],
+        ['path', 'events per second', cell('1', 1, round), cell('4', 1, round)],
+        ['path', 'from commit to webhook, p99', cell('1', 5, time), cell('4', 5, time)],
+        ['path', 'from commit to stream, p99', cell('1', 6, time), cell('4', 6, time)],
     ],
     costs: [
-        ['path', 'PostgreSQL: the write with capture', (o) => cpu(o, 'PostgreSQL: the write, with capture')],
-        ['path', 'PostgreSQL: fan-out, stream log', (o) => cpu(o, 'PostgreSQL: fan-out', 'PostgreSQL: stream log')],
-        ['path', 'PostgreSQL: three webhook jobs', (o) => cpu(o, 'PostgreSQL: webhook jobs')],
-        ['path', 'PostgreSQL: housekeeping, background', (o) => cpu(o, 'PostgreSQL: housekeeping', 'PostgreSQL: vacuum, background')],
-        ['path', 'relay, dispatcher, gateway, Redis', (o) => cpu(o, 'relay', 'dispatcher', 'gateway', 'Redis')],
-        ['path', 'WAL', (o) => `${round(after(o, 'WAL \\(bytes\\)') / 1000)} kB`],
+        ['path', 'PostgreSQL: the write with capture', cpu('PostgreSQL: the write, with capture')],
+        ['path', 'PostgreSQL: fan-out', cpu('PostgreSQL: fan-out')],
+        ['path', 'PostgreSQL: the stream log', cpu('PostgreSQL: stream log')],
+        ['path', 'PostgreSQL: three webhook jobs', cpu('PostgreSQL: webhook jobs')],
+        ['path', 'PostgreSQL: housekeeping', cpu('PostgreSQL: housekeeping')],
+        ['path', 'PostgreSQL: vacuum and other background work', cpu('PostgreSQL: vacuum, background')],
+        ['path', 'the relay', cpu('relay')],
+        ['path', 'the dispatcher', cpu('dispatcher')],
+        ['path', 'the gateway', cpu('gateway')],
+        ['path', 'Redis', cpu('Redis')],
+        ['path', 'WAL', cell('WAL \\(bytes\\)', 0, (bytes) => `${round(bytes / 1000)} kB`)],
+    ],
+    latency: [
+        ['sse_latency', 'from commit to stream', cell('20', 2, microTime), cell('20', 3, microTime)],
+        ['sse_latency', 'from commit to a plain LISTEN client', cell('20', 0, microTime), cell('20', 1, microTime)],
     ],
     writers: [
-        ['write_path', 'commit rate kept by 4 and 16 writers', (o) => shares(o, 'write_path_4', 'write_path_16')],
-        ['write_path', 'the same with a minimal hand-written outbox', (o) => shares(o, 'write_minimal_4', 'write_minimal_16')],
-        ['write_path', 'time of an INSERT of 100,000 rows', (o) => factors(o, 'write_bulk_100000')],
+        ['write_path', 'commit rate that 4 writers keep', share('write_path_4')],
+        ['write_path', 'commit rate that 16 writers keep', share('write_path_16')],
+        ['write_path', 'commit rate that 4 writers keep with a minimal hand-written outbox', share('write_minimal_4')],
+        ['write_path', 'commit rate that 16 writers keep with a minimal hand-written outbox', share('write_minimal_16')],
+        ['write_path', 'time of an INSERT of 100,000 rows', factor('write_bulk_100000')],
+        ['values', 'rate of INSERTs by 4 writers with five included columns, against capture without values', share('values_insert_4')],
+        ['values', 'rate of UPDATEs by 4 writers with five included columns, against capture without values', share('values_update_4')],
+        ['values', 'rate of a bulk UPDATE with five included columns, against capture without values', share('values_update_bulk')],
     ],
     parts: [
-        ['fanout', 'a relay, three subscriptions', (o) => `${round(after(o, 'K=3'))} events/s`],
-        ['webhook', 'signed webhooks over http', (o) => `${round(after(o, 'after 0 ms 1'))}/s`],
-        ['https', 'over https, to 1 and 1,000 endpoints', (o) => `${round(after(o, 'kept 1'))}/s, ${round(after(o, 'kept 1000'))}/s`],
-        ['https', 'with a TLS handshake for each', (o) => `${round(after(o, 'one per delivery 1'))}/s`],
-        ['kafka', 'a relay and a dispatcher, into Kafka, in order', (o) => `${round(after(drain(o), 'Rowbell'))} events/s`],
-        ['worker', '`rowbell/worker`, with prefetch and without', (o) => `${round(after(o, 'rowbell 500'))}/s, ${round(after(o, 'rowbell 1'))}/s`],
-        ['sse_fanout', 'a gateway, 5,000 streams',
-            (o) => `${round(after(o, 'one rowbell'))} frames/s, p99 ${time(after(o, 'one rowbell', 3) / 1000)}`],
+        ['fanout', 'a relay with three subscriptions', cell('K=3', 0, unit(' events/s'))],
+        ['webhook', 'signed webhooks over http', cell('after 0 ms 1', 0, unit('/s'))],
+        ['https', 'webhooks over https, to one endpoint', cell('kept 1', 0, unit('/s'))],
+        ['https', 'webhooks over https, to 1,000 endpoints', cell('kept 1000', 0, unit('/s'))],
+        ['https', 'webhooks with a TLS handshake for each', cell('one per delivery 1', 0, unit('/s'))],
+        ['worker', '`rowbell/worker` with prefetch', cell('rowbell 500', 0, unit(' jobs/s'))],
+        ['worker', '`rowbell/worker` without prefetch', cell('rowbell 1', 0, unit(' jobs/s'))],
+        ['sse_fanout', 'a gateway with 5,000 streams', cell('one rowbell', 0, unit(' frames/s'))],
+        ['sse_fanout', 'p99 latency of those frames', cell('one rowbell', 3, microTime)],
         ['sse_idle', 'memory of an idle stream, without its socket', (o) => `${ratio(o, 'sse_idle_kib').toFixed(1)} KiB`],
-        ['sse_idle', 'the same in Centrifugo', (o) => `${round(after(o, 'centrifugo'))} KiB`],
-        ['sse_rows', 'CPU per event, 10,000 streams of other rows against one', (o) => factors(o, 'sse_rows_cpu_many_vs_one')],
+        ['sse_idle', 'memory of an idle stream in Centrifugo', cell('centrifugo', 0, unit(' KiB'))],
+        ['sse_rows', "a gateway's CPU time for an event beside 10,000 streams of other rows, against one", factor('sse_rows_cpu_many_vs_one')],
     ],
     peers: [
-        ['webhook', 'webhooks: graphile-worker with undici', (o) => factors(o, 'webhook_vs_graphile_0ms')],
-        ['jobs', 'empty jobs: graphile-worker, pg-boss', (o) => factors(o, 'jobs_vs_graphile', 'jobs_vs_pgboss')],
-        ['worker', 'a worker with batches: graphile-worker, pg-boss, River',
-            (o) => factors(o, 'worker_vs_graphile_batched', 'worker_vs_pgboss_batched', 'worker_vs_river_batched')],
-        ['worker', 'a worker with four jobs at a time: the same three', (o) => factors(o, 'worker_vs_graphile', 'worker_vs_pgboss', 'worker_vs_river')],
-        ['kafka', 'into Kafka: the outbox router of Debezium', (o) => factors(o, 'kafka_vs_debezium')],
-        ['sse_fanout', 'streams: Centrifugo, single events and bursts of 8', (o) => factors(o, 'sse_vs_centrifugo', 'sse_burst_vs_centrifugo')],
-        ['sse_fanout', 'streams: nchan, better-sse, Pushpin', (o) => factors(o, 'sse_vs_nchan', 'sse_vs_better_sse', 'sse_vs_pushpin')],
-        ['sse_fanout', 'streams: a minimal epoll server', (o) => factors(o, 'sse_vs_raw')],
+        ['webhook', 'webhooks: graphile-worker with undici', factor('webhook_vs_graphile_0ms')],
+        ['jobs', 'empty jobs: graphile-worker', factor('jobs_vs_graphile')],
+        ['jobs', 'empty jobs: pg-boss', factor('jobs_vs_pgboss')],
+        ['sse_fanout', 'streams: Centrifugo', factor('sse_vs_centrifugo')],
+        ['sse_fanout', 'streams: Centrifugo, with bursts of 8 events', factor('sse_burst_vs_centrifugo')],
+        ['sse_fanout', 'streams: nchan', factor('sse_vs_nchan')],
+        ['sse_fanout', 'streams: better-sse', factor('sse_vs_better_sse')],
+        ['sse_fanout', 'streams: Pushpin', factor('sse_vs_pushpin')],
+        ['sse_fanout', 'streams: a minimal epoll server', factor('sse_vs_raw')],
     ],
-    debezium: ['Rowbell', 'Debezium'].flatMap((system) => /** @type {Figure[]} */ ([
-        ['kafka', `${system}: CPU for an event in the connector and in PostgreSQL; memory`, (o) => drained(o, system)],
-        ['kafka', `${system}: median and p99 latency, with defaults and tuned`, (o) => `${paced(o, `${system}, defaults`)}; ${paced(o, `${system}, tuned`)}`],
-        ['kafka', `${system}: commits of four writers beside it`, (o) => `${round(after(o.slice(o.findIndex((line) => line.startsWith('| writers'))).slice(0, 4), system))}/s`],
-    ])),
+    workers: [
+        ['worker', 'a worker with batches', ...['graphile', 'pgboss', 'river'].map((peer) => factor(`worker_vs_${peer}_batched`))],
+        ['worker', 'a worker with four jobs at a time', ...['graphile', 'pgboss', 'river'].map((peer) => factor(`worker_vs_${peer}`))],
+    ],
+    debezium: [
+        ['kafka', 'backlog: events per second, in order', ...connectors('drain', 0, round)],
+        ['kafka', "backlog: the connector's CPU time for an event", ...connectors('drain', 1, unit(' µs'))],
+        ['kafka', "backlog: PostgreSQL's CPU time for an event", ...connectors('drain', 2, unit(' µs'))],
+        ['kafka', "backlog: the connector's peak memory", ...connectors('drain', 4, unit(' MiB'))],
+        ...['defaults', 'tuned'].flatMap((settings) => /** @type {Figure[]} */ ([
+            ['kafka', `${settings}: commits per second`, ...connectors('latency', 0, round, `, ${settings}`)],
+            ['kafka', `${settings}: median latency`, ...connectors('latency', 1, time, `, ${settings}`)],
+            ['kafka', `${settings}: p99 latency`, ...connectors('latency', 2, time, `, ${settings}`)],
+        ])),
+        ['kafka', 'commits per second of four writers at full speed', ...connectors('writers', 0, round)],
+    ],
     keys: [
-        ['kafka', 'into Kafka, keys in turn: against 0.2.0', (o) => factors(o, 'kafka_vs_beside')],
-        ['kafka', 'four events of a key in a row: against keys in turn', (o) => factors(o, 'kafka_bursts')],
-        ['kafka', 'one key; against 0.2.0', (o) => `${round(after(o, 'one key, Rowbell'))} events/s; ${factors(o, 'kafka_hot_key')}`],
-        ['kafka', 'the values of five columns: against addresses', (o) => factors(o, 'kafka_values')],
-        ['backfill', 'a backfill of 100,000 rows with values, to a webhook; against 0.2.0',
-            (o) => `${round(backfillRate(o))} rows/s; ${factors(o, 'backfill_vs_beside')}`],
-        ['backfill', 'p99 of another webhook beside it', (o) => factors(o, 'backfill_others_p99')],
-        ['backfill', 'its time and memory with ten times the rows', (o) => factors(o, 'backfill_time_tenfold', 'backfill_memory_tenfold')],
+        ['kafka', 'rate into Kafka with four events of each key in a row, against keys in turn', factor('kafka_bursts')],
+        ['kafka', 'rate into Kafka if all events have one key', cell('one key, Rowbell', 0, unit(' events/s'))],
+        ['kafka', 'rate into Kafka with the values of five columns, against events without values', factor('kafka_values')],
+        ['backfill', 'a backfill of 100,000 rows with values, to a webhook', (o) => `${round(backfillRate(o))} rows/s`],
+        ['backfill', 'p99 of another webhook during the backfill, against no backfill', factor('backfill_others_p99')],
+        ['backfill', 'time of a backfill with ten times the rows', factor('backfill_time_tenfold')],
+        ['backfill', 'memory of a backfill with ten times the rows', factor('backfill_memory_tenfold')],
     ],
     strain: [
-        ['timers', 'CPU of idle relays with a million future timers', (o) => factors(o, 'timers_idle')],
-        ['timers', 'the latest timer of an idle installation, from its time to its fan-out', (o) => time(ratio(o, 'timers_latest_ms'))],
-        ['timers', 'p99 of other webhooks while 100,000 timers are due; their rate',
-            (o) => `${factors(o, 'timers_burst_p99')}; ${round(ratio(o, 'timers_per_second'))}/s`],
-        ['held', 'p99 of streams, webhooks, ordered webhooks and a worker, after 5 million events beside an open writer',
-            (o) => factors(o, 'held_stream_p99', 'held_webhook_p99', 'held_ordered_p99', 'held_worker_p99')],
-        ['held', 'the slowest of these, if the processes then restart',
+        ['timers', 'CPU time of idle relays with a million future timers', factor('timers_idle')],
+        ['timers', "longest delay from a timer's time to its fan-out, in an idle installation", cell('ratio timers_latest_ms', 0, time)],
+        ['timers', 'rate at which 100,000 due timers fire', cell('ratio timers_per_second', 0, unit('/s'))],
+        ['timers', 'p99 of other webhooks while those timers fire', factor('timers_burst_p99')],
+        ['held', 'p99 of streams', factor('held_stream_p99')],
+        ['held', 'p99 of webhooks', factor('held_webhook_p99')],
+        ['held', 'p99 of ordered webhooks', factor('held_ordered_p99')],
+        ['held', 'p99 of a worker', factor('held_worker_p99')],
+        ['held', 'the slowest delivery if the processes then restart',
             (o) => time(Math.max(...[2, 5, 8, 11].map((nth) => after(o, 'the same, during a restart', nth))))],
-        ['backlog', 'p99 of other webhooks while a million jobs are paused, or requeued',
-            (o) => factors(o, 'pause_healthy_p99', 'requeue_healthy_p99')],
-        ['soak', 'CPU per event, size of the tables and p99, at the end of half an hour of steady load',
-            (o) => factors(o, 'soak_cpu', 'soak_size', 'soak_p99')],
+        ['backlog', 'p99 of other webhooks while a million jobs are paused', factor('pause_healthy_p99')],
+        ['backlog', 'p99 of other webhooks while a million jobs are requeued', factor('requeue_healthy_p99')],
+        ['soak', 'CPU time for an event', factor('soak_cpu')],
+        ['soak', 'size of the tables', factor('soak_size')],
+        ['soak', 'p99 latency', factor('soak_p99')],
     ],
 };
 
 /** @type {Figure[]} */
 export const HEADLINE = [
-    ['path', 'to three webhooks and ten streams each', (o) => `**${pathRate(o, 1)}** at a webhook p99 of ${time(after(o, '1', 5))},`],
+    ['path', 'to three webhooks and ten streams each',
+        (o) => `**${round(after(o, '1', 1))} events/s** at a webhook p99 of ${time(after(o, '1', 5))},`],
     ['ordinary', 'from commit to webhook at 200 commits/s (median)', (o) => `**${time(after(o, '200', 3))}**`],
-    ['write_path', 'of the commit rate remains with capture (four writers)', (o) => `**${shares(o, 'write_path_4')}**`],
+    ['write_path', 'of the commit rate remains with capture (four writers)', (o) => `**${percent(ratio(o, 'write_path_4'))}**`],
 ];
