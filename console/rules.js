@@ -36,6 +36,7 @@ const formFields = {
     { name: "deadline", key: "deadline_ms", holds: "duration", label: "Request deadline", example: "20s" },
     { name: "max-in-flight", key: "max_in_flight", holds: "integer", label: "Concurrent requests", example: "adaptive" },
     { name: "rate", key: "rate", holds: "rate", label: "Requests per second", example: "no limit" },
+    { name: "batch-size", key: "batch_size", holds: "integer", label: "Events in a batch", example: "no batches" },
     { name: "allow-http", key: "allow_http", holds: "boolean", label: "Allow an http: URL" },
   ],
   broker: [

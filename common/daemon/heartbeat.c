@@ -2,6 +2,7 @@
 #include "common/base/clock.h"
 #include "common/base/metrics.h"
 #include "common/base/random.h"
+#include "schema_number.h"
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -17,6 +18,7 @@ static const char *const reported[] = {"rowbell_shards_owned", "rowbell_redis_co
 // Returns true if something differs from the last heartbeat.
 static bool refresh(struct heartbeat *heartbeat) {
     struct buffer gauges = {0};
+    buffer_format(&gauges, "schema_version %d\n", SCHEMA_VERSION); // for rowbell.outdated_dispatchers
     for (size_t i = 0; i < sizeof reported / sizeof *reported; i++) {
         int id = metric_find(reported[i]);
         if (id >= 0) {

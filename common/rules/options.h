@@ -61,6 +61,7 @@ enum {
     TRAIT_POSITIONAL = 1 << 13, // `subscription add` takes it as an argument instead of a flag
     TRAIT_REQUIRED = 1 << 14,   // it has no default, so it cannot be unset
     TRAIT_BODY = 1 << 15,       // it changes the body, so rowbell.job_body warns of earlier attempts
+    TRAIT_RECENT = 1 << 16,     // dispatchers of the last release would ignore it, so it is refused while one runs
 };
 
 struct option_rule {

@@ -92,6 +92,7 @@ static void describe_for_sql(const struct option_rule *rule, struct buffer *text
         {"rebuilds", traits & TRAIT_REBUILDS},
         {"tuning", traits & TRAIT_TUNING},
         {"body", traits & TRAIT_BODY},
+        {"recent", traits & TRAIT_RECENT},
         {"word", (traits & TRAIT_WORD) || rule->choices},
         {"trimmed", (rule->type == VALUE_TEXT || rule->type == VALUE_SECRET) && !(traits & TRAIT_VERBATIM)},
     };

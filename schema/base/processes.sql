@@ -45,3 +45,15 @@ create or replace view rowbell.processes as
    where h.seen_at > now() - interval '1 minute'
      and (h.backend_pid is null or pg_is_in_recovery()
           or h.backend_pid in (select a.pid from pg_stat_activity a where a.datname = current_database()));
+
+-- Returns the running dispatchers that were built for an earlier schema. Those before schema 41 do not report theirs.
+create or replace function rowbell.outdated_dispatchers() returns table (host text, pid int, version text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select p.host, p.pid, p.version
+      from rowbell.processes p join rowbell.heartbeats h using (program, host, pid, started_at)
+     where p.program = 'rowbell-dispatcher'
+       and coalesce(substring(h.gauges, '^schema_version ([0-9]{1,9})')::int, 0)
+           < (select max(m.version) from rowbell.migrations m);
+end $$;

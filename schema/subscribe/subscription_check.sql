@@ -146,8 +146,21 @@ return case
     then format('%s is not https: allow it with the option allow_http', rowbell.url_shown(settings ->> 'url'))
   when (settings ? 'client_certificate') <> (settings ? 'client_key')
     then 'client_certificate and client_key need each other'
+  when settings ? 'batch_bytes' and not settings ? 'batch_size'
+    then 'batch_bytes needs batch_size: set both, or unset both'
   when settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include'
     then format('the format %s carries row values: name their columns with include', settings ->> 'format') end;
+
+-- Checks that no running dispatcher would ignore an option that the subscription gains.
+create or replace function rowbell.subscription_release_problem(was jsonb, wanted jsonb) returns text
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return (select format('a dispatcher of version %s is running, which does not know %s: upgrade it first',
+                        d.version, key)
+            from unnest(rowbell.option_keys('recent')) as key cross join rowbell.outdated_dispatchers() d
+           where wanted ? key and (was ? key) is not true
+           limit 1);
+end $$;
 
 -- Checks the secrets among the changes. A secret can be sealed only for a subscription that exists (seal.sql). So for a
 -- new one, and in a plan, `sealed:` alone stands for a secret that the caller passes later.
@@ -184,7 +197,8 @@ begin
   end if;
   wanted := rowbell.subscription_changed(called, was, changes);
   perform rowbell.refuse(called, coalesce(rowbell.subscription_secrets_problem(wanted, changes, planning),
-                                          rowbell.subscription_settings_problem(wanted.settings)));
+                                          rowbell.subscription_settings_problem(wanted.settings),
+                                          rowbell.subscription_release_problem(was.settings, wanted.settings)));
   if changes ? 'types' then
     perform rowbell.subscription_patterns_check(wanted.types);
     perform rowbell.subscription_types_check(wanted.types, wanted.kind) where not planning;
