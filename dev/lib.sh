@@ -167,7 +167,7 @@ conda_need() {
 
 # build NAME [MESON ARGUMENT...]: configures and builds in .rowbell/NAME, which is printed. One at a time in each. MESON
 # ARGUMENTs are those of `meson setup`; CC counts when the directory is made; build_targets limits what is built.
-programs=(relay/rowbell-relay dispatcher/rowbell-dispatcher gateway/rowbell-gateway cli/rowbell)
+programs=(relay/rowbell-relay dispatcher/rowbell-dispatcher gateway/rowbell-gateway portal/rowbell-portal cli/rowbell)
 build_targets=()
 sanitize_arguments=(-Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1)
 build() {

@@ -1,8 +1,7 @@
 #include "gateway/config.h"
+#include "common/http/cors.h"
 #include "common/net/egress.h"
 #include "common/redis/redis_conn.h"
-#include <arpa/inet.h>
-#include <netinet/in.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -24,32 +23,13 @@ const struct config_program gateway_program = {
     .option_count = sizeof options / sizeof options[0],
 };
 
-static bool is_loopback(const char *host) {
-    struct in_addr v4;
-    if (inet_pton(AF_INET, host, &v4) == 1) {
-        return (ntohl(v4.s_addr) >> 24) == 127;
-    }
-    struct in6_addr v6;
-    if (inet_pton(AF_INET6, host, &v6) != 1) {
-        return false;
-    }
-    return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == 127);
-}
-
-static bool check_range(const char *flag, long value, long least, long most, struct error *ret_error) {
-    if (value >= least && value <= most) {
-        return true;
-    }
-    return error_set(ret_error, ERROR_USAGE, "--%s takes a number from %ld to %ld, not %ld", flag, least, most, value);
-}
-
 static bool check_auth_none(const struct gateway_config *config, struct error *ret_error) {
     char host[64];
     int port;
     if (!config_parse_address(config->listen, host, sizeof host, &port, ret_error)) {
         return error_wrap(ret_error, "--listen");
     }
-    if (!is_loopback(host) && !config->allow_anonymous) {
+    if (!config_is_loopback(host) && !config->allow_anonymous) {
         return error_set(ret_error, ERROR_USAGE,
                          "--listen %s is not a loopback address and --auth none lets everybody in: listen on "
                          "127.0.0.1, choose another --auth, or pass --allow-anonymous if this is intended",
@@ -63,15 +43,15 @@ static bool check_auth_jwt(const struct gateway_config *config, struct error *re
         return error_set(ret_error, ERROR_USAGE,
                          "--auth jwt takes one of --jwt-secret, --jwt-key and --jwt-jwks, to check tokens with");
     }
-    return check_range("jwt-leeway", config->jwt_leeway_ms, 0, 300000, ret_error) &&
-           check_range("jwks-refresh", config->jwks_refresh_ms, 1000, 86400000, ret_error);
+    return config_check_range("jwt-leeway", config->jwt_leeway_ms, 0, 300000, ret_error) &&
+           config_check_range("jwks-refresh", config->jwks_refresh_ms, 1000, 86400000, ret_error);
 }
 
 static bool check_auth_callout(const struct gateway_config *config, struct error *ret_error) {
     if (!config->callout_url) {
         return error_set(ret_error, ERROR_USAGE, "--auth callout needs --callout-url, the application's URL to ask");
     }
-    return check_range("callout-timeout", config->callout_timeout_ms, 100, 60000, ret_error);
+    return config_check_range("callout-timeout", config->callout_timeout_ms, 100, 60000, ret_error);
 }
 
 // A token of RFC 9110, 5.6.2.
@@ -116,7 +96,7 @@ static bool check_auth(const struct gateway_config *config, struct error *ret_er
             return false;
         }
     }
-    return check_range("auth-max-age", config->auth_max_age_ms, 1000, INT32_MAX, ret_error);
+    return config_check_range("auth-max-age", config->auth_max_age_ms, 1000, INT32_MAX, ret_error);
 }
 
 static bool check_proxies(const struct gateway_config *config, struct error *ret_error) {
@@ -134,26 +114,6 @@ static bool check_outbound(struct gateway_config *config, struct error *ret_erro
     }
     return http_proxy_init(&config->outbound_proxy, config->proxy_url, &config->proxy_bypass, config->proxy_resolves,
                            ret_error);
-}
-
-// RFC 6454, 6.2: scheme, host, optional port; lower case, no path, not even "/".
-static bool is_origin(const char *text) {
-    const char *host = strncmp(text, "https://", 8) == 0  ? text + 8
-                       : strncmp(text, "http://", 7) == 0 ? text + 7
-                                                          : NULL;
-    return host && host[0] != '\0' && host[strspn(host, "abcdefghijklmnopqrstuvwxyz0123456789.-_:[]")] == '\0';
-}
-
-bool gateway_config_check_origins(const struct config_list *origins, struct error *ret_error) {
-    for (size_t i = 0; i < origins->count; i++) {
-        if (!is_origin(origins->items[i])) {
-            return error_set(ret_error, ERROR_USAGE,
-                             "--cors-origin takes an origin such as https://app.example (lower case, no path, no *), "
-                             "not %s",
-                             origins->items[i]);
-        }
-    }
-    return true;
 }
 
 static void fill_in_bounds(struct gateway_config *config) {
@@ -181,12 +141,12 @@ bool gateway_config_check(struct gateway_config *config, struct error *ret_error
     if (config->redis_url && !redis_url_check(config->redis_url, ret_error)) {
         return error_wrap(ret_error, "--redis-url");
     }
-    if (!check_auth(config, ret_error) || !check_range("ring", config->ring, 1, RING_MOST, ret_error) ||
-        !check_range("max-replay", config->max_replay, 0, REPLAY_MOST, ret_error) ||
-        !check_range("buffer", config->buffer, 1, RING_MOST, ret_error) ||
-        !check_range("max-connections", config->max_connections, 0, 10000000, ret_error) ||
+    if (!check_auth(config, ret_error) || !config_check_range("ring", config->ring, 1, RING_MOST, ret_error) ||
+        !config_check_range("max-replay", config->max_replay, 0, REPLAY_MOST, ret_error) ||
+        !config_check_range("buffer", config->buffer, 1, RING_MOST, ret_error) ||
+        !config_check_range("max-connections", config->max_connections, 0, 10000000, ret_error) ||
         !check_proxies(config, ret_error) || !check_outbound(config, ret_error) ||
-        !gateway_config_check_origins(&config->cors_origins, ret_error)) {
+        !cors_check_origins("cors-origin", &config->cors_origins, ret_error)) {
         return false;
     }
     if (config->heartbeat_ms < 100 || config->retry_ms < 100) {

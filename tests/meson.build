@@ -16,8 +16,8 @@ test_programs = {}
 test_scripts = {}
 foreach folder : ['apply', 'backfill', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'contract',
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
-                  'hostile', 'index', 'markers', 'migrate', 'package', 'reconcile', 'relay', 'restore', 'sim', 'status',
-                  'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
+                  'hostile', 'index', 'markers', 'migrate', 'package', 'portal', 'reconcile', 'relay', 'restore', 'sim',
+                  'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach
 

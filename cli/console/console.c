@@ -18,6 +18,7 @@
 #include "common/base/memory.h"
 #include "common/base/text_file.h"
 #include "common/http/http_server.h"
+#include "common/http/page_file.h"
 #include <assert.h>
 #include <ctype.h>
 #include <openssl/crypto.h>
@@ -241,28 +242,11 @@ static bool token_matches(const struct console *console, const struct http_reque
     return strlen(given) == length && CRYPTO_memcmp(given, console->token, length) == 0;
 }
 
-static const struct embedded_file *page_find(const char *path) {
-    const char *name = strcmp(path, "/") == 0 ? "index.html" : path + 1;
-    for (size_t i = 0; path[0] == '/' && i < console_files_count; i++) {
-        if (strcmp(console_files[i].name, name) == 0) {
-            return &console_files[i];
-        }
-    }
-    return NULL;
-}
-
-static const char *page_type(const struct embedded_file *page) {
-    if (strstr(page->name, ".html")) {
-        return "text/html; charset=utf-8";
-    }
-    return strstr(page->name, ".css") ? "text/css; charset=utf-8" : "text/javascript; charset=utf-8";
-}
-
 static void handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
     struct console *console = arg;
-    const struct embedded_file *page = page_find(request->path);
+    const struct embedded_file *page = page_file_find(console_files, console_files_count, request->path);
     if (page && (strcmp(request->method, "GET") == 0 || strcmp(request->method, "HEAD") == 0)) {
-        http_exchange_respond(exchange, 200, page_type(page), page_headers, page->bytes, page->length);
+        http_exchange_respond(exchange, 200, page_file_type(page), page_headers, page->bytes, page->length);
     } else if (page) {
         http_exchange_respond(exchange, 405, NULL, "Allow: GET, HEAD\r\n", "", 0);
     } else if (strcmp(request->path, "/run") != 0 && strcmp(request->path, "/commands") != 0) {

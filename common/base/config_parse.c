@@ -204,3 +204,22 @@ bool config_parse_address(const char *text, char *ret_host, size_t host_size, in
     }
     return config_parse_refuse(text, "not", "ADDRESS:PORT such as 127.0.0.1:8080 or [::1]:0", ret_error);
 }
+
+bool config_is_loopback(const char *host) {
+    struct in_addr v4;
+    if (inet_pton(AF_INET, host, &v4) == 1) {
+        return (ntohl(v4.s_addr) >> 24) == 127;
+    }
+    struct in6_addr v6;
+    if (inet_pton(AF_INET6, host, &v6) != 1) {
+        return false;
+    }
+    return IN6_IS_ADDR_LOOPBACK(&v6) || (IN6_IS_ADDR_V4MAPPED(&v6) && v6.s6_addr[12] == 127);
+}
+
+bool config_check_range(const char *flag, long value, long least, long most, struct error *ret_error) {
+    if (value >= least && value <= most) {
+        return true;
+    }
+    return error_set(ret_error, ERROR_USAGE, "--%s takes a number from %ld to %ld, not %ld", flag, least, most, value);
+}

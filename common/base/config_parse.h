@@ -17,3 +17,5 @@ void config_write_duration(struct buffer *out, long ms); // in the largest unit 
 bool config_parse_rate(const char *text, double *ret_per_second, struct error *ret_error);
 // "127.0.0.1:8080", "[::1]:0", "localhost:80", which is 127.0.0.1. *ret_host is at least 64 bytes.
 bool config_parse_address(const char *text, char *ret_host, size_t host_size, int *ret_port, struct error *ret_error);
+bool config_is_loopback(const char *host); // of config_parse_address
+bool config_check_range(const char *flag, long value, long least, long most, struct error *ret_error);

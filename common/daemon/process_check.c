@@ -12,6 +12,11 @@ struct check {
     bool passed;
 };
 
+void process_check_pass(struct process *process) {
+    printf("%s: the configuration is valid, and the database is ready\n", process->program->name);
+    process_stop(process);
+}
+
 static void on_up(void *arg, struct db_conn *conn) {
     struct check *check = arg;
     if (check->wants_session && !check->options.session) {
@@ -20,9 +25,8 @@ static void on_up(void *arg, struct db_conn *conn) {
         check->conn = db_conn_new(&check->process->loop, &check->options);
         return;
     }
-    printf("%s: the configuration is valid, and the database is ready\n", check->process->program->name);
     check->passed = true;
-    process_stop(check->process);
+    process_check_pass(check->process);
 }
 
 static void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {

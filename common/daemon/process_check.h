@@ -9,3 +9,5 @@ struct process_needs {
 
 // Call this instead of starting the work, then call process_run. The exit status is that of a real start.
 void process_check(struct process *process, struct process_needs needs);
+// Reports success and stops. For a process that checks its connections itself.
+void process_check_pass(struct process *process);

@@ -100,6 +100,7 @@ struct http_connection {
 struct http_server {
     uv_loop_t *loop;
     http_handler *handle;
+    http_refuser *refuse;
     void *arg;
     size_t max_connections;
     unsigned request_timeout_ms;
@@ -124,8 +125,6 @@ struct http_server {
 };
 
 static void connection_feed(struct http_connection *connection, const char *bytes, size_t length);
-static void connection_respond(struct http_connection *connection, int status, const char *content_type,
-                               const char *extra_headers, const char *body, size_t body_length);
 static void server_free_if_done(struct http_server *server);
 
 // ---- response heads ----
@@ -168,7 +167,7 @@ static const struct {
     {505, "HTTP Version Not Supported"},
 };
 
-static const char *status_reason(int status) {
+const char *http_status_reason(int status) {
     for (size_t i = 0; i < sizeof reasons / sizeof *reasons; i++) {
         if (reasons[i].status == status) {
             return reasons[i].reason;
@@ -292,14 +291,18 @@ static void connection_linger(struct http_connection *connection) {
     connection_read(connection);
 }
 
-static void connection_refuse(struct http_connection *connection, int status) {
+static void refuse_in_text(struct http_exchange *exchange, int status) {
     char body[64];
-    int length = snprintf(body, sizeof body, "%d %s\n", status, status_reason(status));
+    int length = snprintf(body, sizeof body, "%d %s\n", status, http_status_reason(status));
+    http_exchange_respond(exchange, status, "text/plain; charset=utf-8", status == 503 ? "Retry-After: 1\r\n" : NULL,
+                          body, (size_t)length);
+}
+
+static void connection_refuse(struct http_connection *connection, int status) {
     connection->keep_alive = false;
     connection->head_only = false;
     connection->state = HANDLING;
-    connection_respond(connection, status, "text/plain; charset=utf-8", status == 503 ? "Retry-After: 1\r\n" : NULL,
-                       body, (size_t)length);
+    connection->server->refuse(&connection->exchange, status);
 }
 
 // Sends "100 Continue" if the client waits for it. If the write fails, the client continues after its own timeout.
@@ -431,7 +434,7 @@ static void connection_respond(struct http_connection *connection, int status, c
     if (server->paused) {
         connection->keep_alive = false;
     }
-    buffer_format(&output, "HTTP/1.1 %d %s\r\nDate: %s\r\n", status, status_reason(status), http_date_now());
+    buffer_format(&output, "HTTP/1.1 %d %s\r\nDate: %s\r\n", status, http_status_reason(status), http_date_now());
     if (content_type) {
         buffer_format(&output, "Content-Type: %s\r\n", content_type);
     }
@@ -706,6 +709,7 @@ struct http_server *http_server_new(uv_loop_t *loop, const struct http_server_op
     }
     server->loop = loop;
     server->handle = options->handle;
+    server->refuse = options->refuse ? options->refuse : refuse_in_text;
     server->arg = options->arg;
     server->max_connections = options->max_connections > 0 ? options->max_connections : MAX_CONNECTIONS;
     server->request_timeout_ms = options->request_timeout_ms > 0 ? options->request_timeout_ms : REQUEST_TIMEOUT_MS;

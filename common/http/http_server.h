@@ -12,6 +12,7 @@ struct http_server;
 struct http_exchange; // one request being answered
 
 typedef void http_handler(void *arg, struct http_exchange *exchange, const struct http_request *request);
+typedef void http_refuser(struct http_exchange *exchange, int status);
 
 struct http_server_options {
     const char *listen;          // "127.0.0.1:0"
@@ -22,6 +23,7 @@ struct http_server_options {
     unsigned write_timeout_ms;   // 0: 30 s in which the client takes nothing of a response
     void *arg;
     http_handler *handle; // every request that is well-formed; must answer or take exactly once, now or later
+    http_refuser *refuse; // must answer at once where the server refuses a request; NULL: a line of text
 };
 
 // Binds and listens at once; a taken port is ERROR_IO "listen on 127.0.0.1:8080: address already in use".
@@ -45,4 +47,5 @@ const char *http_exchange_peer(const struct http_exchange *exchange); // "127.0.
 // caller's. The exchange is gone afterwards; the request is valid until the handler returns. Bytes sent after the
 // request are dropped.
 uv_tcp_t *http_exchange_take(struct http_exchange *exchange);
-const char *http_date_now(void); // "Sun, 06 Nov 1994 08:49:37 GMT", of now; view
+const char *http_date_now(void);            // "Sun, 06 Nov 1994 08:49:37 GMT", of now; view
+const char *http_status_reason(int status); // "Not Found"; static

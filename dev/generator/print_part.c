@@ -30,6 +30,9 @@ static const struct option_row dispatcher_options[] = {
 static const struct option_row gateway_options[] = {
 #include "gateway/config.def"
     {0}};
+static const struct option_row portal_options[] = {
+#include "portal/config.def"
+    {0}};
 #undef OPTION
 
 #define METRIC(kind, id, name, labels, help) {#kind, name, labels, help},
@@ -41,6 +44,9 @@ static const struct metric_row dispatcher_metrics[] = {
     {0}};
 static const struct metric_row gateway_metrics[] = {
 #include "gateway/metrics.def"
+    {0}};
+static const struct metric_row portal_metrics[] = {
+#include "portal/metrics.def"
     {0}};
 #undef METRIC
 
@@ -231,9 +237,11 @@ static const struct part {
     {"flags of rowbell-relay", flags_markdown, relay_options},
     {"flags of rowbell-dispatcher", flags_markdown, dispatcher_options},
     {"flags of rowbell-gateway", flags_markdown, gateway_options},
+    {"flags of rowbell-portal", flags_markdown, portal_options},
     {"metrics of rowbell-relay", metrics_markdown, relay_metrics},
     {"metrics of rowbell-dispatcher", metrics_markdown, dispatcher_metrics},
     {"metrics of rowbell-gateway", metrics_markdown, gateway_metrics},
+    {"metrics of rowbell-portal", metrics_markdown, portal_metrics},
     {"options", option_parts_reference, NULL},
     {"generated from common/rules/options.def", option_parts_table, NULL},
     {"generated from common/rules/options.h and common/webhook", option_parts_limits, NULL},

@@ -1,7 +1,6 @@
 #include "gateway/http/events_route.h"
 #include "common/base/backoff.h"
 #include "common/base/log.h"
-#include "gateway/http/cors.h"
 #include "gateway/http/parameter_name.h"
 #include "gateway/metrics.h"
 #include <stdlib.h>
@@ -109,7 +108,7 @@ static struct buffer *stream_head(const struct route_request *route) {
     buffer_text(&head, "\r\nContent-Type: text/event-stream; charset=utf-8\r\n"
                        "Cache-Control: no-store, no-transform\r\nX-Accel-Buffering: no\r\n");
     const char *origin = http_request_header(route->auth.http, "origin");
-    cors_append_headers(&route->routes->config->cors_origins, origin, false, &head);
+    cors_append_headers(&route->routes->config->cors_origins, &route_cors, origin, false, &head);
     buffer_text(&head, "Connection: close\r\n\r\n");
     return &head;
 }

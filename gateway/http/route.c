@@ -1,9 +1,14 @@
 #include "gateway/http/route.h"
 #include "common/base/memory.h"
-#include "gateway/http/cors.h"
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
+
+const struct cors_grant route_cors = {
+    .always = "Access-Control-Allow-Credentials: true\r\n",
+    .preflight = "Access-Control-Allow-Methods: GET, HEAD\r\n"
+                 "Access-Control-Allow-Headers: Last-Event-ID, Cache-Control, Authorization, X-Requested-With\r\n",
+};
 
 struct query {
     struct route_request *request;
@@ -55,7 +60,7 @@ void route_respond(const struct route_request *request, int status, const char *
     const char *origin = http_request_header(request->auth.http, "origin");
     struct buffer lines = {0};
     buffer_text(&lines, headers);
-    cors_append_headers(&request->routes->config->cors_origins, origin, status == 204, &lines);
+    cors_append_headers(&request->routes->config->cors_origins, &route_cors, origin, status == 204, &lines);
     http_exchange_respond(request->auth.exchange, status, content_type, lines.bytes, body, length);
     buffer_free(&lines);
 }

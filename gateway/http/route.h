@@ -1,7 +1,10 @@
 // route: what the routes of the public port share: their context, query parameters, and answers with CORS headers.
 #pragma once
+#include "common/http/cors.h"
 #include "gateway/auth/auth.h"
 #include "gateway/http/stream_socket.h"
+
+extern const struct cors_grant route_cors;
 
 struct routes {
     const struct gateway_config *config;

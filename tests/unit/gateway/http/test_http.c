@@ -1,8 +1,8 @@
 // The small pure parts of the HTTP side.
 #include "gateway/auth/event_filter.h"
 #include "gateway/http/client_address.h"
-#include "gateway/http/cors.h"
 #include "gateway/http/events_route.h"
+#include "gateway/http/route.h"
 #include "tests/support/fixture.h"
 #include "tests/unit/gateway/tests.h"
 
@@ -54,7 +54,7 @@ static const struct {
 START_TEST(cors_takes_origins_only) {
     struct error error;
     struct config_list list = {.items = (const char *[]){origins[_i].origin}, .count = 1};
-    ck_assert_msg(gateway_config_check_origins(&list, &error) == origins[_i].good, "%s", origins[_i].origin);
+    ck_assert_msg(cors_check_origins("cors-origin", &list, &error) == origins[_i].good, "%s", origins[_i].origin);
 }
 END_TEST
 
@@ -62,12 +62,12 @@ START_TEST(cors_answers_listed_origins_only) {
     struct buffer headers = {0};
     struct config_list none = {0};
     struct config_list list = {.items = (const char *[]){"https://a.example", "https://b.example"}, .count = 2};
-    cors_append_headers(&none, "https://a.example", true, &headers);
+    cors_append_headers(&none, &route_cors, "https://a.example", true, &headers);
     ck_assert_str_eq(buffer_cstr(&headers), "");
-    cors_append_headers(&list, "https://evil.example", true, &headers);
+    cors_append_headers(&list, &route_cors, "https://evil.example", true, &headers);
     ck_assert_str_eq(buffer_cstr(&headers), "Vary: Origin\r\n");
     buffer_clear(&headers);
-    cors_append_headers(&list, "https://b.example", false, &headers);
+    cors_append_headers(&list, &route_cors, "https://b.example", false, &headers);
     ck_assert_str_eq(buffer_cstr(&headers), "Vary: Origin\r\nAccess-Control-Allow-Origin: https://b.example\r\n"
                                             "Access-Control-Allow-Credentials: true\r\n");
     buffer_free(&headers);

@@ -1,0 +1,40 @@
+#include "portal/config.h"
+#include "common/http/cors.h"
+#include <string.h>
+
+static const struct config_option options[] = {
+#define OPTION(kind, field, flag, fallback, argument, help)                                                            \
+    {CONFIG_##kind, offsetof(struct portal_config, field), flag, fallback, argument, help},
+#include "portal/config.def"
+#undef OPTION
+};
+
+const struct config_program portal_program = {
+    .name = "rowbell-portal",
+    .summary = "Serves the page and the API with which customers manage their webhooks.",
+    .options = options,
+    .option_count = sizeof options / sizeof options[0],
+};
+
+static bool is_colour(const char *text) {
+    return text[0] == '#' && strspn(text + 1, "0123456789abcdefABCDEF") == 6 && text[7] == '\0';
+}
+
+bool portal_config_check(const struct portal_config *config, struct error *ret_error) {
+    char host[64];
+    int port;
+    if (!config_parse_address(config->listen, host, sizeof host, &port, ret_error)) {
+        return error_wrap(ret_error, "--listen");
+    }
+    if (config->allow_privileged_login && !config_is_loopback(host)) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "--allow-privileged-login is for development, and --listen %s is not a loopback address: "
+                         "listen on 127.0.0.1, or give the portal a login without rights",
+                         config->listen);
+    }
+    if (config->colour && !is_colour(config->colour)) {
+        return error_set(ret_error, ERROR_USAGE, "--colour takes # and six hex digits, such as '#1f6feb'");
+    }
+    return config_check_range("database-connections", config->database_connections, 2, 64, ret_error) &&
+           cors_check_origins("allow-origin", &config->origins, ret_error);
+}

@@ -1,0 +1,173 @@
+#include "portal/pool.h"
+#include "common/base/clock.h"
+#include "common/base/closing.h"
+#include "common/base/log.h"
+#include "common/base/memory.h"
+#include "common/db/db_row.h"
+#include "portal/sql.h"
+#include <utlist.h>
+
+enum { STATEMENT_TIMEOUT_MS = 10000, WAIT_MOST_MS = 10000, KEEPALIVE_MS = 10000 };
+
+struct slot {
+    struct pool *pool;
+    struct db_conn *conn;
+    bool usable;            // connected, and the login has passed
+    struct pool_call *call; // NULL: idle
+};
+
+struct pool {
+    const struct portal_config *config;
+    struct pool_listener listener;
+    uv_idle_t soon; // starts waiting calls
+    struct pool_call *waiting;
+    bool was_usable;
+    size_t usable_count, slot_count;
+    struct slot slots[];
+};
+
+// ---- calls ----
+
+static void on_soon(uv_idle_t *soon);
+
+static void on_call_done(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct slot *slot = arg;
+    const struct pool_call *call = slot->call;
+    slot->call = NULL;
+    uv_idle_start(&slot->pool->soon, on_soon);
+    call->done(call->arg, reply, error);
+}
+
+static struct slot *idle_slot(struct pool *pool) {
+    for (size_t i = 0; i < pool->slot_count; i++) {
+        if (pool->slots[i].usable && !pool->slots[i].call) {
+            return &pool->slots[i];
+        }
+    }
+    return NULL;
+}
+
+static void on_soon(uv_idle_t *soon) {
+    static const struct error down = {.code = ERROR_CONNECT, .text = "the database is not connected"};
+    static const struct error late = {.code = ERROR_TIMEOUT, .text = "the request waited too long for its turn"};
+    struct pool *pool = soon->data;
+    uv_idle_stop(soon);
+    while (pool->waiting) {
+        struct pool_call *call = pool->waiting;
+        struct slot *slot = idle_slot(pool);
+        if (!slot && pool->usable_count > 0) {
+            return;
+        }
+        DL_DELETE(pool->waiting, call);
+        if (!slot) {
+            call->done(call->arg, NULL, &down);
+        } else if (clock_ms() > call->asked_ms + WAIT_MOST_MS) {
+            call->done(call->arg, NULL, &late);
+        } else {
+            slot->call = call;
+            db_query(slot->conn, call->statement, call->value_count, call->values, 0, on_call_done, slot);
+        }
+    }
+}
+
+void pool_run(struct pool *pool, struct pool_call *call) {
+    DL_APPEND(pool->waiting, call);
+    uv_idle_start(&pool->soon, on_soon);
+}
+
+// ---- connections ----
+
+static void slot_set_usable(struct slot *slot, bool usable) {
+    struct pool *pool = slot->pool;
+    if (slot->usable == usable) {
+        return;
+    }
+    slot->usable = usable;
+    pool->was_usable = true;
+    pool->usable_count = usable ? pool->usable_count + 1 : pool->usable_count - 1;
+    uv_idle_start(&pool->soon, on_soon);
+    pool->listener.on_change(pool->listener.arg, pool->usable_count);
+}
+
+static bool login_passes(const struct pool *pool, const PGresult *result, struct error *ret_error) {
+    enum { LOGIN, INSTALLED, CALLABLE, EXCESS };
+    const char *login = db_text(result, 0, LOGIN), *excess = db_text(result, 0, EXCESS);
+    if (!db_bool(result, 0, INSTALLED)) {
+        return error_set(ret_error, ERROR_SCHEMA,
+                         "the schema rowbell is missing, or too old for the portal: run `rowbell migrate` first");
+    }
+    if (excess && !pool->config->allow_privileged_login) {
+        return error_set(ret_error, ERROR_USAGE,
+                         "the login %s %s, and the portal faces the internet: create a login without any role or "
+                         "grant (create role portal login password '...'), and name it in --database-url",
+                         login, excess);
+    }
+    return db_bool(result, 0, CALLABLE) ||
+           error_set(ret_error, ERROR_SCHEMA,
+                     "the login %s may not call rowbell.portal_request: grant usage on schema rowbell to %s; "
+                     "`rowbell migrate` restores the right to the function",
+                     login, login);
+}
+
+static void on_login_checked(void *arg, const struct db_reply *reply, const struct error *error) {
+    struct slot *slot = arg;
+    const struct pool *pool = slot->pool;
+    struct error refusal;
+    if (error) {
+        db_conn_reset(slot->conn, error->text);
+    } else if (login_passes(pool, reply->results[0], &refusal)) {
+        slot_set_usable(slot, true);
+    } else if (refusal.code == ERROR_SCHEMA && pool->was_usable) {
+        db_conn_reset(slot->conn, refusal.text); // a restore may be under way
+    } else {
+        pool->listener.on_fatal(pool->listener.arg, &refusal);
+    }
+}
+
+static void on_up(void *arg, struct db_conn *conn) {
+    db_query(conn, &sql_login_check, 0, NULL, 0, on_login_checked, arg);
+}
+
+static void on_down(void *arg, struct db_conn *conn, const struct error *error, bool first) {
+    struct slot *slot = arg;
+    const struct pool *pool = slot->pool;
+    if (pool->was_usable) {
+        log_warn("database_lost", LOG_TEXT("error", error->text));
+        slot_set_usable(slot, false);
+    } else {
+        pool->listener.on_fatal(pool->listener.arg, error);
+    }
+}
+
+struct pool *pool_new(uv_loop_t *loop, const struct portal_config *config, struct pool_listener listener) {
+    size_t count = config->common.check ? 1 : (size_t)config->database_connections;
+    struct pool *pool = memory_alloc(sizeof *pool + count * sizeof *pool->slots);
+    *pool = (struct pool){.config = config, .listener = listener, .slot_count = count};
+    uv_idle_init(loop, &pool->soon);
+    pool->soon.data = pool;
+    for (struct slot *slot = pool->slots; slot < pool->slots + count; slot++) {
+        struct db_conn_options options = {
+            .url = config->common.database_url,
+            .direct_url = config->common.direct_database_url,
+            .application_name = portal_program.name,
+            .writes = true,
+            .skip_schema_check = true, // the login may not read rowbell.migrations
+            .statement_timeout_ms = STATEMENT_TIMEOUT_MS,
+            .keepalive_ms = KEEPALIVE_MS,
+            .arg = slot,
+            .on_up = on_up,
+            .on_down = on_down,
+        };
+        *slot = (struct slot){.pool = pool, .conn = db_conn_new(loop, &options)};
+    }
+    return pool;
+}
+
+void pool_close(struct pool *pool) {
+    struct closing *closing = closing_begin(free, pool, NULL, NULL);
+    for (size_t i = 0; i < pool->slot_count; i++) {
+        db_conn_close(pool->slots[i].conn, closing_done, closing_add(closing));
+    }
+    closing_handle(closing, &pool->soon);
+    closing_done(closing);
+}

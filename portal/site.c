@@ -1,0 +1,90 @@
+#include "portal/site.h"
+#include "common/http/page_file.h"
+#include "portal/files.h"
+#include <string.h>
+
+// An SVG can hold scripts, which would run if someone opened it by itself.
+static const char logo_policy[] = "default-src 'none'; style-src 'unsafe-inline'; frame-ancestors 'none'; sandbox";
+
+// Something that is served from memory, without a token.
+struct resource {
+    const char *type; // NULL: there is no such resource
+    const char *bytes;
+    size_t length;
+    const char *policy;
+};
+
+static struct resource resource_find(const struct site *site, const char *path) {
+    const struct brand *brand = &site->brand;
+    const struct embedded_file *file = page_file_find(portal_files, portal_files_count, path);
+    if (file) {
+        return (struct resource){page_file_type(file), file->bytes, file->length, site->page_policy.bytes};
+    }
+    if (strcmp(path, "/brand.json") == 0) {
+        return (struct resource){"application/json", brand->json.bytes, brand->json.length, NULL};
+    }
+    if (strcmp(path, "/logo") == 0) {
+        return (struct resource){brand->logo_type, brand->logo.bytes, brand->logo.length, logo_policy};
+    }
+    if (strcmp(path, "/healthz") == 0 || strcmp(path, "/readyz") == 0) {
+        return (struct resource){"text/plain; charset=utf-8", "ok\n", strlen("ok\n"), NULL};
+    }
+    return (struct resource){0};
+}
+
+// Answers OPTIONS, a method that the path does not have, or an unknown path.
+static void reply_with_methods(struct reply reply, bool is_resource) {
+    struct buffer methods = {0};
+    if (is_resource) {
+        buffer_text(&methods, "GET, HEAD, ");
+    }
+    routes_append_methods(reply.request->path, &methods);
+    if (methods.length == 0) {
+        reply_problem(&reply, 404, NULL);
+        return;
+    }
+    buffer_text(&methods, "OPTIONS");
+    reply.allow = methods.bytes;
+    if (strcmp(reply.request->method, "OPTIONS") == 0) {
+        reply_json(&reply, 204, NULL);
+    } else {
+        reply_problem(&reply, 405, NULL);
+    }
+    buffer_free(&methods);
+}
+
+void site_handle(void *arg, struct http_exchange *exchange, const struct http_request *request) {
+    const struct site *site = arg;
+    struct reply reply = {.exchange = exchange, .request = request, .origins = &site->config->origins};
+    const struct route *route = routes_find(request->method, request->path);
+    if (route) {
+        api_handle(site->api, route, &reply);
+        return;
+    }
+    struct resource resource = resource_find(site, request->path);
+    if (!resource.type || (strcmp(request->method, "GET") != 0 && strcmp(request->method, "HEAD") != 0)) {
+        reply_with_methods(reply, resource.type != NULL);
+    } else if (!site->ready && strcmp(request->path, "/readyz") == 0) {
+        reply_problem(&reply, 503, NULL);
+    } else {
+        reply.policy = resource.policy;
+        reply_send(&reply, 200, resource.type, resource.bytes, resource.length);
+    }
+}
+
+bool site_init(struct site *site, const struct portal_config *config, struct error *ret_error) {
+    *site = (struct site){.config = config};
+    buffer_format(&site->page_policy,
+                  "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; "
+                  "base-uri 'none'; form-action 'none'; frame-ancestors%s",
+                  config->origins.count == 0 ? " 'none'" : "");
+    for (size_t i = 0; i < config->origins.count; i++) {
+        buffer_format(&site->page_policy, " %s", config->origins.items[i]);
+    }
+    return brand_init(&site->brand, config, ret_error);
+}
+
+void site_close(struct site *site) {
+    brand_close(&site->brand);
+    buffer_free(&site->page_policy);
+}

@@ -1,0 +1,11 @@
+-- Answers one request of the API.
+-- Parameters:
+--   @token
+--   @operation
+--   @parameters       of the path and the query
+--   @body             or NULL
+--   @idempotency_key  or NULL
+-- Rows: one. The reason is for the log, and never for the customer.
+-- Locks and indexes: those of the operation, in schema/portal/.
+select r.status, r.answer, r.retry_after, r.reason
+  from rowbell.portal_request(@token::text, @operation::text, @parameters::jsonb, @body::text, @idempotency_key::text) r;

@@ -1,0 +1,1 @@
+# The keys are explained in tests/meson.build.
