@@ -39,6 +39,7 @@ table_migrations = [
   '0038_joins_and_columns.sql',
   '0039_stored_rights.sql',
   '0040_tenants.sql',
+  '0041_portal.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

@@ -25,10 +25,11 @@ begin
       from pg_class c where c.relnamespace = 'rowbell'::regnamespace and c.relkind = 'v'
     union all values
       ('subscriptions',      'share row exclusive', null, 2),
+      ('attempts_stored',    'share row exclusive', null, 2),
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
-      ('subscriptions',      'access exclusive',    40,   1),   -- also ends the calls of functions that are removed
+      ('subscriptions',      'access exclusive',    41,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
       ('history',            'access exclusive',    40,   1),

@@ -151,6 +151,17 @@ function_files = files(
   'contract/test_events.sql',
   'contract/documents.sql',
 
+  'portal/problems.sql',
+  'portal/input.sql',
+  'portal/offer.sql',
+  'portal/endpoint_attempts.sql',
+  'portal/links.sql',
+  'portal/endpoints.sql',
+  'portal/customer_attempts.sql',
+  'portal/sending.sql',
+  'portal/request_log.sql',
+  'portal/request.sql',
+
   'housekeeping/prune_rows.sql',
   'housekeeping/prune.sql',
   'housekeeping/set_aside.sql',

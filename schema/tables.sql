@@ -139,8 +139,11 @@ create table rowbell.subscriptions (
   steered_by      name[],                               -- Operators who chose its condition. It reads only values that they may read.
   order_by_scope  boolean not null default false,       -- Whether each tenant has its own topics, and therefore its own order.
   body_changed_at timestamptz,                          -- When an option that shapes its bodies last changed; NULL if none has.
-  once_included   text[]                                -- The columns that it included before such changes. Answers may quote them.
+  once_included   text[],                               -- The columns that it included before such changes. Answers may quote them.
+  customer        text,                                 -- The customer who manages it in the portal; NULL for the application's own.
+  description     text                                  -- The customer's note.
 );
+create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
 create index subscriptions_owner on rowbell.subscriptions (owner);
 
 -- Which subscriptions want which type. Triggers maintain it, so that a relay matches by an index.
@@ -592,6 +595,47 @@ create table rowbell.subscription_history (
   failed          bigint not null,                      -- The sum of the unsuccessful ones.
   p99_ms          real,                                 -- The highest p99_ms of its samples.
   primary key (step_minutes, started_at, subscription_id)
+);
+
+-- The links that open the portal for one customer. Revoking one deletes it.
+create table rowbell.portal_links (
+  token_digest bytea primary key,                       -- The SHA-256 of its token.
+  id           uuid not null default gen_random_uuid(),
+                                                        -- Names it for revoke_portal_links.
+  owner        name not null,                           -- The role with whose rights it acts, and who owns its endpoints.
+  customer     text not null,                           -- The application's name for the customer.
+  scope        text not null,                           -- The tenant, as rowbell.scope_of stores it.
+  types        text[] not null,                         -- Patterns of the event types on offer.
+  columns      text[] not null,                         -- The columns whose values are on offer.
+  rights       text not null,                           -- manage or view.
+  options      jsonb not null,                          -- Its limits and switches: see rowbell.link_options.
+  expires_at   timestamptz not null                     -- When it stops working.
+);
+create index portal_links_customer on rowbell.portal_links (customer);
+create index portal_links_expiry on rowbell.portal_links (expires_at);
+
+-- The changes that customers have made in the last day.
+create table rowbell.portal_requests (
+  customer_key    text not null,                        -- See rowbell.customer_key.
+  idempotency_key text not null,                        -- The request's Idempotency-Key, or a random one.
+  made_at         timestamptz not null default clock_timestamp(),
+                                                        -- When it was carried out.
+  quota           text not null,                        -- The limit that it counts against.
+  request_digest  bytea not null,                       -- The SHA-256 of its operation, parameters and body.
+  answer          jsonb,                                -- Its answer, without secrets.
+  primary key (customer_key, idempotency_key)
+);
+create index portal_requests_age on rowbell.portal_requests (made_at);
+create index portal_requests_quota on rowbell.portal_requests (customer_key, quota, made_at);
+
+-- An index of attempts_stored by time, for the endpoints of customers.
+create table rowbell.endpoint_attempts (
+  started_at      timestamptz not null,                 -- When the attempt began.
+  event_seq       bigint not null,                      -- Its event.
+  subscription_id int not null,                         -- Its endpoint.
+  attempt         smallint not null,                    -- Its number within the job.
+  failed          boolean not null,                     -- Whether its class is other than delivered.
+  primary key (subscription_id, failed, started_at, event_seq, attempt)
 );
 
 -- The files that `rowbell migrate` has applied. The table's comment repeats them for dumps without data.

@@ -22,6 +22,8 @@
 #define LOCK_DUTY 0x726f7769
 // Held by the one `rowbell apply` that runs, and by each of its steps. Session and transaction.
 #define LOCK_APPLY 0x726f776a
+// Second key: a hash of a customer, whose changes in the portal take turns. Transaction.
+#define LOCK_CUSTOMER 0x726f776b
 // Second key: random. Shared by each gateway that has no Redis and needs NOTIFY. Session.
 #define LOCK_NOTIFY_REQUEST 0x726f776e
 // One bigint key, "rowbell" in ASCII. Held by the one migration that runs. Transaction.

@@ -38,6 +38,13 @@ begin
   return (select c.ticket || c.name from rowbell.caller c);
 end $$;
 
+-- Returns the ticket that a role would get. With it, the portal calls functions as the owner of a link.
+create or replace function rowbell.ticket_of(role name) returns text
+language sql stable
+return (select encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, role, pg_backend_pid(), extract(epoch from now())),
+                                        'UTF8')), 'hex') || role::text collate "default"
+          from rowbell.caller_key k);
+
 -- Returns the role that got this ticket. Raises an error if it is forged or from another transaction.
 create or replace function rowbell.caller_of(ticket text) returns name
 language plpgsql stable as $$

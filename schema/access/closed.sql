@@ -39,6 +39,8 @@ grant execute on function rowbell.event_id, rowbell.event_seq, rowbell.receipt, 
   rowbell.published_now, rowbell.published_parts, rowbell.follow_tables, rowbell.follow_ddl, rowbell.lock_gently, rowbell.lastval_kept,
   rowbell.caller_ticket, rowbell.webhook_default, rowbell.keeps_lastval, rowbell.raise_sequences, rowbell.stream_channel,
   rowbell.is_following to public;
+-- Its token decides what it does.
+grant execute on function rowbell.portal_request to public;
 -- It checks the grant of add_schedule itself.
 grant execute on function rowbell.set_schedule to public;
 -- These ask the server about its WAL, with the caller's rights.

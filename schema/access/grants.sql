@@ -122,6 +122,12 @@ grant execute on function rowbell.list_types, rowbell.describe_types, rowbell.do
 grant execute on function rowbell.set_type_schema to rowbell_record, rowbell_operator;
 grant execute on function rowbell.test_event to rowbell_operator;
 
+-- The portal. Its process needs no grant.
+grant execute on function rowbell.portal_link, rowbell.revoke_portal_links, rowbell.set_subscription_customer
+  to rowbell_subscribe, rowbell_operator;
+grant select (customer, description) on rowbell.subscriptions to rowbell_operator;
+grant execute on function rowbell.prune_portal to rowbell_dispatcher;
+
 -- An application's tests.
 grant execute on function rowbell.clear_events, rowbell.recorded_events to rowbell_operator;
 

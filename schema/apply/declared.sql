@@ -5,7 +5,8 @@
 create or replace function rowbell.subscription_is_customers(caller name, target rowbell.subscriptions) returns boolean
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  return (target).scope is not null and (target).owner <> caller
+  return (target).customer is not null
+      or (target).scope is not null and (target).owner <> caller
          and not exists (select from pg_roles r where r.rolname = (target).owner and rowbell.is_operator(r.rolname))
          and not exists (select from rowbell.managed m where m.subscription_id = (target).id);
 end $$;

@@ -87,6 +87,9 @@ begin
   end if;
   if stored.kind = 'sse' or stored.id is not null and not rowbell.may_manage(caller, stored.owner) then
     perform rowbell.plan_refuse('the name is taken: choose another');
+  elsif stored.customer is not null then
+    perform rowbell.plan_refuse('a customer manages it: leave it out, or take it back with '
+                                'rowbell.set_subscription_customer');
   end if;
   return stored;
 end $$;

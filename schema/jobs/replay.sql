@@ -77,7 +77,8 @@ begin
            where l.fanned_out_at is not null and l.occurred_at >= since and (until is null or l.occurred_at < until)
              and (not target.id = any (l.fanout) or again and not rowbell.job_exists(target.id, l.seq))
              and l.kind in ('row', 'collection', 'domain')
-             and l.type_id not in (select t.id from rowbell.event_types t where t.type = 'rowbell.backfill.done')
+             and l.type_id not in (select t.id from rowbell.event_types t
+                                    where t.type in ('rowbell.backfill.done', 'rowbell.test'))
              and (types is null
                   or l.type_id in (select t.id from rowbell.event_types t, unnest(types) as p
                                     where rowbell.type_matches(p, t.type)))

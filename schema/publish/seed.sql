@@ -31,7 +31,8 @@ begin
     ('rowbell.subscription.disabled', 'A subscription was disabled: by its receiver, or after days without a success', true),
     ('rowbell.backlog', 'Work waits for longer than it should', true),
     ('rowbell.backfill.read', 'An existing row, for the subscription that asked for a backfill', false),
-    ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false)
+    ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false),
+    ('rowbell.test', 'A test, for the endpoint whose customer asked for it', false)
     -- end
     on conflict (type) do nothing;
   perform setval('rowbell.event_types_id_seq', max(t.id)) from rowbell.event_types t;   -- each conflict took a number

@@ -31,11 +31,15 @@ return case when secret is not null then coalesce(
                                    when 'signing' then coalesce((subscription).settings ->> 'signature', 'standard')
                                    else 'authorization' end)) end;
 
+-- Returns 256 random bits. Without an extension, UUIDs are the only strong source.
+create or replace function rowbell.random_key() returns bytea
+language sql volatile
+return sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()));
+
 -- Returns a new signing secret.
 create or replace function rowbell.new_secret() returns text
 language sql volatile set search_path = pg_catalog, pg_temp
-return 'whsec_' || encode(sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid())
-                                 || uuid_send(gen_random_uuid())), 'base64');
+return 'whsec_' || encode(rowbell.random_key(), 'base64');
 
 -- PUBLIC
 -- Adds a new signing secret. The old secrets also sign until the grace period ends (0 to 7 days). Returns the new

@@ -1,0 +1,166 @@
+-- What a customer sees of attempts. The stored error and the peer can describe our network, so they are never shown.
+
+-- Says in a customer's words how an attempt ended. `code` is from rowbell.attempt_code.
+create or replace function rowbell.attempt_message(class text, code text, status smallint) returns text
+language sql stable
+return case
+  when class = 'aborted' then 'Your server declined the event.'
+  when class <> 'delivered' and status between 300 and 399
+    then format('Your server answered %s. Redirects are not followed, so use the final URL.', status)
+  when status is not null then format('Your server answered %s.', status)
+  else (select coalesce(words ->> code, words ->> class, 'We could not send the event. The fault is on our side.')
+          from cast('{
+    "delivered": "Your server accepted the event.",
+    "dns": "The host name of the URL could not be looked up.",
+    "dns_nxdomain": "The host name of the URL does not exist.",
+    "connect": "We could not connect to your server.",
+    "connection_refused": "Your server refused the connection.",
+    "connection_closed": "Your server closed the connection without an answer.",
+    "invalid_answer": "The answer of your server was not valid HTTP.",
+    "tls": "We could not make a secure connection to your server.",
+    "certificate_expired": "The certificate of your server has expired.",
+    "certificate_not_yet_valid": "The certificate of your server is not valid yet.",
+    "certificate_wrong_name": "The certificate of your server is for another host name.",
+    "certificate_untrusted": "The certificate of your server is not signed by a known authority.",
+    "timeout": "Your server did not answer in time.",
+    "egress_denied": "We do not send to this address. Use one that is on the public internet.",
+    "oauth_failed": "Your token server gave us no access token. Check the OAuth2 settings.",
+    "condition": "The condition could not be evaluated for this event.",
+    "lost": "The attempt was interrupted on our side. Your server may have received the event."}' as jsonb) as words)
+end;
+
+-- Returns attempts as the API shows them, in the same order. One whose event is pruned, or not on offer, does not say
+-- what was sent.
+create or replace function rowbell.attempts_json(link rowbell.portal_links, entries rowbell.endpoint_attempts[])
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+begin
+  return to_jsonb(array(
+    select jsonb_build_object(
+             'id', rowbell.endpoint_attempt_id(x), 'event_id', e.id, 'type', e.type, 'subject', e.subject,
+             'number', x.attempt, 'started_at', x.started_at, 'duration_ms', round(a.total_ms::numeric),
+             'succeeded', not x.failed, 'status', a.status, 'code', a.code,
+             'message', rowbell.attempt_message(a.class, a.code, a.status),
+             'next_attempt_at', case when w.state = 'waiting' then w.run_at end,
+             'delivery', case when w.state = 'poisoned' then 'failed'
+                              when w.state is not null then w.state
+                              when j.is_open then 'sending'
+                              when a.was_delivered then 'delivered'
+                              else 'cancelled' end)
+      from unnest(entries) x
+      join lateral (select t.started_at, t.class, t.status, t.total_ms,
+                           rowbell.attempt_code(t.code, t.class, t.status, t.error) as code,
+                           bool_or(t.class = 'delivered') over () as was_delivered
+                      from rowbell.attempts_of(x.event_seq) t where t.subscription_id = x.subscription_id
+                     order by (t.started_at, t.attempt) = (x.started_at, x.attempt) desc limit 1) a
+        on a.started_at = x.started_at
+      left join lateral rowbell.offer_event(link, x.event_seq) e on true
+      left join lateral (select k.state, k.run_at from rowbell.jobs_waiting k
+                          where k.subscription_id = x.subscription_id and k.event_seq = x.event_seq limit 1) w on true
+      left join lateral (select true as is_open from rowbell.jobs k
+                          where k.subscription_id = x.subscription_id and k.event_seq = x.event_seq limit 1) j on true
+     order by x.started_at desc, x.event_seq desc, x.attempt desc));
+end $$;
+
+-- Returns the attempts of one event that an endpoint's list has.
+create or replace function rowbell.attempts_listed(endpoint_id int, seq bigint) returns setof rowbell.endpoint_attempts
+language sql stable
+begin atomic
+  select x.* from rowbell.attempts_of(seq) a
+   cross join lateral (
+     select * from rowbell.endpoint_attempts k
+      where (k.subscription_id, k.failed, k.started_at, k.event_seq, k.attempt)
+            = (endpoint_id, a.class <> 'delivered', a.started_at, seq, a.attempt) limit 1) x
+   where a.subscription_id = endpoint_id;
+end;
+
+-- Returns the attempt with this id, or ends the request.
+create or replace function rowbell.attempt_require(endpoint rowbell.subscriptions, id text)
+returns rowbell.endpoint_attempts
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  seq   constant bigint := (select p.event_seq from rowbell.endpoint_attempt_parts(id) p);
+  entry rowbell.endpoint_attempts;
+begin
+  select * into entry from rowbell.attempts_listed(endpoint.id, seq) x where rowbell.endpoint_attempt_id(x) = id;
+  if not found then
+    perform rowbell.portal_refuse('not_found', 'There is no such attempt.');
+  end if;
+  return entry;
+end $$;
+
+-- Answers list_attempts. The successes and the failures are two ranges of the key, and a page reads the end of each.
+create or replace function rowbell.portal_attempts(
+  link rowbell.portal_links, endpoint rowbell.subscriptions, parameters jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_bitmapscan = off set plan_cache_mode = force_generic_plan as $$
+declare
+  most     constant int := coalesce(rowbell.input_number(parameters, 'limit', 1, 100), 50);
+  outcomes constant boolean[] :=
+    array_remove('{true,false}', not rowbell.input_text(parameters, 'failed', 'true|false', 'true or false')::boolean);
+  event    constant uuid :=
+    rowbell.input_text(parameters, 'event', '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}', 'the id of an event')::uuid;
+  seq      constant bigint := rowbell.event_seq(event);
+  before   record;
+  entries  rowbell.endpoint_attempts[];
+begin
+  select * into before from rowbell.endpoint_attempt_parts(coalesce(parameters ->> 'cursor', '9999999999999999-0-0'));
+  if not found then
+    perform rowbell.portal_refuse('invalid', 'cursor must be the next_cursor of an earlier page.', 'cursor');
+  elsif event is null then
+    entries := array(
+      select x.entry from unnest(outcomes) as outcome cross join lateral (
+        select k as entry, k.* from rowbell.endpoint_attempts k
+         where k.subscription_id = endpoint.id and k.failed = outcome
+           and (k.started_at, k.event_seq, k.attempt) < (before.started_at, before.event_seq, before.attempt)
+         order by k.started_at desc, k.event_seq desc, k.attempt desc limit most + 1) x
+       order by x.started_at desc, x.event_seq desc, x.attempt desc limit most + 1);
+  else
+    entries := array(
+      select x from rowbell.attempts_listed(endpoint.id, seq) x
+       where x.failed = any (outcomes) and (x.started_at, x.attempt) < (before.started_at, before.attempt)
+       order by x.started_at desc, x.attempt desc limit most + 1);
+  end if;
+  return jsonb_build_object(
+    'data', rowbell.attempts_json(link, entries[:most]),
+    'next_cursor', case when cardinality(entries) > most then rowbell.endpoint_attempt_id(entries[most]) end);
+end $$;
+
+-- Answers get_attempt. job_body and job_answers apply the owner's rights; their reasons name roles and tables.
+create or replace function rowbell.portal_attempt(link rowbell.portal_links, endpoint rowbell.subscriptions, id text)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  ticket  constant text := rowbell.ticket_of(link.owner);
+  entry   constant rowbell.endpoint_attempts := rowbell.attempt_require(endpoint, id);
+  summary constant jsonb := rowbell.attempts_json(link, array[entry]) -> 0;
+  excess  constant text := 'It may have columns that this link does not show.';
+  note    text;
+  sent    record;
+  got     record;
+begin
+  note := case when link.options -> 'bodies' <> 'true'
+                 or not has_function_privilege(link.owner, 'rowbell.job_body'::regproc::oid, 'execute')
+                 or not has_function_privilege(link.owner, 'rowbell.job_answers'::regproc::oid, 'execute')
+                 then 'This link does not show bodies and answers.'
+               when summary -> 'event_id' = 'null' then 'The event is no longer available.'
+               when not rowbell.call_texts(endpoint.settings, 'include') <@ link.columns then excess end;
+  if note is not null then
+    return summary || jsonb_build_object('body', null, 'body_note', note, 'answer', null, 'answer_note', note);
+  end if;
+  select * into sent from rowbell.job_body(endpoint.name, entry.event_seq, greatest(entry.attempt, 1), ticket);
+  select * into got from rowbell.job_answers(endpoint.name, entry.event_seq, ticket) a
+   where (a.started_at, a.attempt) = (entry.started_at, entry.attempt);
+  note := case when got.is_private and link.options -> 'private_answers' <> 'true'
+                 then 'Answers from this address are not shown.'
+               when got.hidden is not null then 'The answer is not available.'
+               when got.answer is not null and not endpoint.once_included <@ link.columns then excess end;
+  return summary || jsonb_build_object(
+    'body', sent.body,
+    'body_note', case when sent.body is null then 'The body is no longer available.'
+                      when sent.caveat is not null
+                        then 'This is the body as it would be sent now. Your server may not have received it so.' end,
+    'answer', case when note is null then got.answer end, 'answer_note', note);
+end $$;

@@ -1,0 +1,140 @@
+-- A customer's endpoints. They are webhooks, and are changed by the application's own functions with a ticket of the
+-- link's owner. So each change passes the checks, and needs the rights, that it would for the owner.
+
+-- Returns the endpoints that a link shows.
+create or replace function rowbell.endpoints_of(link rowbell.portal_links) returns setof rowbell.subscriptions
+language sql stable
+begin atomic
+  select * from rowbell.subscriptions s
+   where s.customer = (link).customer and s.scope = (link).scope and s.owner = (link).owner;
+end;
+
+-- Returns what a customer may set, for rowbell.input_body. All but the description are options of a webhook.
+create or replace function rowbell.endpoint_shape() returns jsonb
+language sql immutable
+return '{"description": "string", "url": "string", "types": "array", "include": "array", "condition": "string",
+         "headers": "object", "ordered": "boolean", "batch_size": "number",
+         "oauth_token_url": "string", "oauth_client_id": "string", "oauth_client_secret": "string",
+         "oauth_scope": "string", "oauth_audience": "string", "oauth_credentials": "string"}'::jsonb;
+
+-- Returns an endpoint as the API shows it: without secrets, and without the values of headers.
+create or replace function rowbell.endpoint_json(endpoint_id int) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  shown constant jsonb := rowbell.endpoint_shape() - rowbell.option_keys('secret') - 'headers';
+begin
+  return (
+    select (select jsonb_object_agg(key, s.settings -> key) from jsonb_object_keys(shown) as key)
+           || jsonb_build_object(
+                'id', s.name, 'description', s.description, 'state', s.state, 'types', s.types, 'ordered', s.ordered,
+                'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
+                'header_names', array(select jsonb_object_keys(s.settings -> 'headers') order by 1),
+                'created_at', s.created_at, 'last_success_at', h.last_success_at, 'failing_since', h.failing_since)
+      from rowbell.subscriptions s left join rowbell.subscription_state h on h.subscription_id = s.id
+     where s.id = endpoint_id);
+end $$;
+
+-- Returns the endpoint with the changes applied, or ends the request. A check for a plan looks at no table and no
+-- role, so its messages are fit for a customer.
+create or replace function rowbell.endpoint_changed(was rowbell.subscriptions, changes jsonb)
+returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  problem text;
+begin
+  return rowbell.subscription_checked(was.owner, was, changes, planning => true);
+exception when invalid_parameter_value or program_limit_exceeded then
+  problem := regexp_replace(sqlerrm, '^rowbell[a-z_.]*: ', '');
+  perform rowbell.portal_refuse('invalid', problem || '.', coalesce(
+    (select key from jsonb_object_keys(rowbell.endpoint_shape()) as key, strpos(lower(problem), rtrim(key, 's')) as at
+      where at > 0 and changes ? key order by at limit 1), ''));
+  return null;
+end $$;
+
+-- Turns what a customer has sent into checked options of a webhook. Members that change nothing are left out.
+create or replace function rowbell.endpoint_changes(link rowbell.portal_links, was rowbell.subscriptions, given jsonb)
+returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  before  constant jsonb := rowbell.endpoint_json(was.id);
+  changes jsonb;
+  plain   text;
+  wanted  rowbell.subscriptions;
+begin
+  perform rowbell.portal_refuse('invalid', 'A description has at most 500 characters.', 'description')
+    where length(given ->> 'description') > 500;
+  perform rowbell.portal_refuse('invalid', format('An endpoint needs %s.', r.words), r.key)
+     from (values ('url', 'a URL'), ('types', 'at least one event type')) as r (key, words)
+    where coalesce(given -> r.key, before -> r.key, 'null') in ('null', '""', '[]');
+  select jsonb_object_agg(m.key, case
+           when m.value in ('null', '""', '[]', '{}') then null
+           when m.key = any (rowbell.option_keys('secret')) then to_jsonb('plain:' || (m.value #>> '{}'))
+           else m.value end)
+    into changes from jsonb_each(given - 'description' - 'state') m where m.value is distinct from before -> m.key;
+  if changes is null then
+    return null;
+  end if;
+
+  for plain in select key from unnest('{url,oauth_token_url}'::text[]) as key
+                where rowbell.trimmed(changes ->> key) ~* '^http:' loop
+    perform rowbell.portal_refuse('invalid', 'The URL must begin with https://.', plain)
+      where link.options -> 'allow_http' <> 'true';
+    changes := changes || '{"allow_http": true}';
+  end loop;
+  if was.id is null then
+    changes := changes || jsonb_build_object('scope', link.scope, 'keep_answers', link.options -> 'bodies');
+  end if;
+  wanted := rowbell.endpoint_changed(was, changes);
+  perform rowbell.offer_check(link, wanted);
+  perform rowbell.offer_check_known(link, was, wanted);
+  return changes;
+end $$;
+
+-- Answers add_endpoint.
+create or replace function rowbell.portal_add(link rowbell.portal_links, given jsonb) returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  name    constant text := 'ep_' || left(encode(rowbell.random_key(), 'hex'), 20);
+  most    constant int := (link.options -> 'max_endpoints')::int;
+  options constant jsonb :=
+    rowbell.endpoint_changes(link, rowbell.subscription_new(name, 'webhook', link.owner), given);
+  added   record;
+begin
+  if (select count(*) from rowbell.endpoints_of(link)) >= most then
+    perform rowbell.portal_refuse('too_many_endpoints', format('The limit of endpoints is %s. Remove one first.', most));
+  end if;
+  added := rowbell.subscription_add_as('webhook', name, options, ticket => rowbell.ticket_of(link.owner));
+  update rowbell.subscriptions s set customer = link.customer, description = nullif(given ->> 'description', '')
+   where s.id = added.id;
+  return rowbell.endpoint_json(added.id) || jsonb_build_object('secret', added.secret);
+end $$;
+
+-- Answers change_endpoint.
+create or replace function rowbell.portal_change(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
+returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ticket    constant text := rowbell.ticket_of(link.owner);
+  new_state constant text := lower(rowbell.input_text(given, 'state', 'active|paused', 'active or paused') collate "C");
+  changes   constant jsonb := rowbell.endpoint_changes(link, endpoint, given);
+begin
+  perform rowbell.subscription_set_as('webhook', endpoint.name, changes, ticket) where changes is not null;
+  perform rowbell.set_subscription_state_as(endpoint.name, new_state, ticket) where new_state <> endpoint.state;
+  update rowbell.subscriptions s set description = nullif(given ->> 'description', '')
+   where s.id = endpoint.id and given ? 'description';
+  return rowbell.endpoint_json(endpoint.id);
+end $$;
+
+-- Answers rotate_secret.
+create or replace function rowbell.portal_rotate(link rowbell.portal_links, endpoint rowbell.subscriptions, given jsonb)
+returns jsonb
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  grace constant int := coalesce(rowbell.input_number(given, 'grace_seconds', 0, 604800), 86400);
+begin
+  return jsonb_build_object('secret', rowbell.rotate_secret_as(
+    endpoint.name, make_interval(secs => grace), null, rowbell.ticket_of(link.owner)));
+exception when object_not_in_prerequisite_state then
+  perform rowbell.portal_refuse('conflict', 'Too many old secrets are still valid. Rotate without a grace period.');
+  return null;
+end $$;

@@ -1,0 +1,107 @@
+-- What a link offers: event types and columns, within one scope. The links of one customer can offer different things,
+-- so an endpoint may get more than the link at hand offers. That link then shows and redirects none of the excess.
+
+-- Returns the webhook that would get all that a link offers. It is not stored.
+create or replace function rowbell.offer_webhook(link rowbell.portal_links) returns rowbell.subscriptions
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  webhook rowbell.subscriptions := rowbell.subscription_new(null, 'webhook', link.owner);
+begin
+  webhook.id := 0;
+  webhook.types := link.types;
+  webhook.scope := link.scope;
+  webhook."coalesce" := false;
+  webhook.settings := jsonb_build_object('include', link.columns);
+  return webhook;
+end $$;
+
+-- Returns the columns on offer for each type, and why the owner may not read one.
+create or replace function rowbell.offer_columns(link rowbell.portal_links)
+returns table (type text, name text, denied text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  webhook constant rowbell.subscriptions := rowbell.offer_webhook(link);
+begin
+  return query
+    select t.type, c, rowbell.columns_denied(link.owner, p.relation, array[rowbell.included_column(p, c)::text])
+      from rowbell.contract_types(link.owner, webhook, null) t
+      join rowbell.contract_tables(webhook) p on p.name = t.table_name
+      join unnest(link.columns) as c on c = any (rowbell.included_names(p));
+end $$;
+
+-- True if a link offers this type, or every type that this pattern can ever match.
+create or replace function rowbell.offer_covers(link rowbell.portal_links, wanted text) returns boolean
+language sql immutable
+return exists (select from unnest((link).types) as offered where rowbell.type_matches(offered, wanted));
+
+-- Returns an event if a link may show it, or else NULL. A backfill counts as the creates of its table.
+create or replace function rowbell.offer_event(link rowbell.portal_links, event_seq bigint)
+returns table (id uuid, type text, subject text)
+language sql stable
+begin atomic
+  select rowbell.event_id(e.occurred_at, e.seq), t.type, e.subject
+    from rowbell.events e cross join lateral (select y.type from rowbell.event_types y where y.id = e.type_id limit 1) t
+   where e.seq = event_seq and rowbell.scope_tenant(e.scope) in ((link).scope, '*')
+     and (t.type = 'rowbell.test' or rowbell.offer_covers(
+            link, case when starts_with(t.type, 'rowbell.backfill.') then (e.data ->> 'table') || '.create'
+                       else t.type end))
+   limit 1;
+end;
+
+-- Ends the request if an endpoint gets, or filters by, anything that the link does not offer.
+create or replace function rowbell.offer_check(link rowbell.portal_links, endpoint rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.portal_refuse('not_offered', format('The event type %s is not on offer.', to_json(wanted)), 'types')
+     from unnest(endpoint.types) as wanted where not rowbell.offer_covers(link, wanted);
+  perform rowbell.portal_refuse('not_offered', format('The column %s is not on offer.', to_json(wanted)),
+                                case when endpoint.settings -> 'include' ? wanted then 'include' else 'condition' end)
+     from unnest(rowbell.values_columns(endpoint)) as wanted where wanted <> all (link.columns);
+end $$;
+
+-- Ends the request if a change adds a type or a column that no event has. The application would get a warning for
+-- that, which a customer cannot see.
+create or replace function rowbell.offer_check_known(
+  link rowbell.portal_links, was rowbell.subscriptions, wanted rowbell.subscriptions)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  known text[] := array(select t.type from rowbell.contract_types(link.owner, rowbell.offer_webhook(link), null) t
+                         where t.kind in ('row', 'declared'));
+begin
+  perform rowbell.portal_refuse('not_offered', format('The event type %s is not on offer.', to_json(added)), 'types')
+     from unnest(wanted.types) as added
+    where (added = any (was.types)) is not true
+      and not exists (select from unnest(known) as type where rowbell.type_matches(added, type));
+  perform rowbell.portal_refuse('not_offered', 'A condition must name each column, as in $.new.total.', 'condition')
+     from rowbell.condition_reads(wanted.condition) r
+    where r.name is null and wanted.condition::text is distinct from was.condition::text;
+
+  link.types := wanted.types;
+  known := rowbell.values_columns(was) || array(select c.name from rowbell.offer_columns(link) c);
+  perform rowbell.portal_refuse('invalid', format('None of the chosen event types has the column %s.', to_json(added)),
+                                case when wanted.settings -> 'include' ? added then 'include' else 'condition' end)
+     from unnest(rowbell.values_columns(wanted)) as added where added <> all (known);
+end $$;
+
+-- Answers get_session.
+create or replace function rowbell.portal_session(link rowbell.portal_links) returns jsonb
+language sql stable
+return jsonb_build_object(
+  'customer', (link).customer, 'rights', (link).rights, 'expires_at', (link).expires_at, 'types', (link).types,
+  'columns', (link).columns, 'bodies', (link).options -> 'bodies', 'allow_http', (link).options -> 'allow_http',
+  'limits', (link).options - '{bodies,allow_http,private_answers}'::text[]);
+
+-- Answers list_types. It leaves out a column that the owner may no longer read.
+create or replace function rowbell.portal_types(link rowbell.portal_links) returns jsonb
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  link.columns := array(select c.name from rowbell.offer_columns(link) c group by c.name having count(c.denied) = 0);
+  return jsonb_build_object('data', array(
+    select jsonb_build_object('type', t.type, 'description', nullif(t.description, ''), 'schema', t.schema,
+                              'example', t.example, 'columns', coalesce(c.names, '{}'))
+      from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
+      left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o
+                  group by o.type) c on c.type = t.type
+     where t.kind in ('row', 'declared') order by t.type collate "C"));
+end $$;

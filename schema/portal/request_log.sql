@@ -1,0 +1,77 @@
+-- The table portal_requests has the changes that each customer has made in the last day. It answers a repeated
+-- Idempotency-Key, and the limits per hour count its rows. A request that was refused leaves no row.
+
+-- Returns the row of an earlier request with this key, or else a new row without made_at.
+create or replace function rowbell.request_open(link rowbell.portal_links, key text, parts text[])
+returns rowbell.portal_requests
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  digest  constant bytea := sha256(convert_to(parts::text, 'UTF8'));
+  request rowbell.portal_requests;
+begin
+  perform rowbell.portal_refuse('invalid', 'An Idempotency-Key has 1 to 255 printable ASCII characters.')
+    where key collate "C" !~ '^[ -~]{1,255}$';
+  select * into request from rowbell.portal_requests r
+   where r.customer_key = rowbell.customer_key(link) and r.idempotency_key = key;
+  perform rowbell.portal_refuse('key_reused', 'This Idempotency-Key was used for another request.')
+    where request.request_digest <> digest;
+  request.customer_key := rowbell.customer_key(link);
+  request.idempotency_key := coalesce(key, gen_random_uuid()::text);
+  request.request_digest := digest;
+  return request;
+end $$;
+
+-- Returns the limit that a request counts against, or ends the request if that is used up. A long replay counts as
+-- one: a call with the cursor that the call before it has returned counts as a retry.
+create or replace function rowbell.request_quota(link rowbell.portal_links, quota text, replay_cursor text) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+#variable_conflict use_variable
+declare
+  since constant timestamptz := clock_timestamp() - interval '1 hour';
+  most  int;
+  used  record;
+begin
+  if replay_cursor is not null and replay_cursor = (
+       select r.answer ->> 'next_cursor' from rowbell.portal_requests r
+        where r.customer_key = rowbell.customer_key(link) and r.quota in (quota, 'retries_per_hour')
+          and r.made_at > since and r.answer ? 'next_cursor' order by r.made_at desc limit 1) then
+    quota := 'retries_per_hour';
+  end if;
+  most := (link.options -> quota)::int;
+  perform rowbell.portal_refuse('not_offered', format('This link allows no %s.', split_part(quota, '_', 1)))
+    where most = 0;
+  select r.made_at into used from rowbell.portal_requests r
+   where r.customer_key = rowbell.customer_key(link) and r.quota = quota and r.made_at > since
+   order by r.made_at desc offset most - 1 limit 1;
+  if found then
+    perform rowbell.portal_refuse('rate_limited', format('The limit of %s is %s.', replace(quota, '_', ' '), most),
+                                  retry_after => ceil(extract(epoch from used.made_at - since))::text);
+  end if;
+  return quota;
+end $$;
+
+-- Stores a request that was carried out, with its answer but without the secret in that.
+create or replace function rowbell.request_close(request rowbell.portal_requests, answer jsonb) returns void
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+begin
+  request.made_at := clock_timestamp();
+  request.answer := jsonb_set(answer, '{secret}', 'null', create_if_missing => false);
+  insert into rowbell.portal_requests values (request.*);
+end $$;
+
+-- Deletes at most `most` expired links and as many requests of more than a day ago. Returns their number.
+create or replace function rowbell.prune_portal(most int default 1000) returns bigint
+language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off
+begin atomic
+  with links as (
+    delete from rowbell.portal_links l
+     where l.ctid = any (array(select k.ctid from rowbell.portal_links k where k.expires_at < now()
+                                order by k.expires_at limit most for update skip locked))
+    returning 1),
+  requests as (
+    delete from rowbell.portal_requests r
+     where r.ctid = any (array(select k.ctid from rowbell.portal_requests k where k.made_at < now() - interval '1 day'
+                                order by k.made_at limit most for update skip locked))
+    returning 1)
+  select (select count(*) from links) + (select count(*) from requests);
+end;
