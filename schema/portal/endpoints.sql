@@ -101,7 +101,8 @@ declare
   added   record;
 begin
   if (select count(*) from rowbell.endpoints_of(link)) >= most then
-    perform rowbell.portal_refuse('too_many_endpoints', format('The limit of endpoints is %s. Remove one first.', most));
+    perform rowbell.portal_refuse('too_many_endpoints',
+                                  format('The limit of endpoints is %s. Remove one first.', most));
   end if;
   added := rowbell.subscription_add_as('webhook', name, options, ticket => rowbell.ticket_of(link.owner));
   update rowbell.subscriptions s set customer = link.customer, description = nullif(given ->> 'description', '')

@@ -20,12 +20,12 @@ create or replace function rowbell.offer_columns(link rowbell.portal_links)
 returns table (type text, name text, denied text)
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  webhook constant rowbell.subscriptions := rowbell.offer_webhook(link);
+  target constant rowbell.subscriptions := rowbell.offer_webhook(link);
 begin
   return query
     select t.type, c, rowbell.columns_denied(link.owner, p.relation, array[rowbell.included_column(p, c)::text])
-      from rowbell.contract_types(link.owner, webhook, null) t
-      join rowbell.contract_tables(webhook) p on p.name = t.table_name
+      from rowbell.contract_types(link.owner, target, null) t
+      join rowbell.contract_tables(target) p on p.name = t.table_name
       join unnest(link.columns) as c on c = any (rowbell.included_names(p));
 end $$;
 
@@ -34,7 +34,7 @@ create or replace function rowbell.offer_covers(link rowbell.portal_links, wante
 language sql immutable
 return exists (select from unnest((link).types) as offered where rowbell.type_matches(offered, wanted));
 
--- Returns an event if a link may show it, or else NULL. A backfill counts as the creates of its table.
+-- Returns an event if a link may show it, or else no row. A backfill counts as the creates of its table.
 create or replace function rowbell.offer_event(link rowbell.portal_links, event_seq bigint)
 returns table (id uuid, type text, subject text)
 language sql stable

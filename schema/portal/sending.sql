@@ -3,7 +3,8 @@
 -- Ends the request unless jobs of this endpoint would be sent now.
 create or replace function rowbell.endpoint_check_active(endpoint rowbell.subscriptions) returns void
 language sql
-return rowbell.portal_refuse('conflict', 'The endpoint is ' || nullif((endpoint).state, 'active') || '. Resume it first.');
+return rowbell.portal_refuse('conflict',
+                             'The endpoint is ' || nullif((endpoint).state, 'active') || '. Resume it first.');
 
 -- Answers send_test. No relay sees the event, so no other subscription gets it. It has no subject, and so no order.
 create or replace function rowbell.portal_test(endpoint rowbell.subscriptions) returns jsonb

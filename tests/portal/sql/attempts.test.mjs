@@ -1,0 +1,122 @@
+// What a customer sees of deliveries, and can have sent again (schema/portal).
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HANG, shop } from './shop.mjs';
+
+const EVER = { since: '2020-01-01T00:00:00+01:00' };
+
+test('bodies and answers are shown only as far as the link and its owner may', HANG, async t => {
+  const { admin, link, receiver } = await shop(t, { delivers: true });
+  const wide = { by: admin, include: ['total', 'margin'], options: { private_answers: true } };
+  const acme = await link('acme', wide), at = await acme.add({ include: ['margin'] });
+  receiver.status = 400;
+  await admin("insert into orders values (1, 'acme', 5, 77777), (2, 'globex', 6, 8)");
+  const [listed] = await acme.attempts(at, 1), attempt = { ...at, attempt: listed.id };
+  assert.deepEqual([listed.message, listed.delivery, listed.subject], ['Your server answered 400.', 'failed', 'orders/1']);
+  const shown = async more => {
+    const { type, body, answer, ...rest } = await (await link('acme', { ...wide, ...more })).ok('get_attempt', attempt);
+    assert.doesNotMatch(JSON.stringify(rest), /127\.0\.0|role/);
+    return [type, body && JSON.parse(body).data.new, answer];
+  };
+  assert.deepEqual(await shown(), ['orders.create', { margin: 77777 }, 'said the receiver']);
+  assert.deepEqual(await shown({ options: {} }), ['orders.create', { margin: 77777 }, null]);
+  assert.deepEqual(await shown({ options: { bodies: false } }), ['orders.create', null, null]);
+  assert.deepEqual(await shown({ include: ['total'] }), ['orders.create', null, null]);
+  assert.deepEqual(await shown({ types: ['orders.delete'] }), [null, null, null]);
+  await acme.ok('change_endpoint', at, { include: ['total'] });
+  assert.deepEqual(await shown({ include: ['total'] }), ['orders.create', { total: 5 }, null]);
+  assert.equal(await acme.code('get_attempt', { ...attempt, ...await acme.add() }), 'not_found');
+
+  await admin(`select rowbell.set_webhook($1, '{"scope": "globex"}')`, at.endpoint);
+  assert.deepEqual(await shown({ scope: 'globex' }), [null, null, null]);
+  assert.equal(await (await link('acme', { ...wide, scope: 'globex' })).code('retry_attempt', attempt), 'conflict');
+});
+
+test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
+  const { admin, app, link, receiver, settled } = await shop(t, { delivers: true });
+  const sent = async () => {
+    await settled();
+    return receiver.got.splice(0).map(({ path, subject, type }) => `${path} ${subject ?? type}`).sort();
+  };
+  await admin("insert into orders values (1, 'acme'), (2, 'globex')");
+  await settled();
+  const acme = await link('acme'), at = await acme.add({ ordered: true, include: ['total'] });
+  await acme.add({ url: `${receiver.url}/other`, types: ['orders.delete'] });
+  await admin("select rowbell.add_worker('alerts', '{rowbell.test}')");
+  const { event_id: event } = await acme.ok('send_test', at);
+  assert.deepEqual(await sent(), ['/acme rowbell.test']);
+  assert.deepEqual(await admin("select queued from rowbell.replay('alerts', '2020-01-01')"), [{ queued: '0' }]);
+
+  receiver.status = 400;
+  await admin("insert into orders values (3, 'acme'), (4, 'acme'), (5, 'acme')");
+  await sent();
+  receiver.status = 200;
+  assert.deepEqual((await acme.attempts({ ...at, event }, 1)).map(({ type }) => type), ['rowbell.test']);
+  const failed = Object.fromEntries((await acme.attempts({ ...at, failed: 'true' }, 3)).map(one => [one.subject, one]));
+  await app('select rowbell.cancel_job($1, rowbell.event_seq($2))', at.endpoint, failed['orders/5'].event_id);
+  assert.equal(await acme.code('retry_attempt', { ...at, attempt: failed['orders/5'].id }), 'conflict');
+  await acme.ok('retry_attempt', { ...at, attempt: failed['orders/3'].id });
+  await acme.attempts(at, 5);
+  assert.deepEqual(await sent(), ['/acme orders/3']);
+  assert.deepEqual(await acme.ok('replay', at, EVER), { queued: 2, next_cursor: null });
+  assert.deepEqual(await sent(), ['/acme orders/1', '/acme orders/4']);
+  await acme.ok('replay', at, { ...EVER, again: true });
+  assert.deepEqual(await sent(), ['/acme orders/1', '/acme orders/3', '/acme orders/4']);
+  for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00', null]) assert.equal(await acme.code('replay', at, { since }), 'invalid');
+  await acme.ok('change_endpoint', at, { state: 'paused' });
+  assert.equal(await acme.code('send_test', at), 'conflict');
+});
+
+test('a long replay counts once, and a made-up cursor counts again', HANG, async t => {
+  const { admin, link } = await shop(t);
+  await admin("select rowbell.record('audit.seen', n::text, '{}', 'acme') from generate_series(1, 4100) n");
+  await admin("update rowbell.events set fanned_out_at = now(), fanout = '{}'");
+  const acme = await link('acme', { types: ['*'], options: { replays_per_hour: 1 } }), at = await acme.add({ types: ['audit.*'] });
+  const steps = [await acme.ok('replay', at, EVER)];
+  while (steps.at(-1).next_cursor) steps.push(await acme.ok('replay', at, { ...EVER, cursor: steps.at(-1).next_cursor }));
+  assert.deepEqual(steps.map(({ queued }) => queued), [2000, 2000, 100]);
+  assert.equal(await acme.code('replay', at, { ...EVER, cursor: steps[0].next_cursor }), 'rate_limited');
+});
+
+test('pages have each attempt once, read little, and follow retention', HANG, async t => {
+  const { as, admin, app, link } = await shop(t);
+  const acme = await link('acme'), at = await acme.add();
+  await app("select rowbell.add_webhook('own', 'https://crm.example', '{orders.*}', 'acme')");
+  // Batches of three successes, and some failures, with many equal times.
+  const log = (from, to) => admin(`insert into rowbell.attempts_stored (subscription_id, event_seq, attempt, started_at, class, batch_offsets)
+    select s.id, n * 65536::bigint, 1, now() - (1 + n / 7) * interval '1.000001 s', case when n <= 5 then 'timeout' else 'delivered' end,
+           case when n > 5 then '{0,2,5}'::smallint[] end
+      from rowbell.subscriptions s, generate_series($1::int, $2) n where s.kind = 'webhook'`, from, to);
+  await log(1, 30);
+  const seen = [];
+  for (let cursor; cursor !== null;) {
+    const page = await acme.ok('list_attempts', { ...at, limit: '8', cursor });
+    assert.equal(page.data.length, 8);
+    seen.push(...page.data);
+    cursor = page.next_cursor;
+  }
+  assert.equal(new Set(seen.map(({ id }) => id)).size, 80);
+  assert.deepEqual(seen, (await acme.ok('list_attempts', { ...at, limit: '100' })).data);
+  for (const bad of [{ limit: '0' }, { limit: '1e9' }, { cursor: 'x' }, { failed: '1' }, { event: '1' }]) {
+    assert.equal(await acme.code('list_attempts', { ...at, ...bad }), 'invalid');
+  }
+
+  await log(31, 5000);
+  for (const filter of [{}, { failed: 'true' }, { cursor: `${(Date.now() - 400_000) * 1000}-0-0` }]) {
+    const session = await as('portal');
+    await session('begin');
+    assert.ok((await acme.ok('list_attempts', { ...at, ...filter }, null, { session })).data.length >= 5);
+    const [{ rows }] = await session("select sum(pg_stat_get_xact_tuples_returned(oid)) as rows from pg_class where relnamespace = 'rowbell'::regnamespace");
+    assert.ok(rows > 0 && rows < 500, `${rows} rows for ${JSON.stringify(filter)}`);
+    await session('commit');
+  }
+
+  await admin("insert into rowbell.jobs_waiting (subscription_id, event_seq, state) select id, 65536, 'poisoned' from rowbell.subscriptions where name = 'own'");
+  await app("select rowbell.set_subscription_customer('own', 'acme')");
+  assert.deepEqual((await acme.attempts({ endpoint: 'own' }, 0)).map(({ code }) => code), ['timeout']);
+  await app("select rowbell.set_subscription_customer('own', 'branch')");
+  assert.deepEqual(await (await link('branch', { scope: 'acme' })).attempts({ endpoint: 'own' }, 0), []);
+  await acme.ok('remove_endpoint', at);
+  await admin('select rowbell.prune_attempts(0, 100000)');
+  assert.deepEqual(await admin('select from rowbell.endpoint_attempts'), []);
+});

@@ -1,0 +1,151 @@
+// What a link shows and allows (schema/portal).
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HANG, shop } from './shop.mjs';
+
+test('only a member of the owner makes a link, and bad arguments are named', HANG, async t => {
+  const { as, admin, link, warnings } = await shop(t);
+  for (const [given, message] of [
+    [{ by: await as('stranger'), owner: 'shop' }, /must be a member of role shop/],
+    [{ by: await as('support'), owner: 'shop' }, /must be a member of role shop/],
+    [{ by: await as('stranger') }, /stranger.*orders/],
+    [{ by: await as('portal') }, /permission denied/],
+    [{ types: ['audit.private'] }, /may not leave/], [{ types: [] }, /at least one type/],
+    [{ scope: '*' }, /scope may not be/], [{ customer: null }, /1 to 200/], [{ rights: 'admin' }, /manage or view/],
+    [{ expires_in: '31 days' }, /30 days/], [{ url: 'hooks.example' }, /address of the portal/], [{ include: ['*'] }, /no \*/],
+    [{ options: { endpoints: 1 } }, /no option 'endpoints'.*max_endpoints/], [{ options: { max_endpoints: -1 } }, /0 to 10000/],
+    [{ options: { private_answers: true } }, /operator/],
+  ]) await assert.rejects(link('acme', given), message);
+
+  const acme = await link('acme', { url: ' https://hooks.example/p/ ', include: ['total', 'totl'] });
+  assert.equal(acme.link, `https://hooks.example/p/#token=${acme.token}`);
+  assert.match(warnings.pop(), /includes the column totl$/);
+  assert.equal(Math.round((acme.expires_at - Date.now()) / 600_000), 6);
+  assert.ok(!(await admin('select l::text from rowbell.portal_links l'))[0].l.includes(acme.token.slice(4)));
+});
+
+test('a link ends when it expires, is revoked, or its owner loses the right', HANG, async t => {
+  const { as, admin, app, link } = await shop(t);
+  const links = [await link('acme'), await link('acme'), await link('acme', { expires_in: '1 microsecond' }), await link('globex')];
+  const statuses = async () => {
+    const result = [];
+    for (const one of links) result.push((await one.call('get_session')).status);
+    return result;
+  };
+  await (await as('stranger'))("select rowbell.revoke_portal_links('acme')");
+  assert.deepEqual(await statuses(), [200, 200, 401, 200]);
+  await app("select rowbell.revoke_portal_links('acme', $1)", links[0].id);
+  assert.deepEqual(await statuses(), [401, 200, 401, 200]);
+  assert.deepEqual(await app("select rowbell.revoke_portal_links('acme') as n"), [{ n: 1 }]);
+  assert.deepEqual(await admin('select rowbell.prune_portal() as n'), [{ n: '1' }]);
+  assert.deepEqual(await statuses(), [401, 401, 401, 200]);
+
+  const globex = links[3];
+  await admin('revoke select on orders from shop');
+  assert.deepEqual((await globex.ok('list_types')).data.map(({ columns }) => columns), [[], [], []]);
+  const refused = await globex.call('add_endpoint', {}, { ...globex.usual, include: ['total'] });
+  assert.equal(refused.answer.code, 'not_allowed');
+  assert.match(refused.reason, /shop/);
+  assert.doesNotMatch(refused.answer.detail, /shop|orders/);
+  await admin('revoke execute on function rowbell.add_webhook from rowbell_subscribe');
+  assert.equal(await globex.code('add_endpoint', {}, globex.usual), 'not_allowed');
+  await admin('revoke execute on function rowbell.portal_link from rowbell_subscribe');
+  assert.equal(await globex.code('get_session'), 'invalid_token');
+});
+
+test('a customer is a name within one owner and one scope', HANG, async t => {
+  const { as, admin, app, link, warnings } = await shop(t);
+  const acme = await link('acme'), at = await acme.add(), blue = await as('blue');
+  await app("select rowbell.add_webhook('own', 'https://crm.example', '{orders.*}', 'acme')");
+  assert.deepEqual(await acme.ids(), [at.endpoint]);
+  assert.equal(await acme.code('remove_endpoint', { endpoint: 'own' }), 'not_found');
+  for (const other of [await link('branch', { scope: 'acme' }), await link('acme', { scope: 'globex' }),
+    await link('acme', { by: await as('stranger'), include: [] })]) {
+    assert.deepEqual(await other.ids(), []);
+    assert.equal(await other.code('rotate_secret', at), 'not_found');
+  }
+  assert.deepEqual(warnings, []);
+  assert.deepEqual(await (await link('acme', { by: blue, owner: 'shop' })).ids(), [at.endpoint]);
+  for (const by of [blue, admin]) {
+    assert.deepEqual(await (await link('acme', { by })).ids(), []);
+    assert.match(warnings.pop(), /under role shop/);
+  }
+
+  const give = (by, customer) => by("select rowbell.set_subscription_customer('own', $1)", customer);
+  await assert.rejects(give(await as('support'), 'acme'), /must be a member/);
+  await give(app, 'acme');
+  assert.deepEqual(await acme.ids(), [at.endpoint, 'own']);
+  await give(app, null);
+  assert.deepEqual(await acme.ids(), [at.endpoint]);
+  await assert.rejects(admin("select rowbell.set_subscription_customer('stream', 'acme')"), /not a webhook with a scope/);
+});
+
+test('an endpoint stays within the offer, and bad input names its field', HANG, async t => {
+  const { link } = await shop(t);
+  const acme = await link('acme', { options: { allow_http: false } }), usual = { url: 'https://acme.example', types: ['orders.update'] };
+  const at = await acme.add({ ...usual, condition: '$.new.total > 5', headers: { 'x-key': 'hunter2' } });
+  assert.doesNotMatch(JSON.stringify([await acme.ok('list_types'), await acme.ok('get_endpoint', at)]), /margin|audit|hunter2/);
+  for (const [code, field, ...values] of [
+    ['not_offered', 'types', ['*'], ['*.update'], ['audit.seen'], ['orders.upsert'], ['rowbell.test']],
+    ['not_offered', 'include', ['margin']],
+    ['not_offered', 'condition', '$.new.margin > 5', '$.changed == "margin"', '$.new.* > 5', '$.*.margin > 5', 'exists($ ? (@.old.margin > 5))'],
+    ['invalid', 'condition', 'total >', '$.key like_regex "a"'],
+    ['invalid', 'types', [], null, [1], [['a']], 'orders.*', ['a b']],
+    ['invalid', 'url', null, ' HTTP://acme.example', 'https://u:p@acme.example', 'ftp://acme.example'],
+    ['invalid', 'headers', { host: 'a' }, { a: 'b\r\nc: d' }, { a: null }],
+    ['invalid', 'description', 'x'.repeat(501)], ['invalid', 'state', 'disabled'],
+    ['invalid', 'scope', 'globex'], ['invalid', 'all_scopes', true], ['invalid', 'context', true], ['invalid', 'allow_http', true],
+  ]) {
+    for (const value of values) {
+      for (const request of [['add_endpoint', {}, { ...usual, [field]: value }], ['change_endpoint', at, { [field]: value }]]) {
+        const { answer } = await acme.call(...request);
+        assert.deepEqual([answer.code, answer.field], [code, field], JSON.stringify([request, answer]));
+      }
+    }
+  }
+  for (const body of ['{', '[]', '{"url": "\\u0000"}', '['.repeat(60_000)]) assert.equal(await acme.code('add_endpoint', {}, body), 'malformed');
+  assert.match((await acme.call('change_endpoint', at, { url: 'https://other.example' })).answer.detail, /headers/);
+
+  const narrow = await link('acme', { include: [] });
+  assert.equal(await narrow.code('change_endpoint', at, { url: 'https://acme.example/mine' }), 'not_offered');
+  assert.equal((await narrow.ok('change_endpoint', at, { ...usual, state: 'paused' })).state, 'paused');
+});
+
+test('limits and keys hold across links and sessions', HANG, async t => {
+  const { as, admin, link } = await shop(t);
+  const options = { max_endpoints: 3, tests_per_hour: 2, replays_per_hour: 0 };
+  const acme = await link('acme', { options }), sessions = await Promise.all([1, 2, 3, 4].map(() => as('portal')));
+  const addAll = key => Promise.all(sessions.map(session => acme.call('add_endpoint', {}, acme.usual, { key, session })));
+  const same = (await addAll('k')).map(({ answer }) => answer), at = { endpoint: same[0].id };
+  assert.deepEqual([...new Set(same.map(({ id }) => id))], await acme.ids());
+  assert.equal(same.filter(({ secret }) => secret).length, 1);
+  assert.equal(await acme.code('rotate_secret', at, {}, { key: 'k' }), 'key_reused');
+  assert.match((await acme.ok('rotate_secret', at, {}, { key: 'r' })).secret, /^whsec_/);
+  assert.deepEqual(await admin("select from rowbell.portal_requests r where r::text ~ 'whsec'"), []);
+  assert.deepEqual((await addAll()).map(({ status }) => status).sort(), [201, 201, 409, 409]);
+
+  await acme.ok('send_test', at);
+  await acme.ok('send_test', at);
+  const third = await (await link('acme', { options })).call('send_test', at);
+  assert.ok(third.status === 429 && third.retry_after > 3000 && third.retry_after <= 3600, JSON.stringify(third));
+  assert.equal(await acme.code('replay', at, { since: '2020-01-01T00:00:00Z' }), 'not_offered');
+  const globex = await link('globex', { options });
+  await globex.ok('send_test', await globex.add(), null, { key: 'k' });
+  await admin("update rowbell.portal_requests set made_at = made_at - interval '25 hours'");
+  await acme.ok('send_test', at);
+  await admin('select rowbell.prune_portal()');
+  assert.equal((await admin('select from rowbell.portal_requests')).length, 1);
+});
+
+test("export and prune leave customers' endpoints alone, with one login", HANG, async t => {
+  const { admin, link } = await shop(t);
+  const acme = await link('acme', { by: admin }), at = await acme.add();
+  const file = { subscriptions: { filed: { kind: 'webhook', url: 'https://acme.example', types: ['orders.*'], scope: 'acme' } } };
+  await admin('select rowbell.apply($1)', file);
+  await admin("select rowbell.set_subscription_customer('filed', 'acme')");
+  await assert.rejects(admin('select rowbell.apply($1)', file), /a customer manages it/);
+  const [{ document }] = await admin('select rowbell.export() as document');
+  assert.deepEqual(document.subscriptions, {});
+  await admin('select rowbell.apply($1, prune => true)', document);
+  assert.deepEqual(await acme.ids(), [at.endpoint, 'filed']);
+});
