@@ -51,7 +51,8 @@ function copyButton(source) {
       await navigator.clipboard.writeText(source.textContent);
       button.textContent = "Copied";
     } catch {
-      getSelection().selectAllChildren(source); // the clipboard needs HTTPS or localhost
+      getSelection().selectAllChildren(source); // the clipboard needs HTTPS or localhost, and in a frame a permission
+      button.textContent = document.execCommand("copy") ? "Copied" : "Selected: copy it by hand";
     }
   };
   return button;

@@ -5,6 +5,6 @@ export default [
   // .ci/lint chooses the files, and some of them have no suffix.
   { ...js.configs.recommended, files: [() => true] },
   { rules: { 'eqeqeq': ['error', 'smart'], 'no-var': 'error', 'prefer-const': 'error' } },
-  { ignores: ['client/**', 'console/**', 'gateway/**'], languageOptions: { globals: globals.nodeBuiltin } },
-  { files: ['client/**', 'console/**', 'gateway/**', 'examples/**', 'tests/browser/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['client/**', 'console/**', 'gateway/**', 'portal/**'], languageOptions: { globals: globals.nodeBuiltin } },
+  { files: ['client/**', 'console/**', 'gateway/**', 'portal/**', 'examples/**', 'tests/{browser,portal}/**'], languageOptions: { globals: globals.browser } },
 ];

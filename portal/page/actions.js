@@ -1,0 +1,92 @@
+// What a customer can do to an endpoint, apart from editing it.
+import { Problem, endpointPath, request, withQuery } from "./api.js";
+import { checkbox, field, input, openDialog, select, toast } from "./controls.js";
+import { div, make, snippet } from "./dom.js";
+import { code, notice, paragraph } from "./parts.js";
+
+/** @import { Endpoint } from "./types.js" */
+
+const DAY_MS = 86_400_000;
+
+/** @param {?string} secret null if the API repeats an answer that was lost */
+export function showSecret(secret) {
+  const libraries = make("a", { href: "https://www.standardwebhooks.com/", target: "_blank" }, "Standard Webhooks");
+  openDialog("Your signing secret", secret
+    ? [paragraph("Your server uses this secret to check that a request comes from us. Any ", libraries, " library can do that."),
+      snippet(secret), notice("warn", "Copy it now. It is shown only once.")]
+    : notice("warn", "Your first try succeeded, but its answer with the secret was lost. Rotate the secret to get a new one."),
+  { closeLabel: "Done" });
+}
+
+/** @param {Endpoint} endpoint */
+export function rotateSecret({ id }) {
+  /** @param {FormData} values */
+  async function action(values) {
+    const { secret } = await request("POST", `${endpointPath(id)}/secret`, { grace_seconds: Number(values.get("grace_seconds")) });
+    showSecret(secret);
+  }
+  openDialog("Rotate the signing secret", [
+    paragraph("You get a new secret. Until the old one ends, requests are signed with both, so your server can switch without a gap."),
+    field("The old secret ends", select("grace_seconds",
+      [["0", "Now, because it has leaked"], ["3600", "In 1 hour"], ["86400", "In 24 hours"], ["604800", "In 7 days"]], "86400")),
+  ], { submit: { label: "Rotate", action } });
+}
+
+/** The endpoint's view shows the result of the test that its address names. @param {Endpoint} endpoint */
+export async function sendTest({ id }) {
+  const { event_id } = await request("POST", `${endpointPath(id)}/test`);
+  location.hash = withQuery(endpointPath(id), { test: event_id });
+}
+
+/** @param {Endpoint} endpoint @param {"active" | "paused"} state */
+export async function setState({ id }, state) {
+  await request("PATCH", endpointPath(id), { state });
+  toast(state === "active" ? "The endpoint was resumed." : "The endpoint was paused.");
+}
+
+/** @param {Endpoint} endpoint */
+export function remove({ id, url }) {
+  async function action() {
+    await request("DELETE", endpointPath(id));
+    location.hash = "/";
+    toast("The endpoint was removed.");
+  }
+  openDialog("Remove this endpoint?",
+    paragraph(code(url), " gets no more events, not even those that are waiting. This cannot be undone."),
+    { submit: { label: "Remove", className: "danger", action } });
+}
+
+/** The value of a datetime-local input. @param {number} ms since 1970 */
+const localTime = (ms) => new Date(ms - new Date(ms).getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
+
+/** @param {Endpoint} endpoint */
+export function replay({ id }) {
+  // A long range takes several requests. After a failure, the same range continues at its cursor.
+  let progress = { range: "", queued: 0, cursor: undefined };
+  const queuedEvents = () => `${progress.queued.toLocaleString()} ${progress.queued === 1 ? "event" : "events"}`;
+
+  /** @param {FormData} values */
+  async function action(values) {
+    const [since, until] = ["since", "until"].map((name) => (values.get(name) ? new Date(`${values.get(name)}`) : undefined));
+    const range = { since, until, again: values.has("again") };
+    if (progress.range !== JSON.stringify(range)) progress = { range: JSON.stringify(range), queued: 0, cursor: undefined };
+    try {
+      do {
+        const { queued, next_cursor } = await request("POST", `${endpointPath(id)}/replay`, { ...range, cursor: progress.cursor });
+        progress.queued += queued;
+        progress.cursor = next_cursor;
+      } while (progress.cursor);
+    } catch (error) {
+      if (error instanceof Problem && progress.cursor) error.message += ` The replay stopped after ${queuedEvents()}.`;
+      throw error;
+    }
+    toast(progress.queued > 0 ? `${queuedEvents()} will be sent.` : "There is nothing to send in this period.");
+  }
+  openDialog("Replay events", [
+    paragraph("This sends the events of a period that failed, or that this endpoint missed."),
+    div("pair",
+      field("From", input("since", localTime(Date.now() - DAY_MS), { type: "datetime-local", required: true })),
+      field("Until", input("until", "", { type: "datetime-local" }), "If empty, up to the present.")),
+    checkbox("Also send the events that were delivered", { name: "again" }),
+  ], { submit: { label: "Replay", action } });
+}

@@ -1,0 +1,95 @@
+// An endpoint's attempts: the list with its filters, one attempt with its body and answer, and the result of a test.
+import { Problem, endpointPath, request, withQuery } from "./api.js";
+import { button, input, openDialog, toast } from "./controls.js";
+import { div, make, record, section, small, snippet, table } from "./dom.js";
+import { badge, code, jsonSnippet, link, notice, time } from "./parts.js";
+
+/** @import { Attempt, AttemptDetails, List } from "./types.js" */
+
+const PAGE_SIZE = "20";
+
+/** What has become of an event since an attempt failed. */
+const DELIVERIES = {
+  delivered: "Delivered by another attempt.",
+  sending: "It is being sent again.",
+  waiting: "It will be tried again.",
+  held: "It is on hold.",
+  failed: "No more automatic tries.",
+  cancelled: "It was cancelled.",
+};
+
+/** @param {Attempt} attempt */
+function outlook({ succeeded, delivery, next_attempt_at }) {
+  if (succeeded) return null;
+  return small(delivery === "waiting" && next_attempt_at ? ["Next try: ", time(next_attempt_at)] : DELIVERIES[delivery]);
+}
+
+/** @param {string} path of the attempt @param {boolean} mayRetry */
+async function openAttempt(path, mayRetry) {
+  /** @type {AttemptDetails} */
+  const attempt = await request("GET", path);
+  const { body, body_note, answer, answer_note } = attempt;
+  async function action() {
+    await request("POST", `${path}/retry`);
+    toast("The event will be sent again.");
+  }
+  openDialog(attempt.type ?? "Attempt", [
+    notice(attempt.succeeded ? "good" : "bad", attempt.message, outlook(attempt)),
+    record([
+      ["Event ID", code(attempt.event_id)],
+      ["Subject", attempt.subject],
+      ["Sent", time(attempt.started_at)],
+      ["Attempt", attempt.number],
+      ["Duration", attempt.duration_ms !== null && `${Math.round(attempt.duration_ms)} ms`],
+    ]),
+    div("field", make("h3", {}, "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
+    div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
+      small(answer_note ?? (!answer && "No text was recorded."))),
+  ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null && { label: "Retry", action } });
+}
+
+/** @param {string} path of the endpoint @param {Record<string, string>} query */
+function filters(path, { failed = "", event }) {
+  const choices = [["", "All"], ["true", "Failed"]].map(([value, label]) =>
+    link(withQuery(path, { failed: value, event }), label, { "aria-current": value === failed, data: { key: label } }));
+  const label = "Find an event ID";
+  const search = input("event", event, { type: "search", placeholder: label, "aria-label": label, data: { key: label, failed, event } });
+  search.onchange = () => (location.hash = withQuery(path, { failed, event: search.value.trim() }));
+  return div("actions", search, div("segments", choices));
+}
+
+/** @param {string} id of the endpoint @param {Record<string, string>} query @param {boolean} mayRetry */
+export async function attemptList(id, query, mayRetry) {
+  const { failed, event, cursor } = query;
+  const path = endpointPath(id);
+  let empty = failed || event || cursor ? "No attempts match." : "Nothing has been sent to this endpoint yet.";
+  /** @type {List<Attempt>} */
+  const { data, next_cursor } = await request("GET", withQuery(`${path}/attempts`, { failed, event, cursor, limit: PAGE_SIZE }))
+    .catch((error) => {
+      if (!(error instanceof Problem && error.status === 422)) throw error;
+      empty = error.message; // the filters stay, so that they can be corrected
+      return { data: [] };
+    });
+  /** @param {Attempt} it */
+  const opener = (it) => button(it.type ?? "Expired event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
+    { className: "opener", key: `${it.id} ${mayRetry}` });
+  return section(null,
+    div("toolbar", make("h2", {}, "Attempts"), filters(path, query)),
+    table("attempts", data, [
+      ["Event", (it) => [opener(it), small(it.subject)], "name"],
+      ["Result", (it) => (it.succeeded ? badge("good", "Succeeded") : badge("bad", "Failed")), "status"],
+      ["Details", (it) => [it.message, outlook(it)]],
+      ["Sent", (it) => time(it.started_at), "when"],
+    ], empty),
+    div("pages actions",
+      cursor && link(withQuery(path, { failed, event }), "Newest", { className: "button" }),
+      next_cursor && link(withQuery(path, { failed, event, cursor: next_cursor }), "Older", { className: "button", data: { key: "Older" } })));
+}
+
+/** @param {string} id of the endpoint @param {string} event */
+export async function testResult(id, event) {
+  /** @type {List<Attempt>} */
+  const { data: [attempt] } = await request("GET", withQuery(`${endpointPath(id)}/attempts`, { event, limit: "1" }));
+  if (!attempt) return notice("busy", "The test is on its way…");
+  return attempt.succeeded ? notice("good", "The test arrived. ", attempt.message) : notice("bad", "The test failed. ", attempt.message);
+}

@@ -1,0 +1,141 @@
+// The form that adds or changes an endpoint. Its fields have the names of the API's members, which checks them.
+import { showSecret } from "./actions.js";
+import { Problem, endpointPath, request } from "./api.js";
+import { checkbox, field, form, input, select, toast } from "./controls.js";
+import { div, make, section, small } from "./dom.js";
+import { code, heading, link, searchBox } from "./parts.js";
+
+/** @import { Content } from "./dom.js" */
+/** @import { Endpoint, EventType, List, Session, View } from "./types.js" */
+
+const OAUTH_MEMBERS = ["oauth_token_url", "oauth_client_id", "oauth_scope", "oauth_audience", "oauth_credentials"];
+
+/** @param {string} legend @param {string} hint @param {Content[]} content */
+const group = (legend, hint, ...content) =>
+  make("fieldset", { className: "field" }, make("legend", {}, legend), small(hint), content);
+
+/** @param {string} summary @param {unknown} isInUse @param {Content[]} content */
+const folded = (summary, isInUse, ...content) =>
+  make("details", { open: Boolean(isInUse) }, make("summary", {}, summary), div("stack", content));
+
+/** @param {Session} session @param {EventType[]} catalog @param {string[]} chosen */
+function typeChoices(session, catalog, chosen = []) {
+  const descriptions = new Map(catalog.map((it) => [it.type, it.description]));
+  const boxes = [...new Set([...session.types, ...descriptions.keys(), ...chosen])].sort().map((value) =>
+    checkbox(code(value), { name: "types", value, checked: chosen.includes(value) },
+      value.endsWith("*") ? "All such events, including future types" : descriptions.get(value)));
+  return group("Events", "Choose what this endpoint gets.", searchBox("Search event types", boxes), div("choices", boxes));
+}
+
+/** @param {Session} session @param {string[]} chosen */
+function columnChoices(session, chosen = []) {
+  const boxes = [...new Set([...session.columns, ...chosen])].map((value) =>
+    checkbox(code(value), { name: "include", value, checked: chosen.includes(value) }));
+  return boxes.length > 0 &&
+    group("Fields", "An event about a changed record has its key. It can also have the values of these fields.", div("actions", boxes));
+}
+
+/** The API never returns the values of headers, so they are kept or replaced as a whole. @param {string[]} names */
+function headerFields(names = []) {
+  const lines = make("textarea", { name: "headers", rows: 2, spellcheck: false, placeholder: "X-Api-Key: …" });
+  const hint = "One on each line. Their values are not shown again.";
+  if (names.length === 0) return field("Headers", lines, hint);
+  return [field("Headers", lines, `${hint} If you enter any, they replace all present headers: ${names.join(", ")}.`),
+    checkbox("Remove the present headers", { name: "remove_headers" })];
+}
+
+/** @param {Partial<Endpoint>} it */
+const advancedFields = (it) => folded("Advanced", it.condition || it.header_names?.length || it.ordered || it.batch_size,
+  field("Condition", input("condition", it.condition, { placeholder: '$.new.status == "paid"' }),
+    "A JSON path on the event's data. An event is sent only if the result is true."),
+  headerFields(it.header_names),
+  field("Batch size", input("batch_size", it.batch_size, { type: "number", min: 1 }),
+    "The most events in one request. If it is empty, each event has its own request."),
+  checkbox("Deliver in order", { name: "ordered", checked: it.ordered },
+    "An event waits until the earlier events of its subject, such as one record, are delivered."));
+
+/** @param {Partial<Endpoint>} it */
+const oauthFields = (it) => folded("OAuth2", it.oauth_token_url,
+  field("Token URL", input("oauth_token_url", it.oauth_token_url, { type: "url" }),
+    "We fetch an access token here with your client credentials. If it is empty, OAuth2 is off."),
+  div("pair",
+    field("Client ID", input("oauth_client_id", it.oauth_client_id)),
+    field("Client secret", input("oauth_client_secret", "",
+      { type: "password", autocomplete: "new-password", placeholder: it.oauth_token_url ? "Unchanged" : "" })),
+    field("Scope", input("oauth_scope", it.oauth_scope)),
+    field("Audience", input("oauth_audience", it.oauth_audience))),
+  field("Send the credentials", select("oauth_credentials",
+    [["", "In the Authorization header"], ["body", "In the request body"]], it.oauth_credentials)));
+
+/** @param {string} text lines such as "X-Api-Key: 123" */
+function parseHeaders(text) {
+  const headers = new Map();
+  for (const [index, line] of text.split("\n").entries()) {
+    if (!line.trim()) continue;
+    const [, name, value] = /^([^:\s]+)\s*:\s*(.*)$/.exec(line.trim()) ?? [];
+    if (!name) throw new Problem(`Write line ${index + 1} of the headers as "Name: value".`, { field: "headers" });
+    if (headers.has(name)) throw new Problem(`The header ${name} is given twice.`, { field: "headers" });
+    headers.set(name, value);
+  }
+  return Object.fromEntries(headers);
+}
+
+/**
+ * Returns the API's members. null stands for the default, and undefined for a hidden value that stays as it is.
+ * @param {FormData} values @returns {Record<string, unknown>}
+ */
+function membersOf(values) {
+  /** @param {string} name */
+  const text = (name) => `${values.get(name)}`.trim() || null;
+  const headers = text("headers");
+  return {
+    ...Object.fromEntries(["url", "description", "condition", ...OAUTH_MEMBERS].map((name) => [name, text(name)])),
+    types: values.getAll("types"),
+    include: values.has("include") ? values.getAll("include") : null,
+    headers: headers ? parseHeaders(headers) : values.has("remove_headers") ? null : undefined,
+    ordered: values.has("ordered"),
+    batch_size: text("batch_size") && Number(text("batch_size")),
+    oauth_client_secret: values.get("oauth_client_secret") || undefined,
+  };
+}
+
+/** Returns only what was edited, so that a colleague's changes stay. @param {FormData} initial @param {FormData} values */
+function changesOf(initial, values) {
+  if (!values.has("types")) throw new Problem("Choose at least one event type.", { field: "types" });
+  const before = membersOf(initial);
+  const changes = Object.fromEntries(Object.entries(membersOf(values))
+    .filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(before[name])));
+  if (changes.oauth_token_url === null) for (const name of [...OAUTH_MEMBERS, "oauth_client_secret"]) changes[name] = null;
+  return changes;
+}
+
+/** Adds an endpoint if the address has no id. @type {View} */
+export async function editorView(session, id) {
+  if (session.rights !== "manage") throw new Problem("This link lets you view endpoints, but not change them.", { status: 403 });
+  /** @type {[List<EventType>, Partial<Endpoint>]} */
+  const [catalog, endpoint] = await Promise.all([request("GET", "/types"), id ? request("GET", endpointPath(id)) : {}]);
+
+  /** @param {FormData} values */
+  async function add(values) {
+    const added = await request("POST", "/endpoints", changesOf(initial, values));
+    location.replace(`#${endpointPath(added.id)}`);
+    showSecret(added.secret);
+  }
+  /** @param {FormData} values */
+  async function save(values) {
+    await request("PATCH", endpointPath(id), changesOf(initial, values));
+    location.replace(`#${endpointPath(id)}`);
+    toast("Your changes were saved.");
+  }
+  const cancel = link(id ? endpointPath(id) : "/", "Cancel", { className: "button" });
+  const editor = form([
+    field("Endpoint URL", input("url", endpoint.url, { type: "url", required: true, placeholder: "https://example.com/webhooks" })),
+    field("Description", input("description", endpoint.description, { placeholder: "Optional" })),
+    typeChoices(session, catalog.data, endpoint.types),
+    columnChoices(session, endpoint.include),
+    advancedFields(endpoint),
+    oauthFields(endpoint),
+  ], cancel, id ? { label: "Save", action: save } : { label: "Add endpoint", action: add });
+  const initial = new FormData(editor);
+  return div("narrow", heading(id ? "Edit endpoint" : "New endpoint"), section(null, editor));
+}

@@ -1,0 +1,57 @@
+// The small parts that views are made of.
+import { div, make, snippet } from "./dom.js";
+
+/** @import { Content } from "./dom.js" */
+/** @typedef {"good" | "busy" | "warn" | "bad" | "plain"} Tone */
+
+/** @param {Content[]} content */
+export const paragraph = (...content) => make("p", {}, content);
+
+/** @param {?string} text */
+export const code = (text) => text && make("code", {}, text);
+
+/** @param {Tone} tone @param {string} text */
+export const badge = (tone, text) => make("span", { className: `badge ${tone}` }, text);
+
+/** @param {Tone} tone @param {Content[]} content */
+export const notice = (tone, ...content) => make("p", { className: `notice ${tone}` }, content);
+
+/** @param {string[]} names */
+export const chips = (names) => names.length > 0 && div("chips", names.map(code));
+
+/** @param {string} path @param {Content} content @param {object} [properties] */
+export const link = (path, content, properties) =>
+  make("a", { href: `#${path}`, data: { key: path }, ...properties }, content);
+
+/** @param {string} title @param {Content} [subtitle] @param {Content[]} buttons */
+export const heading = (title, subtitle, ...buttons) =>
+  div("heading", div("", make("h1", { tabIndex: -1 }, title), subtitle && paragraph(subtitle)), div("actions", buttons));
+
+/** A time in the reader's zone. @param {?string} iso */
+export const time = (iso) => iso && make("time", { dateTime: iso, title: iso },
+  new Date(iso).toLocaleString([], { month: "short", day: "numeric", hour: "numeric", minute: "2-digit", second: "2-digit" }));
+
+/** Indents JSON. It works on the text, because JSON.parse would round long numbers. @param {string} json */
+export function jsonSnippet(json) {
+  let depth = 0;
+  const newLine = () => "\n".padEnd(1 + 2 * Math.min(depth, 20));
+  return snippet(json.replace(/"(?:[^"\\]|\\.)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    switch (token) {
+      case "{": case "[": depth++; return token + newLine();
+      case "}": case "]": depth--; return newLine() + token;
+      case ",": return token + newLine();
+      case ":": return ": ";
+      default: return token.trim();
+    }
+  }));
+}
+
+/** A box that hides the items that do not contain its text. @param {string} label @param {HTMLElement[]} items */
+export function searchBox(label, items) {
+  const box = make("input", { type: "search", placeholder: label, "aria-label": label });
+  box.oninput = () => {
+    for (const item of items) item.hidden = !item.textContent?.toLowerCase().includes(box.value.trim().toLowerCase());
+  };
+  box.onkeydown = (event) => event.key !== "Enter"; // which would submit a form around it
+  return items.length > 8 && box;
+}

@@ -1,0 +1,160 @@
+// Starts the page: opens the session of a token, shows the view that the address names, and keeps it fresh.
+import { Problem, abortRequests, isAborted, request, setToken } from "./api.js";
+import { loadBrand } from "./brand.js";
+import { catalogView } from "./catalog.js";
+import { div, element, fill, make } from "./dom.js";
+import { editorView } from "./editor.js";
+import { endpointView, endpointsView } from "./endpoints.js";
+import { askBefore, askForToken, hasNewLink, keepToken, listenToParent, takeLink } from "./link.js";
+import { badge, heading, link, notice } from "./parts.js";
+import { redraw } from "./redraw.js";
+
+/** @import { Session, View } from "./types.js" */
+
+/** The first match counts. A live view is refreshed. @type {{ pattern: RegExp, view: View, isLive?: boolean }[]} */
+const ROUTES = [
+  { pattern: /^\/types$/, view: catalogView },
+  { pattern: /^\/new$/, view: editorView },
+  { pattern: /^\/endpoints\/([^/]+)\/edit$/, view: editorView },
+  { pattern: /^\/endpoints\/([^/]+)$/, view: endpointView, isLive: true },
+  { pattern: /^/, view: endpointsView, isLive: true },
+];
+
+// Refreshes are quick after an action, whose result is about to appear, and then slow down.
+const FIRST_REFRESH_MS = 500;
+const LAST_REFRESH_MS = 10_000;
+
+/** @type {?Session} */
+let session = null;
+/** @type {?string} */
+let shownPath = null;
+let hasToken = false;
+let latestLoad = 0;
+let latestRenewal = 0;
+let refreshTimer = 0;
+
+/** Removes all of the present customer: the requests, the screen, and the dialogs with their secrets. */
+function clear() {
+  abortRequests();
+  clearTimeout(refreshTimer);
+  latestLoad++;
+  session = shownPath = null;
+  for (const dialog of document.querySelectorAll("dialog")) dialog.remove();
+  for (const id of ["tabs", "customer", "problem", "view", "toast"]) fill(element(id));
+}
+
+/** @param {string} title */
+function showClosed(title) {
+  clear();
+  setToken("");
+  hasToken = false;
+  fill(element("view"), div("welcome", heading(title, "Open the webhook settings in your account to get a new link.")));
+}
+
+/** @param {Session} session @param {string} path */
+function showHeader({ customer, rights }, path) {
+  redraw(element("tabs"), div("",
+    link("/", "Endpoints", { "aria-current": path !== "/types" }),
+    link("/types", "Event types", { "aria-current": path === "/types" })));
+  fill(element("customer"), rights === "view" && badge("plain", "View only"), make("span", {}, customer));
+}
+
+/** @param {string} path @param {import("./dom.js").Content} content */
+function showView(path, content) {
+  fill(element("problem"));
+  if (path === shownPath) return redraw(element("view"), div("", content));
+  fill(element("view"), content);
+  if (shownPath !== null) document.querySelector("h1")?.focus(); // at first, a frame must not take its parent's focus
+  shownPath = path;
+}
+
+/** @param {number} delayMs */
+function refreshAfter(delayMs) {
+  refreshTimer = window.setTimeout(() => {
+    if (document.hidden || document.querySelector("dialog")) refreshAfter(FIRST_REFRESH_MS);
+    else load(Math.min(delayMs * 1.5, LAST_REFRESH_MS));
+  }, delayMs);
+}
+
+/** Shows the view of the address. A load that a later one has overtaken shows nothing. */
+async function load(refreshMs = FIRST_REFRESH_MS) {
+  if (!hasToken) return;
+  const thisLoad = ++latestLoad;
+  clearTimeout(refreshTimer);
+  const [path, query] = location.hash.slice(1).split("?");
+  const [{ pattern, view, isLive }] = ROUTES.filter((route) => route.pattern.test(path));
+  if (path === shownPath && !isLive) return;
+  try {
+    if (!session) {
+      session = /** @type {Session} */ (await request("GET", "/session"));
+      askBefore(session.expires_at);
+    }
+    showHeader(session, path);
+    const id = decodeURIComponent(pattern.exec(path)?.[1] ?? "");
+    const content = await view(session, id, Object.fromEntries(new URLSearchParams(query)));
+    if (thisLoad !== latestLoad) return;
+    showView(path, content);
+    if (isLive) refreshAfter(refreshMs);
+  } catch (error) {
+    if (thisLoad !== latestLoad) return;
+    const { message, status } = /** @type {Problem} */ (error);
+    if (status === 403 || status === 404) return showView(path, div("welcome", heading("Not available", message)));
+    if (path !== shownPath) {
+      fill(element("view"));
+      shownPath = null;
+    }
+    redraw(element("problem"), div("", notice("bad", message)));
+    refreshAfter(refreshMs);
+  }
+}
+
+/** @param {string} token */
+function useToken(token) {
+  setToken(token);
+  hasToken = true;
+  load();
+}
+
+function openLink() {
+  const { token, theme } = takeLink();
+  document.documentElement.dataset.theme = theme;
+  clear();
+  if (token) return useToken(token);
+  showClosed("This page needs a link");
+  askForToken();
+}
+
+/** Takes a token from the parent. If it only lasts longer, a form that is half filled in stays. @param {string} token */
+async function renew(token) {
+  const thisRenewal = ++latestRenewal;
+  try {
+    /** @type {Session} */
+    const next = await request("GET", "/session", undefined, token);
+    if (thisRenewal !== latestRenewal) return;
+    if (JSON.stringify({ ...session, expires_at: next.expires_at }) !== JSON.stringify(next)) {
+      clear();
+      history.replaceState(null, "", "#/");
+    }
+    session = next;
+    askBefore(next.expires_at);
+    keepToken(token);
+    useToken(token);
+  } catch (error) {
+    if (isAborted(error) || thisRenewal !== latestRenewal) return;
+    // The token may be another customer's, so the present one must not stay.
+    keepToken(token);
+    if (error instanceof Problem && error.status === 401) return showClosed("This link has expired");
+    clear();
+    useToken(token);
+  }
+}
+
+addEventListener("hashchange", () => (hasNewLink() ? openLink() : load()));
+addEventListener("pageshow", (event) => event.persisted && openLink()); // the tab may have opened another link meanwhile
+addEventListener("action-done", () => load());
+addEventListener("token-refused", () => {
+  showClosed("This link has expired");
+  askForToken();
+});
+listenToParent(loadBrand(), renew);
+openLink();

@@ -1,0 +1,74 @@
+// What the page reads of the API's answers (../openapi.json), and what a view is.
+import type { Content } from "./dom.js";
+
+export interface Session {
+  customer: string;
+  rights: "view" | "manage";
+  expires_at: string;
+  types: string[];
+  columns: string[];
+  limits: { max_endpoints: number };
+}
+
+export interface Schema {
+  type?: string | string[];
+  format?: string;
+  const?: unknown;
+  enum?: unknown[];
+  description?: string;
+  properties?: Record<string, Schema>;
+}
+
+export interface EventType {
+  type: string;
+  description: string | null;
+  columns: string[];
+  schema: Schema | null;
+  example: unknown;
+}
+
+export interface Endpoint {
+  id: string;
+  url: string;
+  description: string | null;
+  state: "active" | "paused" | "disabled";
+  types: string[];
+  include: string[];
+  condition: string | null;
+  header_names: string[];
+  ordered: boolean;
+  batch_size: number | null;
+  oauth_token_url: string | null;
+  oauth_client_id: string | null;
+  oauth_scope: string | null;
+  oauth_audience: string | null;
+  oauth_credentials: string | null;
+  created_at: string;
+  last_success_at: string | null;
+  failing_since: string | null;
+}
+
+export interface Attempt {
+  id: string;
+  event_id: string | null;
+  type: string | null;
+  subject: string | null;
+  number: number;
+  started_at: string;
+  duration_ms: number | null;
+  succeeded: boolean;
+  status: number | null;
+  message: string;
+  delivery: "delivered" | "sending" | "waiting" | "held" | "failed" | "cancelled";
+  next_attempt_at: string | null;
+}
+
+export type AttemptDetails = Attempt & Record<"body" | "body_note" | "answer" | "answer_note", string | null>;
+
+export interface List<Item> {
+  data: Item[];
+  next_cursor?: string | null;
+}
+
+/** `id` and `query` come from the address, such as #/endpoints/ID?failed=true. */
+export type View = (session: Session, id: string, query: Record<string, string>) => Promise<Content>;
