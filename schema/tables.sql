@@ -479,7 +479,7 @@ create table rowbell.event_values (
 -- The pace of a subscription's backfill, while one is under way. Its tables are in index_walks.
 create table rowbell.backfills (
   subscription_id int primary key references rowbell.subscriptions(id) on delete cascade,
-                                                        -- The webhook or worker.
+                                                        -- The subscription that gets the rows.
   paused          boolean not null default false,       -- Whether it is paused.
   rate            double precision,                     -- The most rows per second; NULL for no limit.
   due_at          timestamptz not null default now(),   -- When its next step is due.

@@ -54,21 +54,36 @@ static void describe_for_reference(const struct option_rule *rule, struct buffer
     }
     buffer_format(text, "| %s%s", option_rule_is_negated(rule) ? "false: " : "", rule->help);
     option_rule_write_range(rule, "; ", text);
-    buffer_format(text, " |%s",
-                  (rule->traits & (TRAIT_FIXED | TRAIT_ADD_ONLY)) ? " only add"
-                  : (rule->traits & TRAIT_SET_ONLY)               ? " only set"
-                  : (rule->traits & TRAIT_REBUILDS)               ? " rebuilds"
-                                                                  : "");
+}
+
+static const char *when_settable(unsigned traits) {
+    return (traits & (TRAIT_FIXED | TRAIT_ADD_ONLY)) ? "only add"
+           : (traits & TRAIT_SET_ONLY)               ? "only set"
+           : (traits & TRAIT_REBUILDS)               ? "rebuilds"
+                                                     : "yes";
 }
 
 static void write_reference_row(struct buffer *text, const char *key, unsigned kinds, const char *description) {
-    buffer_format(text, "| `%s` | ", key);
-    option_kinds_write(kinds, text);
-    buffer_format(text, " | %s |\n", description);
+    buffer_format(text, "| `%s` | %s |", key, description);
+    for (unsigned kind = 1; kind < FOR_ALL; kind <<= 1) {
+        if (kinds & kind) {
+            buffer_format(text, " %s", when_settable(option_rule_for(option_rule_find(key), kind).traits));
+        }
+        buffer_text(text, " |");
+    }
+    buffer_char(text, '\n');
 }
 
 void option_parts_reference(struct buffer *text, const void *rows) {
-    buffer_text(text, "| key | kinds | flag | meaning | note |\n|---|---|---|---|---|\n");
+    buffer_text(text, "| key in SQL | flag | meaning |");
+    for (const char *const *kind = option_kinds; *kind; kind++) {
+        buffer_format(text, " %s |", *kind);
+    }
+    buffer_text(text, "\n|---|---|---|");
+    for (const char *const *kind = option_kinds; *kind; kind++) {
+        buffer_text(text, "---|");
+    }
+    buffer_char(text, '\n');
     write_grouped(text, describe_for_reference, write_reference_row);
 }
 

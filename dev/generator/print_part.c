@@ -5,6 +5,7 @@
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
 #include "dev/generator/option_parts.h"
+#include "dev/generator/yaml_parts.h"
 #include "dispatcher/lane_texts.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -166,6 +167,17 @@ static void kind_secret_sql(struct buffer *text, const void *rows) {
     }
 }
 
+static void kinds_markdown(struct buffer *text, const void *rows) {
+    static const char *const events[] = {[KIND_EVENTS_EXPORTED] = "the events of tables and types that allow webhooks",
+                                         [KIND_EVENTS_ROWS] = "the changes of published tables, and no domain events",
+                                         [KIND_EVENTS_GRANTED] =
+                                             "what a webhook can get, and private events if it has the right to them"};
+    buffer_text(text, "| kind | can get |\n|---|---|\n");
+    for (const struct kind *kind = kind_table; kind->name; kind++) {
+        buffer_format(text, "| `%s` | %s |\n", kind->name, events[kind->events]);
+    }
+}
+
 static void kinds_javascript(struct buffer *text, const void *rows) {
     buffer_text(text, "const kinds = new Map([\n");
     for (const struct kind *kind = kind_table; kind->name; kind++) {
@@ -243,6 +255,13 @@ static const struct part {
     {"metrics of rowbell-gateway", metrics_markdown, gateway_metrics},
     {"metrics of rowbell-portal", metrics_markdown, portal_metrics},
     {"options", option_parts_reference, NULL},
+    {"keys at the top", yaml_parts_keys, ""},
+    {"keys of a table", yaml_parts_keys, "tables"},
+    {"keys of a type", yaml_parts_keys, "types"},
+    {"keys of a subscription", yaml_parts_keys, "worker"},
+    {"keys that are options", yaml_parts_options, NULL},
+    {"keys of a schedule", yaml_parts_keys, "schedules"},
+    {"kinds", kinds_markdown, NULL},
     {"generated from common/rules/options.def", option_parts_table, NULL},
     {"generated from common/rules/options.h and common/webhook", option_parts_limits, NULL},
     {"generated from common/rules/options.def: forms", option_parts_forms, NULL},

@@ -361,7 +361,7 @@ begin
 
       ('backfills', null,
        'The pace of a subscription''s backfill, while one is under way. Its tables are in index_walks.'),
-      ('backfills', 'subscription_id', 'The webhook or worker.'),
+      ('backfills', 'subscription_id', 'The subscription that gets the rows.'),
       ('backfills', 'paused', 'Whether it is paused.'),
       ('backfills', 'rate', 'The most rows per second; NULL for no limit.'),
       ('backfills', 'due_at', 'When its next step is due.'),

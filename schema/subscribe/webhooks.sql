@@ -65,7 +65,7 @@ end $$;
 -- PUBLIC
 -- Adds a webhook that the caller owns. Returns the secret, which is never shown again, or NULL if the options supplied
 -- it. `scope` selects one scope and `all_scopes` selects all (see rowbell.subscription_scope). The options are in
--- docs/reference/settings.md.
+-- docs/reference/options.md.
 create or replace function rowbell.add_webhook(
   name text, url text, types text[], scope text default null, options jsonb default '{}',
   all_scopes boolean default false)

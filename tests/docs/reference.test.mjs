@@ -1,0 +1,53 @@
+// The lists of docs/reference that are written by hand must agree with the sources.
+import assert from 'node:assert/strict';
+import { readFileSync, readdirSync } from 'node:fs';
+import { test } from 'node:test';
+
+process.chdir(new URL('../../', import.meta.url).pathname);
+const read = (/** @type {string} */ file) => readFileSync(file, 'utf8');
+/** @type {(folders: string[], name: RegExp) => string} */
+const sources = (folders, name) => folders
+  .flatMap(folder => readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => name.test(file)).map(file => read(`${folder}/${file}`)))
+  .join('\n');
+/** @type {(text: string, pattern: RegExp) => string[]} */
+const captures = (text, pattern) => [...text.matchAll(pattern)].map(match => match[1]);
+
+/**
+ * Compares the first two columns of a page's tables with pairs of the form `name: level`.
+ * @param {string} page
+ * @param {string[]} pairs
+ */
+function expectRows(page, pairs) {
+  const rows = [...read(page).matchAll(/^\| `([^`]+)` \| ([a-z, ]+) \|/gm)]
+    .flatMap(([, name, levels]) => levels.split(', ').map(level => `${name}: ${level}`));
+  assert.ok(rows.length > 0);
+  assert.deepEqual({ missing: [...new Set(pairs)].filter(pair => !rows.includes(pair)), unknown: rows.filter(row => !pairs.includes(row)) },
+    { missing: [], unknown: [] });
+}
+
+test('docs/reference/logs.md has each log event, with its levels', () => {
+  const c = sources(['cli', 'common', 'dispatcher', 'gateway', 'relay'], /\.c$/);
+  // A call has its level and its names before its first field. A chore of the housekeeper is logged under the name in its row.
+  const calls = captures(c, /\b(log_(?:debug|info|warn|error|write)\([^;]*?)(?:LOG_[A-Z]+\(|\);)/g);
+  expectRows('docs/reference/logs.md', [
+    ...calls.flatMap(call => captures(call, /"(\w+)"/g)
+      .flatMap(name => captures(call.toLowerCase(), /\blog_(debug|info|warn|error)\b/g).map(level => `${name}: ${level}`))),
+    ...captures(c, /\] = \{"(\w+)",\s+&sql_/g).map(name => `${name}: info`),
+  ]);
+});
+
+test('docs/reference/doctor.md has each finding, with its severity', () => {
+  const ranked = new Map([...read('schema/status/doctor.sql').matchAll(/^ +\('([^']+)', '(critical|warning|notice)',/gm)]
+    .map(([, name, severity]) => [name, severity]));
+  // A check returns the finding's name as its first column. Its main query is indented by two; deeper ones have other columns.
+  const firstColumn = /^ {2}(?:return query |\()?select (?:distinct (?:on \(.*?\) )?)?'([^']+)'/gm;
+  const checks = sources(['schema'], /\.sql$/).split(/^create /m).filter(text => /returns table \(problem text,/.test(text));
+  const ofCommand = [
+    ...captures(read('cli/sql/doctor_schema.sql'), firstColumn),
+    ...captures(sources(['cli/sql'], /\.sql$/), /'critical'(?: as severity)?, '([^']+)'/g),
+  ];
+  expectRows('docs/reference/doctor.md', [
+    ...[...ranked.keys(), ...captures(checks.join('\n'), firstColumn)].map(name => `${name}: ${ranked.get(name) ?? 'warning'}`),
+    ...ofCommand.map(name => `${name}: critical`),
+  ]);
+});
