@@ -26,7 +26,7 @@ function expectRows(page, pairs) {
 }
 
 test('docs/reference/logs.md has each log event, with its levels', () => {
-  const c = sources(['cli', 'common', 'dispatcher', 'gateway', 'relay'], /\.c$/);
+  const c = sources(['cli', 'common', 'dispatcher', 'gateway', 'portal', 'relay'], /\.c$/);
   // A call has its level and its names before its first field. A chore of the housekeeper is logged under the name in its row.
   const calls = captures(c, /\b(log_(?:debug|info|warn|error|write)\([^;]*?)(?:LOG_[A-Z]+\(|\);)/g);
   expectRows('docs/reference/logs.md', [
