@@ -2,6 +2,7 @@
 //   - no statement of the application has failed because of Rowbell;
 //   - each receiver's copy equals the table, or doctor names it and its remedy makes it so;
 //   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read;
+//   - a customer's endpoint has got its tenant's events, and the portal lists them;
 //   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
@@ -9,6 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { until } from '../docs/world.mjs';
 import { Dice } from '../support/dice.mjs';
 import { copyOf, valuesOf } from './copies.mjs';
+import { addCustomer } from './customer.mjs';
 import { fileOf, FIRST, MIGRATIONS, tablesOf } from './release.mjs';
 
 const DEPLOYS = 3;
@@ -24,6 +26,7 @@ export class Story {
   #release = structuredClone(FIRST);
   #timers = []; // the subjects of those that were committed, and of the schedule's runs
   #counter = 0;
+  #customer;
 
   constructor(site, seed) {
     this.site = site;
@@ -41,6 +44,7 @@ export class Story {
     await until('the first events', async () => (await site.admin('select from rowbell.events where fanned_out_at is null')).length === 0);
     await site.admin(GIVE_UP);
     await site.partner(`select rowbell.add_worker('partner', '{orders.*,sales.*}', 'b', '{"include": ["card"]}')`);
+    this.#customer = await addCustomer(site);
     for (let step = 0, undo; step < DEPLOYS; step++) {
       if (undo && dice.chance(0.4)) {
         await this.#deploy(undo);
@@ -179,7 +183,8 @@ export class Story {
     assert.deepEqual([...fired.values()].sort(), this.#timers.sort());
     assert.deepEqual(await site.admin('select subject from rowbell.timers'), [{ subject: hook }]);
     assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
-      [hook, 'paid'].sort());
+      [hook, 'paid', this.#customer.endpoint].sort());
+    await this.#customer.check(this.#got('/copy'));
 
     assert.deepEqual(await site.admin(`select e.subject, e.scope from unnest('{${site.requests.map(({ body }) => body.id)}}'::uuid[]) as id
       join rowbell.events e on e.seq = rowbell.event_seq(id) where e.scope is distinct from 'a' and (e.scope = '*' and e.key is null) is not true`), []);

@@ -1,0 +1,30 @@
+// The tenant `a` as a customer of the portal. Its endpoint has the owner that applies the file, and must outlive each deploy.
+import assert from 'node:assert/strict';
+
+// Returns the endpoint's id, and a check that takes the bodies which the tenant's own webhook has got.
+export async function addCustomer(site) {
+  const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
+    include => '{status}', options => '{"allow_http": true}')`);
+  async function call(operation, parameters, body = {}) {
+    const [{ status, answer }] = await site.partner(
+      `select * from rowbell.portal_request('${token}', '${operation}', '${JSON.stringify(parameters)}', '${JSON.stringify(body)}', null)`);
+    assert.ok(status < 300, `${operation}: ${answer}`);
+    return JSON.parse(answer);
+  }
+  const { id: endpoint } = await call('add_endpoint', {}, { url: `${site.hooks}/customer`, types: ['*'], include: ['status'], ordered: true });
+
+  async function check(expected) {
+    const got = new Map(site.requests.filter(({ path }) => path === '/customer').map(({ body }) => [body.id, body]));
+    assert.deepEqual(expected.filter(({ id, type, data }) => !type.startsWith('rowbell.') && data.key !== '' && !got.has(id)), []);
+    assert.deepEqual([...got.values()].filter(({ data }) => Object.keys({ ...data.old, ...data.new }).some(name => name !== 'status')), []);
+    const listed = new Set();
+    for (let cursor; cursor !== null;) {
+      const page = await call('list_attempts', { endpoint, cursor, failed: 'false' });
+      for (const attempt of page.data) listed.add(attempt.event_id);
+      cursor = page.next_cursor;
+    }
+    assert.deepEqual(listed, new Set(got.keys()));
+    assert.doesNotMatch(JSON.stringify(await call('list_types', {})), /"(total|card)"/);
+  }
+  return { endpoint, check };
+}
