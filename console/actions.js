@@ -36,7 +36,7 @@ export const cancelJobs = (rows) => onJobs(rows.filter((row) => !["delivered", "
 export const requeue = (label, noun, filters) => actionButton({
   label,
   says: `Every matching ${noun} is queued again. Fix the cause first, or it will fail again.`,
-  command: `requeue ${noun}s`,
+  command: `${noun} requeue`,
   options: Object.keys(filters).some((name) => name !== "state") ? filters : { ...filters, all: true },
   ...counted(noun, "requeued"),
 });
@@ -59,7 +59,7 @@ export function poisonedEventButtons(events) {
 export const replay = (name) => actionButton({
   label: "Replay",
   says: `Sends past events that ${name} never received. They are counted before anything is sent.`,
-  command: "replay",
+  command: "subscription replay",
   args: [name],
   fields: [
     { ...filter.since, required: true, hint: "An age, or a time such as 2026-11-29T20:00Z" },

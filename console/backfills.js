@@ -34,14 +34,14 @@ const columns = [
 ];
 
 /**
- * Returns a button that runs `rowbell backfill`, and then says `done`.
- * @param {string} name @param {string} done @param {object} action
+ * Returns a button that runs `rowbell backfill VERB`, and then says `done`.
+ * @param {string} verb @param {string} name @param {string} done @param {object} action
  */
-const button = (name, done, action) =>
-  actionButton({ command: "backfill", args: [name], result: () => done, ...action });
+const button = (verb, name, done, action) =>
+  actionButton({ command: `backfill ${verb}`, args: [name], result: () => done, ...action });
 
 /** @param {string} name */
-export const startBackfill = (name) => button(name, "It is started.", {
+export const startBackfill = (name) => button("start", name, "It is started.", {
   label: "Backfill",
   says: `Sends ${name} the existing rows of its tables. A table that is under way continues, at the new rate.`,
   options: { "no-wait": true },
@@ -52,24 +52,21 @@ export const startBackfill = (name) => button(name, "It is started.", {
 });
 
 /** @param {string} name */
-const pause = (name) => button(name, "It is paused.", {
+const pause = (name) => button("pause", name, "It is paused.", {
   label: "Pause backfill",
   says: "No more rows are read until it is resumed. Live events are still sent.",
-  options: { pause: true },
 });
 
 /** @param {string} name */
-const resume = (name) => button(name, "It continues.", {
+const resume = (name) => button("resume", name, "It continues.", {
   label: "Resume backfill",
   says: "It continues where it was paused.",
-  options: { resume: true },
 });
 
 /** @param {string} name */
-const cancel = (name) => button(name, "It is cancelled.", {
+const cancel = (name) => button("cancel", name, "It is cancelled.", {
   label: "Cancel backfill",
   says: "Rows that are queued already are still delivered. A new backfill starts from the first row.",
-  options: { cancel: true },
   fields: [{ name: "table", label: "Table", example: "all" }],
 });
 

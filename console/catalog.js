@@ -5,7 +5,7 @@ import { number, state, words } from "./format.js";
 import { filter } from "./list.js";
 
 /**
- * The rows of `published list` and `type list`.
+ * The rows of `table list` and `type list`.
  * @typedef {{ relation: string, name: string, key: ?string[], webhook: boolean, found: boolean, file: ?string,
  *   options: ?Record<string, unknown> }} Published
  * @typedef {{ type: string, kind: string, table: ?string, webhook: boolean, has_schema: boolean,
@@ -52,7 +52,7 @@ const tableColumns = [
 export const tableList = {
   title: () => "Published tables",
   filters: [filter.search],
-  load: (/** @type {Read} */ read) => read("published list", []),
+  load: (/** @type {Read} */ read) => read("table list", []),
   /** @param {Published[]} rows @param {Filters} filters */
   draw: (rows, { search }) => searchedTable("tables", rows, tableColumns, search),
 };

@@ -8,7 +8,8 @@ import { code, plural, state } from "./format.js";
 import { parseWords } from "./shell.js";
 
 const SHOWN = 5;
-const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions" };
+const viewOfCommand = { "job list": "jobs", "attempt list": "attempts", "attempt errors": "failures", "subscription show": "subscriptions",
+  "backfill status": "subscriptions" };
 
 function describe(output) {
   if (output.steps) return testSteps(output.steps);

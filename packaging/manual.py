@@ -43,10 +43,12 @@ def read_commands(text):
         yield Command(path, usage.removeprefix("Usage: "), one_line(sentence), read_flags(own))
 
 
-HELP = run("--help")
+HELP = run("help", "all") if NAME == "rowbell" else run("--help")
 SUMMARY, USAGE, *PARAGRAPHS = HELP.strip().split("\n\n")
 ROOT = Command("", USAGE.removeprefix("Usage: "), one_line(SUMMARY).removeprefix(f"{NAME}: "), read_flags(HELP))
 COMMANDS = list(read_commands(HELP))
+SHORT_FORMS = [command._replace(path=short) for short, path in re.findall(r"^rowbell (\w+) is short for rowbell (.*)\.", HELP, re.M)
+               for command in COMMANDS if command.path == path]
 
 
 def roff(text):
@@ -84,7 +86,7 @@ def completions():
     """Maps a state to its candidates, {word: description}. A state is the command words typed so far, followed by a flag if
     that flag still needs its value. All three shells walk through this table. None stands for file names."""
     states = {}
-    for command in [ROOT, *COMMANDS]:
+    for command in [ROOT, *COMMANDS, *SHORT_FORMS]:
         state = NAME
         for word in command.path.split():
             after = f"{state} {word}"

@@ -241,7 +241,7 @@ static bool take_turn(struct cli *cli, struct error *ret_error) {
 static bool migrate(const struct cli *cli, struct error *ret_error) {
     struct cli migration = *cli;
     struct given_option given[2];
-    migration.command = command_find("migrate");
+    migration.command = command_find("schema migrate");
     migration.json = false;
     migration.given = given;
     migration.given_count = 0;

@@ -31,7 +31,8 @@ const struct runnable runnables[] = {
     {"subscription list", "", CONSOLE_READ, 3000},
     {"subscription show", "", CONSOLE_READ, 0},
     {"index status", "", CONSOLE_READ, 0},
-    {"published list", "", CONSOLE_READ, 10000},
+    {"backfill status", "", CONSOLE_READ, 0},
+    {"table list", "", CONSOLE_READ, 10000},
     {"type list", "subscription=", CONSOLE_READ, 10000},
     {"timer list", TIMER_FILTERS, CONSOLE_READ, 0},
     {"timer show", "", CONSOLE_READ, 0},
@@ -41,10 +42,13 @@ const struct runnable runnables[] = {
     {"event cancel", "", CONSOLE_OPERATE, 0},
     {"job retry", "", CONSOLE_OPERATE, 0},
     {"job cancel", "", CONSOLE_OPERATE, 0},
-    {"requeue events", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
-    {"requeue jobs", JOB_FILTERS " matching all dry-run", CONSOLE_OPERATE, 0},
-    {"replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
-    {"backfill", "table= rate= no-wait pause resume cancel", CONSOLE_OPERATE, 0},
+    {"event requeue", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
+    {"job requeue", JOB_FILTERS " matching all dry-run", CONSOLE_OPERATE, 0},
+    {"backfill start", "table= rate= no-wait", CONSOLE_OPERATE, 0},
+    {"backfill pause", "", CONSOLE_OPERATE, 0},
+    {"backfill resume", "", CONSOLE_OPERATE, 0},
+    {"backfill cancel", "table=", CONSOLE_OPERATE, 0},
+    {"subscription replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
     {"subscription pause", "", CONSOLE_OPERATE, 0},
     {"subscription resume", "rate=", CONSOLE_OPERATE, 0},
     {"subscription enable", "rate=", CONSOLE_OPERATE, 0},
@@ -55,6 +59,12 @@ const struct runnable runnables[] = {
     {"subscription add redis", BROKER_OPTIONS, CONSOLE_EDIT, 0},
     {"subscription set", SET_OPTIONS " unset=", CONSOLE_EDIT, 0},
     {"subscription rotate-secret", "grace= ed25519", CONSOLE_EDIT, 0},
+    // What the page of an earlier release sends, if it stays open during an upgrade.
+    {"published list", "", CONSOLE_READ, 10000},
+    {"requeue events", EVENT_FILTERS " all dry-run", CONSOLE_OPERATE, 0},
+    {"requeue jobs", JOB_FILTERS " matching all dry-run", CONSOLE_OPERATE, 0},
+    {"replay", "since= until= type= again rate= dry-run", CONSOLE_OPERATE, 0},
+    {"backfill", "table= rate= no-wait pause resume cancel", CONSOLE_OPERATE, 0},
 };
 const size_t runnables_count = sizeof runnables / sizeof *runnables;
 
@@ -158,7 +168,7 @@ static bool add_options(struct command_line *line, const struct runnable *runnab
 // True if the request starts a backfill and would wait for its end, which may take days.
 static bool follows_backfill(const struct runnable *runnable, const struct json_value *options) {
     static const char *const flags[] = {"no-wait", "pause", "resume", "cancel"};
-    bool follows = strcmp(runnable->path, "backfill") == 0;
+    bool follows = strcmp(runnable->path, "backfill start") == 0 || strcmp(runnable->path, "backfill") == 0;
     for (size_t i = 0; i < sizeof flags / sizeof *flags; i++) {
         follows = follows && !json_is(json_member(options, flags[i]), JSON_TRUE);
     }

@@ -70,11 +70,13 @@ bool run_job_retry(struct cli *cli, struct error *ret_error) {
         return false;
     }
     const char *was = PQgetvalue(result, 0, 0);
-    bool found = !PQgetisnull(result, 0, 0) ||
-                 error_set(ret_error, ERROR_SQL,
-                           "event %s never went to %s: see rowbell event show, and rowbell replay for events that it "
-                           "never got",
-                           cli->arguments[1], cli->arguments[0]);
+    bool found =
+        !PQgetisnull(result, 0, 0) ||
+        error_set(
+            ret_error, ERROR_SQL,
+            "event %s never went to %s: see rowbell event show, and rowbell subscription replay for events that it "
+            "never got",
+            cli->arguments[1], cli->arguments[0]);
     if (found) {
         print_job(cli, "was", was,
                   strcmp(was, "open") == 0        ? "is already queued"

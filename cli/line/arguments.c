@@ -1,28 +1,21 @@
 #include "cli/line/arguments.h"
+#include "cli/line/help.h"
 #include "cli/line/option_flags.h"
+#include "cli/line/spellings.h"
 #include "common/base/aliases.h"
 #include "common/base/config_parse.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
 #include "common/base/typed.h"
-#include "common/rules/options.h"
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum { PATH_BYTES = 100 };
 
-static const struct command_option global_options[] = {
-    FLAG("database-url", "URL", "the database, instead of ROWBELL_DATABASE_URL or DATABASE_URL"),
-    FLAG("json", NULL, "print JSON instead of text"),
-    FLAG("help", NULL, "print help for the command"),
-    FLAG("version", NULL, "print the version"),
-    {0},
-};
-
 // command may be NULL: only the global options exist then.
 static const struct command_option *find_option(const struct command *command, const char *flag) {
-    const struct command_option *const tables[] = {global_options, command ? option_flags_of(command) : NULL};
+    const struct command_option *const tables[] = {command_global_options, command ? option_flags_of(command) : NULL};
     for (size_t i = 0; i < 2; i++) {
         for (const struct command_option *option = tables[i]; option && option->flag; option++) {
             if (strcmp(option->flag, flag) == 0) {
@@ -69,17 +62,12 @@ static bool read_flag(struct cli *cli, struct flags *flags, struct error *ret_er
            flags_repeated(option->flag, ret_error);
 }
 
-static bool in_group(const struct command *command, const char *prefix) {
-    size_t length = strlen(prefix);
-    return length == 0 || (strncmp(command->path, prefix, length) == 0 && strchr(" ", command->path[length]));
-}
-
 // Adds the word to the path if some command starts that way. Sets cli->command when the path is complete.
 static bool extend_path(const struct command *table, char path[PATH_BYTES], const char *word, struct cli *cli) {
     size_t length = strlen(path);
     snprintf(path + length, PATH_BYTES - length, "%s%s", length > 0 ? " " : "", word);
     for (const struct command *command = table; command->path; command++) {
-        if (in_group(command, path)) {
+        if (command_in_group(command, path)) {
             cli->command = strcmp(command->path, path) == 0 ? command : NULL;
             return true;
         }
@@ -91,7 +79,7 @@ static bool extend_path(const struct command *table, char path[PATH_BYTES], cons
 // Appends "did you mean WORD? " if a command has a near word after the path.
 static void write_near_word(const struct command *table, const char *path, const char *word, struct buffer *out) {
     for (const struct command *command = table; command->path && out->length == 0; command++) {
-        if (in_group(command, path)) {
+        if (command_in_group(command, path)) {
             const char *rest = command->path + strlen(path) + (path[0] != '\0');
             char next[PATH_BYTES];
             snprintf(next, sizeof next, "%.*s", (int)strcspn(rest, " "), rest);
@@ -113,6 +101,7 @@ static bool unknown_command(const struct command *table, const char *path, const
         error_set(ret_error, ERROR_USAGE, "%s is not a whole command: %ssee rowbell %s --help", path,
                   buffer_cstr(&near), path);
     } else {
+        write_near_word(spellings_commands(), path, word, &near);
         error_set(ret_error, ERROR_USAGE, "unknown command %s: %ssee rowbell --help", shown(word), buffer_cstr(&near));
     }
     buffer_free(&near);
@@ -128,6 +117,9 @@ static bool unexpected(const struct cli *cli, const struct flags *flags, struct 
                      flags->program);
 }
 
+// The word `all` of `rowbell help all`.
+static const struct command_option help_all = FLAG("all");
+
 // A word before the command is complete. `help` and `version` stand for their flags.
 static bool read_word(const struct command *table, char path[PATH_BYTES], const char *given, struct cli *cli,
                       struct error *ret_error) {
@@ -135,6 +127,8 @@ static bool read_word(const struct command *table, char path[PATH_BYTES], const 
     bool ok = true;
     if (strcmp(word, "help") == 0 || strcmp(word, "version") == 0) {
         cli->given[cli->given_count++] = (struct given_option){find_option(NULL, word), NULL};
+    } else if (strcmp(word, "all") == 0 && path[0] == '\0' && option_given(cli, "help")) {
+        cli->given[cli->given_count++] = (struct given_option){&help_all, NULL};
     } else {
         ok = (*word != '\0' && extend_path(table, path, word, cli)) || unknown_command(table, path, word, ret_error);
     }
@@ -153,11 +147,19 @@ void arguments_free(struct cli *cli) {
     free(cli->arguments);
 }
 
-bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
-                     struct error *ret_error) {
-    char path[PATH_BYTES] = "", program[PATH_BYTES + 8] = "rowbell";
+// A command line, as one table of commands reads it.
+struct reading {
+    const struct command *table;
+    char path[PATH_BYTES]; // the words that name a command, or a group
+    struct cli cli;
+    struct error error;
+};
+
+static bool read_line(struct reading *reading, int argc, char **argv) {
+    struct cli *cli = &reading->cli;
+    struct error *ret_error = &reading->error;
+    char *path = reading->path, program[PATH_BYTES + 8] = "rowbell";
     struct flags flags = {.next = argv + 1, .end = argv + argc, .program = program};
-    *ret_exit = false;
     cli->given = memory_alloc((size_t)argc * sizeof *cli->given);
     cli->arguments = memory_alloc(((size_t)argc + 2) * sizeof *cli->arguments);
     while (flags_next(&flags)) {
@@ -166,7 +168,7 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
                 return false;
             }
         } else if (!cli->command) {
-            if (!read_word(table, path, flags.value, cli, ret_error)) {
+            if (!read_word(reading->table, path, flags.value, cli, ret_error)) {
                 return false;
             }
             snprintf(program, sizeof program, "rowbell%s%s", path[0] != '\0' ? " " : "", path);
@@ -179,98 +181,47 @@ bool arguments_parse(const struct command *table, int argc, char **argv, struct 
             return unexpected(cli, &flags, ret_error);
         }
     }
-    cli->json = option_given(cli, "json");
+    return true;
+}
+
+// Prints the help or the version if the line asks for it, or else checks that the line is complete.
+static bool conclude(const struct reading *reading, bool *ret_exit, struct error *ret_error) {
+    const struct cli *cli = &reading->cli;
+    const char *path = reading->path;
     bool version = option_given(cli, "version"), help = option_given(cli, "help") || (!cli->command && path[0] != '\0');
     *ret_exit = version || help;
     if (version) {
         printf("rowbell %s\n", ROWBELL_VERSION);
     } else if (help && cli->command) {
-        arguments_print_command(stdout, cli->command);
+        help_print_command(cli->command);
+    } else if (help && (path[0] != '\0' || last_of(cli, &help_all))) {
+        help_print_tree(reading->table, path);
     } else if (help) {
-        arguments_print_tree(stdout, table, path);
+        help_print_overview();
     } else if (!cli->command) {
         return error_set(ret_error, ERROR_USAGE, "no command given: see rowbell --help");
     } else if (cli->argument_count < cli->command->least) {
-        return error_set(ret_error, ERROR_USAGE, "%s needs %s: see %s --help", path, cli->command->arguments, program);
+        return error_set(ret_error, ERROR_USAGE, "%s needs %s: see rowbell %s --help", path, cli->command->arguments,
+                         path);
     }
     return true;
 }
 
-static void write_choices(const char *const *choices, const char *prefix, struct buffer *out) {
-    for (const char *const *choice = choices; choice && *choice; choice++) {
-        buffer_format(out, "%s%s", choice == choices ? prefix : ", ", *choice);
-    }
-}
-
-static void print_options(FILE *file, const struct command_option *options) {
-    struct buffer out = {0}, text = {0};
-    for (const struct command_option *option = options; option->flag; option++) {
-        if (!option->help) {
-            continue;
-        }
-        buffer_clear(&text);
-        buffer_text(&text, option->help);
-        write_choices(option->choices, ": ", &text);
-        if (option->rule) {
-            option_rule_write_range(option->rule, "; ", &text);
-        }
-        flags_help(&out, option->flag, option->argument, text.bytes);
-    }
-    fputs(buffer_cstr(&out), file);
-    buffer_free(&out);
-    buffer_free(&text);
-}
-
-void arguments_print_tree(FILE *file, const struct command *table, const char *prefix) {
-    if (prefix[0] == 0) {
-        fputs("rowbell: rings when a row changes\n\nUsage: rowbell COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n", file);
-    } else {
-        fprintf(file, "Usage: rowbell %s COMMAND [ARGUMENTS] [FLAGS]\n\nCommands:\n", prefix);
-    }
-    char group[100] = "";
-    for (const struct command *command = table; command->path; command++) {
-        if (!in_group(command, prefix)) {
-            continue;
-        }
-        // The commands of a group are adjacent in the table. The group's name is printed once, above them.
-        const char *space = strchr(command->path, ' ');
-        const char *name = command->path;
-        int indent = 2;
-        if (space) {
-            size_t length = (size_t)(space - command->path);
-            if (strlen(group) != length || strncmp(group, command->path, length) != 0) {
-                snprintf(group, sizeof group, "%.*s", (int)length, command->path);
-                fprintf(file, "  %s\n", group);
-            }
-            name = space + 1;
-            indent = 4;
-        }
-        char left[80];
-        snprintf(left, sizeof left, "%*s%s%s%s", indent, "", name, command->arguments[0] != 0 ? " " : "",
-                 command->arguments);
-        fprintf(file, "%-29s  %s\n", left, command->sentence);
-    }
-    fputs("\nFlags of every command:\n", file);
-    print_options(file, global_options);
-    fputs(
-        "\nrowbell COMMAND --help lists a command's own flags.\n"
-        "Exit status: 0 done, 1 failed, 2 wrong usage, 3 database or gateway unreachable, 4 schema missing or newer,\n"
-        "5 doctor, plan or index verify found problems.\n",
-        file);
-}
-
-void arguments_print_command(FILE *file, const struct command *command) {
-    const char *program = strstr(command->arguments, " -- ");
-    int length = program ? (int)(program - command->arguments) : (int)strlen(command->arguments);
-    fprintf(file, "Usage: rowbell %s%s%.*s [FLAGS]%s\n\n%s.\n\n", command->path, length > 0 ? " " : "", length,
-            command->arguments, command->arguments + length, command->sentence);
-    if (option_flags_of(command)) {
-        fputs("Flags:\n", file);
-        print_options(file, option_flags_of(command));
-        fputs("\n", file);
-    }
-    fputs("Flags of every command:\n", file);
-    print_options(file, global_options);
+bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
+                     struct error *ret_error) {
+    struct reading regular = {.table = table}, old = {.table = spellings_commands()};
+    bool regular_ok = read_line(&regular, argc, argv), old_ok = read_line(&old, argc, argv);
+    // Both tables have `backfill`. A line that is valid in the old spelling keeps its meaning, so `backfill status`
+    // starts a backfill of the subscription "status". Help and errors prefer the regular command.
+    bool is_old =
+        old.path[0] != '\0' && (old_ok ? !(regular_ok && option_given(&old.cli, "help")) : !regular.cli.command);
+    const struct reading *chosen = is_old ? &old : &regular;
+    arguments_free(is_old ? &regular.cli : &old.cli);
+    *cli = chosen->cli;
+    cli->json = option_given(cli, "json");
+    *ret_error = chosen->error;
+    *ret_exit = false;
+    return (is_old ? old_ok : regular_ok) && conclude(chosen, ret_exit, ret_error);
 }
 
 const struct command_option *option_find(const struct cli *cli, const char *flag) {
@@ -320,7 +271,7 @@ bool option_check_choice(const char *flag, const char *value, const char *const 
         }
     }
     struct buffer list = {0};
-    write_choices(choices, "", &list);
+    help_write_choices(choices, "", &list);
     error_set(ret_error, ERROR_USAGE, "--%s %s: expected one of %s", flag, shown(value), buffer_cstr(&list));
     buffer_free(&list);
     return false;

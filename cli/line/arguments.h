@@ -1,21 +1,16 @@
-// arguments: matches a command line (common/base/flags.h) against the table of commands, and writes --help from that
-// table.
+// arguments: matches a command line (common/base/flags.h) against the table of commands and their other spellings.
 #pragma once
 #include "cli/line/command.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 
-// Sets command, arguments, given and json in *cli. --help and --version print to stdout and set *ret_exit. An invalid
-// command line is ERROR_USAGE. Global options may come before the command.
+// Initializes *cli with command, arguments, given and json. --help and --version print to stdout and set *ret_exit. An
+// invalid command line is ERROR_USAGE. Global options may come before the command.
 bool arguments_parse(const struct command *table, int argc, char **argv, struct cli *cli, bool *ret_exit,
                      struct error *ret_error);
 
 void arguments_free(struct cli *cli); // also after a failure
-
-// The tree of the commands whose path begins with prefix ("" for all).
-void arguments_print_tree(FILE *file, const struct command *table, const char *prefix);
-void arguments_print_command(FILE *file, const struct command *command);
 
 // Returns NULL if the command that runs has no such flag.
 const struct command_option *option_find(const struct cli *cli, const char *flag);

@@ -30,6 +30,9 @@ struct command {
 
 extern const struct command commands[];               // ends with path NULL
 const struct command *command_find(const char *path); // NULL if there is none
+// True if the command's path begins with these whole words. Every path begins with "".
+bool command_in_group(const struct command *command, const char *prefix);
+extern const struct command_option command_global_options[]; // the flags of every command
 
 struct given_option {
     const struct command_option *option;
@@ -52,6 +55,8 @@ struct cli {
 };
 
 bool run_migrate(struct cli *cli, struct error *ret_error);
+bool run_schema_status(struct cli *cli, struct error *ret_error);
+bool run_schema_uninstall(struct cli *cli, struct error *ret_error);
 bool run_publish(struct cli *cli, struct error *ret_error);
 bool run_published_set(struct cli *cli, struct error *ret_error);
 bool run_published_list(struct cli *cli, struct error *ret_error);
@@ -85,7 +90,11 @@ bool run_prune(struct cli *cli, struct error *ret_error);
 bool run_requeue_events(struct cli *cli, struct error *ret_error);
 bool run_requeue_jobs(struct cli *cli, struct error *ret_error);
 bool run_replay(struct cli *cli, struct error *ret_error);
-bool run_backfill(struct cli *cli, struct error *ret_error);
+bool run_backfill_start(struct cli *cli, struct error *ret_error);
+bool run_backfill_status(struct cli *cli, struct error *ret_error);
+bool run_backfill_pause(struct cli *cli, struct error *ret_error);
+bool run_backfill_resume(struct cli *cli, struct error *ret_error);
+bool run_backfill_cancel(struct cli *cli, struct error *ret_error);
 bool run_timer_list(struct cli *cli, struct error *ret_error);
 bool run_timer_show(struct cli *cli, struct error *ret_error);
 bool run_timer_cancel(struct cli *cli, struct error *ret_error);

@@ -1,34 +1,59 @@
 // The table of commands: the parser, --help and docs/reference/cli.md come from it. The flags of `subscription add` and
-// `subscription set` come from option_flags.h.
+// `subscription set` come from option_flags.h, and spellings.c has the short and the old forms of commands.
 #include "cli/line/command.h"
 #include "cli/line/option_flags.h"
 #include "common/rules/states.h"
 #include <string.h>
+
+const struct command_option command_global_options[] = {
+    FLAG("database-url", "URL", "the database, instead of ROWBELL_DATABASE_URL or DATABASE_URL"),
+    FLAG("json", NULL, "print JSON instead of text"),
+    FLAG("help", NULL, "print help for the command"),
+    FLAG("version", NULL, "print the version"),
+    {0},
+};
 
 // The flags that cli/line/databases.c reads.
 #define DATABASES_OPTIONS(limit)                                                                                       \
     FLAG("databases", "FILE", "work on several databases at once; the file has a line NAME=URL for each"),             \
         FLAG("timeout", "DURATION", "with --databases: give up on a database after this time (" limit ")")
 
+#define TRUST_OPTION                                                                                                   \
+    FLAG("trust", "ROLE,...",                                                                                          \
+         "roles that may run code with the rights of this login, or of a dispatcher if they own an indexed table")
+#define NO_ROLES_OPTION                                                                                                \
+    FLAG("no-roles", NULL, "do not create or use roles (for managed databases); needed only to install")
+
 static const struct command_option migrate_options[] = {
-    FLAG("status", NULL, "list the migrations: name, applied at, state"),
     FLAG("dry-run", NULL, "list what would be applied, without changing anything"),
     FLAG("verbose", NULL, "list each file that was applied, besides the summary"),
     FLAG("print", NULL, "write the SQL for psql to stdout; needs no database"),
-    FLAG("sql", NULL, "write it as one statement that any driver can run, for a framework's migration"),
-    FLAG("no-roles", NULL, "do not create or use roles (for managed databases); needed only to install"),
-    FLAG("uninstall", NULL, "list and drop the schema, its data and the capture triggers; needs --dry-run or --yes"),
-    FLAG("yes", NULL, "confirm --uninstall"),
-    FLAG("trust", "ROLE,...",
-         "roles that may run code with the rights of this login, or of a dispatcher if they own an indexed table"),
+    FLAG("sql", NULL, "write the SQL as one statement that any driver can run, for a framework's migration"),
+    NO_ROLES_OPTION,
+    TRUST_OPTION,
     FLAG("owner", "ROLE",
          "give subscriptions and types from before schema 11 to this role, and trust it if it owns an indexed table"),
     DATABASES_OPTIONS("1h"),
     {0},
 };
 
+static const struct command_option schema_status_options[] = {
+    NO_ROLES_OPTION,
+    TRUST_OPTION,
+    DATABASES_OPTIONS("1h"),
+    {0},
+};
+
+static const struct command_option uninstall_options[] = {
+    FLAG("dry-run", NULL, "list what would be dropped, without changing anything"),
+    FLAG("yes", NULL, "confirm the uninstallation"),
+    TRUST_OPTION,
+    DATABASES_OPTIONS("1h"),
+    {0},
+};
+
 #define ROW_FLAG(key, type, name, argument, help) FLAG(name, argument, help),
-#define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "never send its events to webhooks")
+#define NO_WEBHOOK_OPTION FLAG("no-webhook", NULL, "keep its events private: no webhook or broker gets them")
 
 static const struct command_option publish_options[] = {
 #define PUBLISH_OPTION ROW_FLAG
@@ -214,14 +239,17 @@ static const struct command_option replay_options[] = {
     {0},
 };
 
-static const struct command_option backfill_options[] = {
-    FLAG("table", "NAME", "only this table: its published name, or SCHEMA.TABLE"),
+#define TABLE_OPTION FLAG("table", "NAME", "only this table: its published name, or SCHEMA.TABLE")
+
+static const struct command_option backfill_start_options[] = {
+    TABLE_OPTION,
     FLAG("rate", "20|30/m", "rows to send per second, minute (/m) or hour (/h)"),
     FLAG("no-wait", NULL, "do not wait until the rows are delivered"),
-    FLAG("status", NULL, "only show the last backfill of each table"),
-    FLAG("pause", NULL, "pause the backfill; live events are still sent"),
-    FLAG("resume", NULL, "resume the backfill"),
-    FLAG("cancel", NULL, "cancel the backfill, or its --table"),
+    {0},
+};
+
+static const struct command_option backfill_cancel_options[] = {
+    TABLE_OPTION,
     {0},
 };
 
@@ -342,25 +370,35 @@ static const struct command_option dev_options[] = {
     FLAG("inbox", "PATTERN,...", "receive these events as webhooks, verify them and print them: 'posts.*'"),
     FLAG("listen", "ADDRESS:PORT",
          "where the gateway serves GET /events and its demo page; a free port if the default is busy (127.0.0.1:8080)"),
-    FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
+    FLAG(
+        "allow-egress", "CIDR",
+        "addresses of receivers, brokers and search engines that may be reached, besides this machine's own; can be repeated"),
     FLAG("cors-origin", "ORIGIN", "web origin that may read the stream; can be repeated"),
     {0},
 };
 
 static const struct command_option deliver_options[] = {
-    FLAG("allow-egress", "CIDR", "addresses that webhooks may be sent to, besides this machine's own; can be repeated"),
+    FLAG(
+        "allow-egress", "CIDR",
+        "addresses of receivers, brokers and search engines that may be reached, besides this machine's own; can be repeated"),
     {0},
 };
 
-// The commands of a group must be adjacent.
+// A command is a noun and a verb, unless it works on the whole installation or runs a process. The commands of a noun
+// must be adjacent.
 const struct command commands[] = {
-    {"migrate", "", 0, 0, "Create the schema, or bring it up to this program's version", migrate_options, run_migrate},
-    {"publish", "TABLE...", 0, COMMAND_ARGUMENTS_MAX,
+    {"schema migrate", "", 0, 0, "Create the schema, or bring it up to this program's version", migrate_options,
+     run_migrate},
+    {"schema status", "", 0, 0, "List the migrations, and when each was applied", schema_status_options,
+     run_schema_status},
+    {"schema uninstall", "", 0, 0, "Drop the schema, its data and the capture triggers; needs --dry-run or --yes",
+     uninstall_options, run_schema_uninstall},
+    {"table publish", "TABLE...", 0, COMMAND_ARGUMENTS_MAX,
      "Capture every change of tables from now on; takes patterns such as 't*.posts'", publish_options, run_publish},
-    {"published list", "", 0, 0, "List the published tables and their options", NULL, run_published_list},
-    {"published set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
+    {"table list", "", 0, 0, "List the published tables and their options", NULL, run_published_list},
+    {"table set", "TABLE", 1, 1, "Change the given options of a published table, and keep the others",
      published_set_options, run_published_set},
-    {"unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
+    {"table unpublish", "TABLE", 1, 1, "Stop capturing a table", NULL, run_unpublish},
     {"type list", "", 0, 0, "List the event types that can be subscribed to", contract_options, run_type_list},
     {"type show", "TYPE", 1, 1, "Show the JSON Schema and an example of an event type", type_show_options,
      run_type_show},
@@ -384,7 +422,8 @@ const struct command commands[] = {
      "Send events to Redis streams: redis://host:port/0 or rediss:// with TLS", NULL, run_subscription_add},
     {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
-    {"subscription pause", "NAME", 1, 1, "Hold its jobs until it is resumed", NULL, run_subscription_pause},
+    {"subscription pause", "NAME", 1, 1, "Hold a subscription's jobs until it is resumed", NULL,
+     run_subscription_pause},
     {"subscription set", "NAME", 1, 1, "Change the given settings of a subscription", NULL, run_subscription_set},
     {"subscription set-owner", "NAME ROLE", 2, 2,
      "Give a subscription to another role, whose members may then change it", NULL, run_subscription_set_owner},
@@ -396,37 +435,42 @@ const struct command commands[] = {
      run_subscription_resume},
     {"subscription enable", "NAME", 1, 1, "Enable a disabled subscription, held jobs first", resume_options,
      run_subscription_resume},
+    {"subscription replay", "SUBSCRIPTION", 1, 1,
+     "Send matching past events that a subscription never received, or has lost", replay_options, run_replay},
     {"subscription remove", "NAME", 1, 1, "Remove a subscription and its jobs", remove_options,
      run_subscription_remove},
     {"worker", "NAME -- COMMAND...", 1, 1, "Run a command for each event of a worker subscription", worker_options,
      run_worker},
     {"index rebuild", "SUBSCRIPTION", 1, 1, "Rebuild an index online and show the progress", index_rebuild_options,
      run_index_rebuild},
-    {"index status", "SUBSCRIPTION", 1, 1, "Show the last walk over each table of an index", NULL, run_index_status},
+    {"index status", "SUBSCRIPTION", 1, 1, "Show how far each table of an index is built", NULL, run_index_status},
     {"index verify", "SUBSCRIPTION", 1, 1, "Compare an index with its tables; exit with 5 if they differ",
      index_verify_options, run_index_verify},
     {"event list", "", 0, 0, "List the newest events", event_list_options, run_event_list},
     {"event show", "ID", 1, 1, "Show an event, why each subscription got it or not, and every attempt",
      event_show_options, run_event_show},
-    {"event cancel", "[IDS]", 0, 1, "Cancel poisoned events; webhooks and indexes skip them", poisoned_events_options,
-     run_event_cancel},
+    {"event requeue", "", 0, 0, "Queue poisoned events again", poisoned_events_options, run_requeue_events},
+    {"event cancel", "[IDS]", 0, 1, "Cancel poisoned events; webhooks, brokers, workers and indexes skip them",
+     poisoned_events_options, run_event_cancel},
     {"job list", "", 0, 0, "List jobs that are not delivered yet", job_list_options, run_job_list},
     {"job count", "", 0, 0, "Count the jobs in each state, up to 100,000", job_count_options, run_job_count},
     {"job show", "SUBSCRIPTION EVENT", 2, 2, "Show one job with its attempts and their errors", job_show_options,
      run_job_show},
     {"job retry", "[NAME [IDS]]", 0, 2, "Send jobs now; events given as 7,8,9 are sent even if they were delivered",
      job_retry_options, run_job_retry},
+    {"job requeue", "", 0, 0, "Queue poisoned jobs again", requeue_jobs_options, run_requeue_jobs},
     {"job cancel", "[NAME [IDS]]", 0, 2, "Cancel jobs; an ordered subscription continues without them",
      job_cancel_options, run_job_cancel},
     {"attempt list", "", 0, 0, "List the latest delivery attempts", attempt_list_options, run_attempt_list},
     {"attempt errors", "", 0, 0, "Count failed attempts by subscription and error, by default in the last hour",
      attempt_errors_options, run_attempt_errors},
-    {"requeue events", "", 0, 0, "Queue poisoned events again", poisoned_events_options, run_requeue_events},
-    {"requeue jobs", "", 0, 0, "Queue poisoned jobs again", requeue_jobs_options, run_requeue_jobs},
-    {"replay", "SUBSCRIPTION", 1, 1, "Send matching past events that a subscription never received, or has lost",
-     replay_options, run_replay},
-    {"backfill", "SUBSCRIPTION", 1, 1, "Send the existing rows of its tables to a webhook or worker", backfill_options,
-     run_backfill},
+    {"backfill start", "SUBSCRIPTION", 1, 1, "Send the existing rows of its tables to a webhook, broker or worker",
+     backfill_start_options, run_backfill_start},
+    {"backfill status", "SUBSCRIPTION", 1, 1, "Show the last backfill of each table", NULL, run_backfill_status},
+    {"backfill pause", "SUBSCRIPTION", 1, 1, "Pause a backfill; live events are still sent", NULL, run_backfill_pause},
+    {"backfill resume", "SUBSCRIPTION", 1, 1, "Resume a paused backfill", NULL, run_backfill_resume},
+    {"backfill cancel", "SUBSCRIPTION", 1, 1, "Cancel a backfill, or one table of it", backfill_cancel_options,
+     run_backfill_cancel},
     {"timer list", "", 0, 0, "List the timers and schedules that fire next", timer_list_options, run_timer_list},
     {"timer show", "ID|KEY", 1, 1, "Show a timer or schedule in full", timer_options, run_timer_show},
     {"timer run", "ID|KEY", 1, 1, "Fire a timer now, or give a schedule one more run", timer_options, run_timer_run},
@@ -468,4 +512,9 @@ const struct command *command_find(const char *path) {
         command++;
     }
     return command->path ? command : NULL;
+}
+
+bool command_in_group(const struct command *command, const char *prefix) {
+    size_t length = strlen(prefix);
+    return length == 0 || (strncmp(command->path, prefix, length) == 0 && strchr(" ", command->path[length]));
 }

@@ -345,27 +345,49 @@ static bool uninstall(struct cli *cli, const struct database *database, struct e
     return drops || dry_run || error_set(ret_error, ERROR_USAGE, "migrate: nothing was dropped: add --yes to confirm");
 }
 
-static bool run_once(struct cli *cli, struct error *ret_error) {
-    bool status = option_given(cli, "status"), changes = !status && !option_given(cli, "dry-run");
-    bool uninstalls = option_given(cli, "uninstall");
+// Checks who can change the schema, and then reads which migrations it has.
+static bool read_verified(struct cli *cli, struct database *database, bool roles, struct error *ret_error) {
+    return verify(cli, roles, ret_error) && (!database->recorded || read_records(cli, database, ret_error));
+}
+
+static bool uses_roles(const struct cli *cli, const struct database *database) {
+    return !option_given(cli, "no-roles") && !database->without_roles;
+}
+
+static bool uninstall_once(struct cli *cli, struct error *ret_error) {
+    struct database database = {0};
+    bool ok = begin(cli, !option_given(cli, "dry-run"), ret_error) && read_schema(cli, &database, ret_error) &&
+              read_verified(cli, &database, database.owned_by_role, ret_error) && uninstall(cli, &database, ret_error);
+    database_close(&database);
+    return ok;
+}
+
+static bool status_once(struct cli *cli, struct error *ret_error) {
+    struct database database = {0};
+    bool ok =
+        begin(cli, false, ret_error) && read_schema(cli, &database, ret_error) &&
+        read_verified(cli, &database, database.exists ? database.owned_by_role : uses_roles(cli, &database), ret_error);
+    if (ok) {
+        struct migration_plan plan;
+        migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
+        print_status(&plan, cli->json);
+        migration_plan_close(&plan);
+    }
+    database_close(&database);
+    return ok;
+}
+
+static bool migrate_once(struct cli *cli, struct error *ret_error) {
+    bool changes = !option_given(cli, "dry-run");
     struct database database = {0};
     struct migration_plan plan = {0};
     bool ok = begin(cli, changes, ret_error) && read_schema(cli, &database, ret_error);
-    bool roles = !option_given(cli, "no-roles") && !database.without_roles;
-    ok = ok && verify(cli, uninstalls || (status && database.exists) ? database.owned_by_role : roles, ret_error) &&
-         (!database.recorded || read_records(cli, &database, ret_error));
+    bool roles = uses_roles(cli, &database);
+    ok = ok && read_verified(cli, &database, roles, ret_error);
     if (!ok) {
         goto done;
     }
-    if (uninstalls) {
-        ok = uninstall(cli, &database, ret_error);
-        goto done;
-    }
     migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
-    if (status) {
-        print_status(&plan, cli->json);
-        goto done;
-    }
     ok = migration_plan_check(&plan, ret_error);
     if (ok && changes) {
         ok = apply(cli, &plan, roles, ret_error);
@@ -436,29 +458,40 @@ static bool run_patiently(struct cli *cli, bool (*work)(struct cli *, struct err
     return ok;
 }
 
-static bool with_database(struct cli *cli, void *arg, struct error *ret_error) {
-    bool migrates = !option_given(cli, "status") && !option_given(cli, "dry-run") && !option_given(cli, "uninstall");
+static bool connect_and_run(struct cli *cli, bool (*work)(struct cli *, struct error *), struct error *ret_error) {
     return cli_connect(cli, CONNECT_FOR_MIGRATE, ret_error) &&
-           run_patiently(cli, run_once, "nothing was changed", ret_error) &&
-           (!migrates || run_patiently(cli, renew_tables, "no event is lost", ret_error));
+           run_patiently(cli, work, "nothing was changed", ret_error);
+}
+
+static bool status_of_database(struct cli *cli, void *arg, struct error *ret_error) {
+    return connect_and_run(cli, status_once, ret_error);
+}
+
+static bool uninstall_database(struct cli *cli, void *arg, struct error *ret_error) {
+    return connect_and_run(cli, uninstall_once, ret_error);
+}
+
+static bool migrate_database(struct cli *cli, void *arg, struct error *ret_error) {
+    return connect_and_run(cli, migrate_once, ret_error) &&
+           (option_given(cli, "dry-run") || run_patiently(cli, renew_tables, "no event is lost", ret_error));
+}
+
+bool run_schema_status(struct cli *cli, struct error *ret_error) {
+    return databases_run(cli, &(struct database_work){.run = status_of_database, .changes = true}, ret_error);
+}
+
+bool run_schema_uninstall(struct cli *cli, struct error *ret_error) {
+    return databases_run(cli, &(struct database_work){.run = uninstall_database, .changes = true}, ret_error);
 }
 
 bool run_migrate(struct cli *cli, struct error *ret_error) {
     bool roles = !option_given(cli, "no-roles");
     bool script = option_given(cli, "print") || option_given(cli, "sql");
-    if (option_given(cli, "print") + option_given(cli, "status") + option_given(cli, "dry-run") > 1) {
-        return error_set(ret_error, ERROR_USAGE, "--print, --status and --dry-run exclude each other: give one");
-    }
-    if (option_given(cli, "uninstall") && (option_given(cli, "print") || option_given(cli, "status"))) {
-        return error_set(ret_error, ERROR_USAGE, "--uninstall cannot be used with --print or --status");
-    }
-    if (option_given(cli, "sql") && (option_given(cli, "print") || option_given(cli, "status") ||
-                                     option_given(cli, "dry-run") || option_given(cli, "uninstall"))) {
-        return error_set(ret_error, ERROR_USAGE,
-                         "--sql cannot be used with --print, --status, --dry-run or --uninstall");
+    if (option_given(cli, "print") + option_given(cli, "sql") + option_given(cli, "dry-run") > 1) {
+        return error_set(ret_error, ERROR_USAGE, "--print, --sql and --dry-run exclude each other: give one");
     }
     if (!script) {
-        return databases_run(cli, &(struct database_work){.run = with_database, .changes = true}, ret_error);
+        return databases_run(cli, &(struct database_work){.run = migrate_database, .changes = true}, ret_error);
     }
     if (option_given(cli, "databases") || option_given(cli, "timeout")) {
         return error_set(ret_error, ERROR_USAGE,

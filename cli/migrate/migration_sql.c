@@ -66,7 +66,7 @@ void migration_sql_mode(struct buffer *sql, const struct cli *cli, bool roles) {
     struct buffer trusted = {0};
     append_setting(sql, "trusted", parameter_list(cli, "trust", &trusted));
     buffer_free(&trusted);
-    append_setting(sql, "owner", option_value(cli, "owner"));
+    append_setting(sql, "owner", option_find(cli, "owner") ? option_value(cli, "owner") : NULL);
 }
 
 void migration_sql_renewal_begin(struct buffer *sql) {

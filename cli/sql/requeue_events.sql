@@ -1,4 +1,4 @@
--- One step of `requeue events`.
+-- One step of `event requeue`.
 -- Parameters: as in filter.sql
 -- One row: how many, cursor. Locks: the events, skipping locked ones.
 \ir event_step.sql

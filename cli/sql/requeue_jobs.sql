@@ -1,4 +1,4 @@
--- One step of `requeue jobs` or `job retry`.
+-- One step of `job requeue` or `job retry`.
 -- Parameters: as in filter.sql
 -- One row: how many, cursor. Locks: the jobs, skipping locked ones.
 \ir job_step.sql

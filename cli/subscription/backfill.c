@@ -16,17 +16,7 @@
 enum { LOOK_MS = 300, LOOKS_PER_LOG_LINE = 10 };
 enum { TABLE, STATE, SENT, SKIPPED, ROWS_READ, ROWS_EXPECTED, STARTED_AT, UPDATED_AT, DETAIL }; // backfill_status.sql
 
-static bool check_flags(const struct cli *cli, struct error *ret_error) {
-    static const char *const actions[] = {"status", "pause", "resume", "cancel"};
-    static const char *const flags[] = {"status", "pause", "resume", "cancel", "rate", "no-wait", "table"};
-    for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
-        for (size_t k = i + 1; option_given(cli, actions[i]) && k < sizeof flags / sizeof *flags; k++) {
-            bool fits = strcmp(actions[i], "cancel") == 0 && strcmp(flags[k], "table") == 0;
-            if (!fits && option_given(cli, flags[k])) {
-                return error_set(ret_error, ERROR_USAGE, "--%s and --%s exclude each other", actions[i], flags[k]);
-            }
-        }
-    }
+static bool check_table(const struct cli *cli, struct error *ret_error) {
     int tables = 0;
     for (int i = 0; i < cli->given_count; i++) {
         tables += strcmp(cli->given[i].option->flag, "table") == 0;
@@ -98,43 +88,55 @@ static bool follow(struct cli *cli, PGresult **rows, struct error *ret_error) {
     }
     progress_clear();
     return count_cancelled(*rows) <= cancelled_before ||
-           error_set(ret_error, ERROR_SQL, "a table was cancelled: see rowbell backfill %s --status",
-                     cli->arguments[0]);
+           error_set(ret_error, ERROR_SQL, "a table was cancelled: see rowbell backfill status %s", cli->arguments[0]);
 }
 
-static bool change(struct cli *cli, const struct db_statement *statement, const char *value, struct error *ret_error) {
-    PGresult *result = NULL;
-    bool ok = cli_query(cli, statement, DB_VALUES(cli->arguments[0], value), &result, ret_error) &&
-              (db_bool(result, 0, 0) ||
-               error_set(ret_error, ERROR_SQL, "no such backfill is under way: see rowbell backfill %s --status",
-                         cli->arguments[0]));
-    PQclear(result);
-    return ok;
-}
-
-bool run_backfill(struct cli *cli, struct error *ret_error) {
-    json_object *settings = json_object_new_object();
-    const char *table = option_value(cli, "table");
-    bool waits = false;
-    bool ok = check_flags(cli, ret_error) &&
-              option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error) &&
-              cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
-    if (ok && option_given(cli, "cancel")) {
-        ok = change(cli, &sql_backfill_cancel, table, ret_error);
-    } else if (ok && (option_given(cli, "pause") || option_given(cli, "resume"))) {
-        ok = change(cli, &sql_backfill_set_state, option_given(cli, "pause") ? "paused" : "active", ret_error);
-    } else if (ok && !option_given(cli, "status")) {
-        const char *rate = json_object_get_string(json_object_object_get(settings, "rate"));
-        ok = cli_query(cli, &sql_backfill, DB_VALUES(cli->arguments[0], table, rate), NULL, ret_error);
-        waits = !option_given(cli, "no-wait");
-    }
+static bool print_status(struct cli *cli, bool waits, struct error *ret_error) {
     PGresult *rows = NULL;
-    ok = ok && cli_query(cli, &sql_backfill_status, 1, cli->arguments, &rows, ret_error) &&
-         (!waits || follow(cli, &rows, ret_error));
+    bool ok = cli_query(cli, &sql_backfill_status, 1, cli->arguments, &rows, ret_error) &&
+              (!waits || follow(cli, &rows, ret_error));
     if (ok) {
         output_rows(rows, cli->json);
     }
     PQclear(rows);
-    json_object_put(settings);
     return ok;
+}
+
+static bool change(struct cli *cli, const struct db_statement *statement, const char *value, struct error *ret_error) {
+    PGresult *result = NULL;
+    bool ok = cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) &&
+              cli_query(cli, statement, DB_VALUES(cli->arguments[0], value), &result, ret_error) &&
+              (db_bool(result, 0, 0) ||
+               error_set(ret_error, ERROR_SQL, "no such backfill is under way: see rowbell backfill status %s",
+                         cli->arguments[0]));
+    PQclear(result);
+    return ok && print_status(cli, false, ret_error);
+}
+
+bool run_backfill_start(struct cli *cli, struct error *ret_error) {
+    json_object *settings = json_object_new_object();
+    bool ok = check_table(cli, ret_error) &&
+              option_values_of_flag(cli, "rate", option_rule_find("rate"), settings, ret_error) &&
+              cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error);
+    const char *rate = json_object_get_string(json_object_object_get(settings, "rate"));
+    ok = ok &&
+         cli_query(cli, &sql_backfill, DB_VALUES(cli->arguments[0], option_value(cli, "table"), rate), NULL, ret_error);
+    json_object_put(settings);
+    return ok && print_status(cli, !option_given(cli, "no-wait"), ret_error);
+}
+
+bool run_backfill_status(struct cli *cli, struct error *ret_error) {
+    return cli_connect(cli, CONNECT_FOR_PUBLISH, ret_error) && print_status(cli, false, ret_error);
+}
+
+bool run_backfill_pause(struct cli *cli, struct error *ret_error) {
+    return change(cli, &sql_backfill_set_state, "paused", ret_error);
+}
+
+bool run_backfill_resume(struct cli *cli, struct error *ret_error) {
+    return change(cli, &sql_backfill_set_state, "active", ret_error);
+}
+
+bool run_backfill_cancel(struct cli *cli, struct error *ret_error) {
+    return check_table(cli, ret_error) && change(cli, &sql_backfill_cancel, option_value(cli, "table"), ret_error);
 }

@@ -1,9 +1,9 @@
 // Prints a part of the docs, the SQL or the console that is made from a table (*.def, the table of commands). Without
 // an argument it lists the names of the parts. dev/generate puts each part below the comment that has its name.
-#include "cli/line/arguments.h"
 #include "common/base/buffer.h"
 #include "common/rules/kinds.h"
 #include "common/rules/settings.h"
+#include "dev/generator/command_parts.h"
 #include "dev/generator/option_parts.h"
 #include "dev/generator/yaml_parts.h"
 #include "dispatcher/lane_texts.h"
@@ -212,39 +212,15 @@ static void publish_options_sql(struct buffer *text, const void *rows) {
     buffer_char(text, '\n');
 }
 
-// The help of the program, or of one command. A command's help loses the flags that every command has.
-static void add_help(struct buffer *text, const struct command *command) {
-    char *help = NULL;
-    size_t length = 0;
-    FILE *file = open_memstream(&help, &length);
-    if (!file) {
-        abort();
-    }
-    if (command) {
-        arguments_print_command(file, command);
-    } else {
-        arguments_print_tree(file, commands, "");
-    }
-    fclose(file);
-    const char *shared = command ? strstr(help, "\nFlags of every command:") : NULL;
-    buffer_format(text, "```text\n%.*s```\n", (int)(shared ? (size_t)(shared - help) : length), help);
-    free(help);
-}
-
-static void commands_markdown(struct buffer *text, const void *rows) {
-    add_help(text, NULL);
-    for (const struct command *command = commands; command->path; command++) {
-        buffer_format(text, "\n## rowbell %s\n\n", command->path);
-        add_help(text, command);
-    }
-}
-
 static const struct part {
     const char *name;
     void (*write)(struct buffer *text, const void *rows);
     const void *rows;
 } parts[] = {
-    {"commands", commands_markdown, NULL},
+    {"commands", command_parts_reference, NULL},
+    {"flags of every command", command_parts_global_flags, NULL},
+    {"exit statuses", command_parts_exit_statuses, NULL},
+    {"spellings", command_parts_spellings, NULL},
     {"flags of every process", flags_markdown, common_options},
     {"flags of rowbell-relay", flags_markdown, relay_options},
     {"flags of rowbell-dispatcher", flags_markdown, dispatcher_options},

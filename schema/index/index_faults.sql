@@ -19,7 +19,7 @@ begin atomic
                       (j.source).name, (publication).name) end,
      case when lacks.columns <> '{}' and (j.source).capture = 'rows'
           then format('the events of table %s do not tell which parent a row had: '
-                      'run rowbell published set %s --include %s',
+                      'run rowbell table set %s --include %s',
                       (j.source).name, (j.source).relation,
                       array_to_string(rowbell.published_include(j.source, false) || lacks.columns, ',')) end,
      (select format('table %s does not watch its column %I, by which it is joined', (j.source).name, c)

@@ -48,7 +48,7 @@ begin
   end if;
   if kept <> '{}' and warns then
     raise warning 'rowbell.publish: table % keeps %, because access widens only on request: '
-                  'see rowbell published set, or rowbell.set_published',
+                  'see rowbell table set, or rowbell.set_published',
       was.relation, kept;
   end if;
   return arguments || kept;
@@ -86,7 +86,7 @@ begin
      and before ->> o.name is not null and before -> o.name not in (after -> o.name, '[]');
   if dropped is not null then
     raise warning 'rowbell.publish: table % no longer has %. '
-                  'Only rowbell published set and rowbell.set_published keep the options that you leave out',
+                  'Only rowbell table set and rowbell.set_published keep the options that you leave out',
       publication.relation, dropped;
   end if;
 

@@ -42,7 +42,7 @@ begin
       from (select k.* from rowbell.jobs_waiting k where k.state = 'poisoned' limit 10000) j
      where j.last_class = 'condition' and not exists (select from rowbell.rewrites w where w.event_seq = j.event_seq))
   select 'copy is out of date', 'subscription ' || s.name,
-         string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '), 'rowbell backfill ' || s.name
+         string_agg(distinct format('in table %s, %s', p.name, w.cause), '; '), 'rowbell backfill start ' || s.name
     from news w
     -- `offset 0` keeps this a lookup by the event's seq.
    cross join lateral (select x.* from rowbell.events x where x.seq = w.event_seq and x.key is null offset 0) e

@@ -6,7 +6,7 @@
 create or replace function rowbell.requeue_command(name text, kind text, flags text) returns text
 language sql stable set search_path = pg_catalog, pg_temp
 return concat_ws(' ', case when kind in ('webhook', 'broker') then 'rowbell subscription test ' || name || ' &&' end,
-                 'rowbell requeue jobs --subscription', name, flags);
+                 'rowbell job requeue --subscription', name, flags);
 
 -- What to do about jobs that their condition poisoned. Without --matching, a requeue would send them although they may not match.
 -- The usual mistake is `$.vip` for `$.vip == true`. It is corrected only if the member has been a boolean, as an earlier delivery shows,
@@ -20,7 +20,7 @@ begin atomic
               when rowbell.values_columns(s) <> '{}' and exists (select from rowbell.values_tables(s) p where p.include is not null) then
                 format('The condition had no result for these events; `rowbell job show` says if a row value was missing, and why. '
                        'Once that or the condition is mended, `%s` sends those that match. If the values are lost, '
-                       '`rowbell job cancel` gives the jobs up, and `rowbell backfill` sends the rows that match now.', c.matching)
+                       '`rowbell job cancel` gives the jobs up, and `rowbell backfill start` sends the rows that match now.', c.matching)
               else c.no_result || format('Correct it with `rowbell subscription set`, and then run `%s`.', c.matching) end,
          case when not c.bare_member then c.matching end
     from rowbell.subscriptions s
@@ -28,9 +28,9 @@ begin atomic
    cross join lateral (
      select s.kind = 'webhook' and h.last_success_at is not null and s.condition::text ~ '^[$]([.]"[A-Za-z0-9_]+")+$' as bare_member,
             format('The condition %s had no result for these events. ', left(s.condition::text, 200)) as no_result,
-            'rowbell requeue jobs --matching --subscription {names} --class condition' as matching,
+            'rowbell job requeue --matching --subscription {names} --class condition' as matching,
             -- A comparison always has a result, unless it lacks a row value.
-            format('rowbell requeue jobs %s--subscription %s --class condition',
+            format('rowbell job requeue %s--subscription %s --class condition',
                    case when rowbell.condition_may_read_values(s.condition) then '--matching ' end, s.name) as requeue) c
    where s.id = subscription;
 end;
@@ -95,7 +95,7 @@ begin atomic
          'sudo journalctl --unit ''rowbell-relay@*'' --lines 50', 'The relays are stopped, blocked or too few. Their logs say which.'
     from backlog b where b.oldest_due_seconds > 60
   union all
-  select 'poisoned', 'events', b.poisoned::text, 'rowbell requeue events --all',
+  select 'poisoned', 'events', b.poisoned::text, 'rowbell event requeue --all',
          'First fix the cause, or skip an event with `rowbell event cancel`.' || coalesce(' The first error: ' ||
            (select e.last_error from rowbell.events e
              where e.seq = (select a.event_seq from rowbell.events_set_aside a where a.retry_at is null order by a.event_seq limit 1)), '')
@@ -122,7 +122,7 @@ begin atomic
                                                  where r.subscription_id = s.id and t.published_id is null))
   union all
   select 'backfill is stuck', 'subscription ' || s.name, coalesce(b.error, 'no dispatcher of version 0.2 or later does the housekeeping'),
-         'rowbell backfill ' || s.name || ' --status'
+         'rowbell backfill status ' || s.name
     from rowbell.backfills b join rowbell.subscriptions s on s.id = b.subscription_id
    where not b.paused and (b.error is not null or b.due_at < now() - interval '5 minutes')
   union all

@@ -24,7 +24,7 @@ end $$;
 -- Makes one remedy of the distinct remedies of equal findings. If they only show something, one example is enough.
 create or replace function rowbell.remedies_joined(remedies text[]) returns text
 language sql immutable
-return case when remedies[1] ~ '^rowbell (subscription show |index status |backfill .* --status$)' then remedies[1]
+return case when remedies[1] ~ '^rowbell (subscription show |index status |backfill status )' then remedies[1]
             else array_to_string(remedies, ' && ') end;
 
 -- Returns the merged findings, with the names of their subscriptions. One has at most 1,000 names, so that its remedy

@@ -6,7 +6,7 @@
 create or replace function rowbell.remedy_as_entry(message text) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  command constant text[] := regexp_match(message, '((?:run )?rowbell published set (.+) --([a-z]+) ([^ ]+))');
+  command constant text[] := regexp_match(message, '((?:run )?rowbell table set (.+) --([a-z]+) ([^ ]+))');
   file    text;
 begin
   if command[2] <> 'TABLE' then
@@ -16,7 +16,7 @@ begin
                 else replace(message, command[1], format('in the file named %L, give table %s `%s: [%s]`',
                                                          file, command[2], command[3], command[4])) end;
   end if;
-  return message || case when message ~ 'rowbell published set|rowbell[.]set_published'
+  return message || case when message ~ 'rowbell table set|rowbell[.]set_published'
                          then ' If a file declares it, change its entry there instead.' else '' end;
 end $$;
 
@@ -45,7 +45,7 @@ begin
     select m.file, 'take the table out' into file, change from rowbell.managed m
      where m.published_id = substring(remedy from '[0-9]+$')::int;
     return;
-  elsif remedy !~ 'rowbell.(set_)?publish' then
+  elsif remedy !~ 'rowbell.(set_)?publish|rowbell table set' then
     return;
   end if;
   publication := rowbell.published_of(
@@ -80,7 +80,7 @@ begin
                         'After the apply, run `' || rest || '`.', advice);
     remedy := case problem when 'table is gone' then 'rowbell apply --prune' else 'rowbell apply' end;
   elsif file is not null
-        and advice ~* '(published|subscription) set|change the subscription|another condition|correct the URL|'
+        and advice ~* '(table|subscription) set|change the subscription|another condition|correct the URL|'
                       'add it again|max_in_flight' then
     advice := advice || format(' The file named %L manages it: change options there, and run `rowbell apply`.', file);
   end if;

@@ -176,8 +176,8 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
   p.sql('alter table items rename title to label');
   assert.match(findings(), /rowbell apply\|.*public.items its present columns.*label/);
   assert.match(p.sql(`select * from rowbell.doctor_in_file('poisoned', 'jobs of search', '',
-    $$rowbell subscription set search --condition 'a && b' && rowbell requeue jobs$$, null)`),
-  /\|rowbell apply\|.*--condition 'a && b'. After the apply, run `rowbell requeue jobs`/);
+    $$rowbell subscription set search --condition 'a && b' && rowbell job requeue$$, null)`),
+  /\|rowbell apply\|.*--condition 'a && b'. After the apply, run `rowbell job requeue`/);
   p.sql('delete from rowbell.managed');
   assert.doesNotMatch(findings(), /file named/);
 });

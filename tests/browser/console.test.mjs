@@ -187,7 +187,7 @@ test('all that is poisoned is counted before it is put back', async () => {
     await open('jobs?state=poisoned');
     await page.getByRole('button', { name: 'Requeue all poisoned' }).click();
     await has('#confirm-result', '1 job would be requeued.');
-    assert.equal(await shownCommand(), 'rowbell requeue jobs --state=poisoned --all');
+    assert.equal(await shownCommand(), 'rowbell job requeue --state=poisoned --all');
     await confirm('1 job requeued.');
     await has('#jobs', 'No jobs match.');
     await open('attempts?subscription=partner');
@@ -356,8 +356,8 @@ test('failures are grouped by error, and only the selected jobs are cancelled', 
 test('a failing endpoint is shown, and its remedy stops when the test fails', async () => {
     await open('');
     assert.match(await page.locator('#subscriptions tbody tr').first().innerText(), /shop[^]*failing[^]*since[^]*422/);
-    await page.locator('.finding', { hasText: 'requeue jobs' }).getByRole('button', { name: 'Run remedy' }).first().click();
-    assert.match(await shownCommand(), /^rowbell subscription test shop\nrowbell requeue jobs --subscription=shop/);
+    await page.locator('.finding', { hasText: 'job requeue' }).getByRole('button', { name: 'Run remedy' }).first().click();
+    assert.match(await shownCommand(), /^rowbell subscription test shop\nrowbell job requeue --subscription=shop/);
     await confirm('The remaining commands were not run.'); // the console may not reach this address
 });
 
@@ -406,7 +406,7 @@ test('a backfill is started, paused, resumed and cancelled, and the overview sho
     await confirm('no published table');
     await button('Backfill').click();
     await input('Rows per second').fill('1/h');
-    assert.equal(await shownCommand(), 'rowbell backfill copier --no-wait --rate=1/h');
+    assert.equal(await shownCommand(), 'rowbell backfill start copier --no-wait --rate=1/h');
     await confirm('It is started.');
     await button('Pause backfill').click();
     await confirm('It is paused.');

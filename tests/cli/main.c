@@ -13,6 +13,7 @@ static void add_tests(Suite *suite) {
     deliveries_tests(suite);
     lists_tests(suite);
     operating_tests(suite);
+    spellings_tests(suite);
     usage_tests(suite);
     input_tests(suite);
     tail_tests(suite);

@@ -19,6 +19,7 @@ test_programs += {'cli-e2e': {
     'test_options.c',
     'test_publish.c',
     'test_secrets.c',
+    'test_spellings.c',
     'test_subscription.c',
     'test_tail.c',
     'test_usage.c',

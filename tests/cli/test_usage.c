@@ -48,7 +48,7 @@ START_TEST(test_no_database_given) {
 END_TEST
 
 START_TEST(test_help_and_version) {
-    expect_status(RUN("--help"), 0);
+    expect_status(RUN("help", "all"), 0);
     expect_text(out, "\n  subscription\n    add webhook NAME URL");
     expect_status(RUN("requeue", "jobs", "--help"), 0);
     expect_text(out, "Usage: rowbell requeue jobs [FLAGS]\n");

@@ -33,6 +33,7 @@ void events_tests(Suite *suite);
 void lists_tests(Suite *suite);
 void deliveries_tests(Suite *suite);
 void operating_tests(Suite *suite);
+void spellings_tests(Suite *suite);
 void usage_tests(Suite *suite);
 void input_tests(Suite *suite);
 void tail_tests(Suite *suite);

@@ -67,8 +67,8 @@ static const struct {
     const char *words[12];
     int status;
 } lines[] = {
-    {{"migrate"}, 0},
-    {{"migrate", "--status"}, 0},
+    {{"schema", "migrate"}, 0},
+    {{"schema", "status"}, 0},
     {{"migrate", "--dry-run"}, 0},
     {{"publish", "posts", "--scope", "tenant"}, 0},
     {{"publish", "no_such_table"}, 1},
@@ -92,9 +92,11 @@ static const struct {
     {{"index", "rebuild", "i", "--no-wait"}, 0},
     {{"index", "status", "i"}, 0},
     {{"index", "verify", "i"}, 0},
-    {{"backfill", "mail", "--no-wait"}, 0},
-    {{"backfill", "mail", "--pause"}, 0},
-    {{"backfill", "mail", "--cancel"}, 0},
+    {{"backfill", "start", "mail", "--no-wait"}, 0},
+    {{"backfill", "pause", "mail"}, 0},
+    {{"backfill", "status", "mail"}, 0},
+    {{"backfill", "resume", "mail"}, 0},
+    {{"backfill", "cancel", "mail"}, 0},
     {{"schedule", "add", "n", "@daily", "--type", "undeclared"}, 1},
     {{"schedule", "list"}, 0},
     {{"schedule", "remove", "n"}, 1},
@@ -114,9 +116,9 @@ static const struct {
     {{"job", "show", "b", "1"}, 0},
     {{"attempt", "list"}, 0},
     {{"attempt", "errors"}, 0},
-    {{"requeue", "events", "--all"}, 0},
-    {{"requeue", "jobs", "--all"}, 0},
-    {{"replay", "w", "--since", "1h"}, 0},
+    {{"event", "requeue", "--all"}, 0},
+    {{"job", "requeue", "--all"}, 0},
+    {{"subscription", "replay", "w", "--since", "1h"}, 0},
     {{"secrets", "rekey"}, 0},
     {{"prune"}, 0},
     {{"history"}, 0},
@@ -124,7 +126,7 @@ static const struct {
     {{"doctor"}, 5},
     {{"check", "relay"}, 0},
     {{"check", "dispatcher"}, 2}, // it needs a direct address
-    {{"migrate", "--uninstall", "--dry-run"}, 0},
+    {{"schema", "uninstall", "--dry-run"}, 0},
     {{"generate", "client"}, 0},
     {{"generate", "schema"}, 0},
     {{"type", "declare", "pooled.sent", "--schema", "{}"}, 0},
@@ -136,10 +138,10 @@ static const struct {
     {{"plan", "--file", SOURCE_ROOT "/tests/guest/pooled.yaml"}, 5},
     {{"apply", "--file", SOURCE_ROOT "/tests/guest/pooled.yaml", "--migrate"}, 0},
     {{"export"}, 0},
-    {{"published", "set", "posts", "--no-webhook"}, 0},
-    {{"publish", "post*"}, 0},
-    {{"published", "list"}, 0},
-    {{"unpublish", "posts"}, 0},
+    {{"table", "set", "posts", "--no-webhook"}, 0},
+    {{"table", "publish", "post*"}, 0},
+    {{"table", "list"}, 0},
+    {{"table", "unpublish", "posts"}, 0},
     {{"subscription", "remove", "w"}, 0},
 };
 // They run until they are ended, or start processes: further down.
@@ -284,7 +286,7 @@ START_TEST(no_process_leaves_anything_on_a_pooled_connection) {
     struct receiver *receiver = receiver_start();
     expect_status(RUN("subscription", "remove", "a"), 0);
     expect_status(RUN("subscription", "remove", "b"), 0);
-    expect_status(RUN("requeue", "events", "--all"), 0);
+    expect_status(RUN("event", "requeue", "--all"), 0);
     sql_run(conn, "delete from rowbell.events where fanned_out_at is null");
     add_endpoint("w", receiver_url(receiver));
     expect_status(RUN("subscription", "add", "index", "i", "--target", "postgres", "--type", "posts.*"), 0);

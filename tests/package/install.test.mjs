@@ -28,7 +28,7 @@ test('install: the README leads to a verified webhook, and uninstall leaves only
   sql(`insert into posts values (2, 'b')`);
   run('rowbell migrate --uninstall --dry-run --yes', 0, /capture triggers on public.posts\n.*waiting events: 1,/);
   run('rowbell migrate --uninstall', 2, /add --yes/);
-  run('rowbell migrate --uninstall --yes', 0, /was removed/);
+  run('rowbell schema uninstall --yes', 0, /was removed/);
   assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_trigger), count(*) from posts`), '|0|2');
   run('rowbell migrate --uninstall --yes', 0, /not installed/);
 });
@@ -85,14 +85,20 @@ s = socket(AF_UNIX, SOCK_DGRAM); s.bind("\\0${socket}"); print("bound"); print(s
 
 test('install: the man pages have every command and flag, and bash completes them', () => {
   const helps = PROCESSES.map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
-  for (const [program, help] of [...helps, ['rowbell', readFileSync(`${root}docs/reference/cli.md`, 'utf8')]]) {
+  for (const [, path] of readFileSync(`${root}docs/reference/cli.md`, 'utf8').matchAll(/^### rowbell (.*)/gm)) {
+    helps.push(['rowbell', output(`${bin}/cli/rowbell`, ...path.split(' '), '--help')]);
+  }
+  assert.ok(helps.length > 60);
+  for (const [program, help] of helps) {
     const page = readFileSync(`${bin}/packaging/${program}.1`, 'utf8').replaceAll('\\-', '-');
     for (const [, flag] of help.matchAll(/^ {2}(--\S+)/gm)) assert.ok(page.includes(`\\fB${flag}\\fR`), `${program} ${flag}`);
     for (const [, usage] of help.matchAll(/^Usage: (.*)/gm)) assert.ok(page.includes(usage), usage);
   }
   for (const [line, expected] of [
     ['rowbell subscription add w', 'webhook worker'],
-    ['rowbell --database-url status pub', 'publish published'],
+    ['rowbell --database-url status pub', 'publish'],
+    ['rowbell job re', 'retry requeue'],
+    ['rowbell backfill sta', 'start status'],
     ['rowbell publish posts --scope t --ca', '--capture'],
     ['rowbell check d', 'dispatcher'],
     ['rowbell-gateway --demo --auth j', 'jwt'],

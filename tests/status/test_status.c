@@ -52,7 +52,7 @@ START_TEST(findings_are_ranked_and_remedies_fit_the_class) {
     ck_assert_str_eq(sql_text(conn, "select string_agg(severity, ' ') from rowbell.doctor()"),
                      "critical critical warning notice");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
-                     "rowbell subscription test w && rowbell requeue jobs --subscription w --class egress_denied");
+                     "rowbell subscription test w && rowbell job requeue --subscription w --class egress_denied");
     ck_assert_ptr_nonnull(strstr(finding(conn, "poisoned", "advice"), "ROWBELL_ALLOW_EGRESS"));
 }
 END_TEST
@@ -79,8 +79,8 @@ START_TEST(equal_findings_are_one_with_one_remedy) {
                   "(4, 1, 'poisoned', null); update rowbell.subscriptions set state = 'disabled' where id > 2");
     ck_assert_str_eq(finding(conn, "poisoned", "subject || ' ' || detail"), "jobs of w, x 3: tls|jobs of y 1: unknown");
     ck_assert_str_eq(finding(conn, "poisoned", "remedy"),
-                     "rowbell requeue jobs --subscription w,x --class tls|"
-                     "rowbell subscription test y && rowbell requeue jobs --subscription y --matching");
+                     "rowbell job requeue --subscription w,x --class tls|"
+                     "rowbell subscription test y && rowbell job requeue --subscription y --matching");
     ck_assert_str_eq(finding(conn, "disabled", "remedy"),
                      "rowbell subscription test x && rowbell subscription resume x && "
                      "rowbell subscription test y && rowbell subscription resume y");

@@ -1,5 +1,5 @@
 // What --help promises: commands, flags, their choices, defaults and variables.
-import { captures, daemons, output } from './build.mjs';
+import { captures, daemons, output, readSources } from './build.mjs';
 
 // The ways in which --help gives a default: "default 5s", "simple (default)", "(50)", or a duration in place of the value.
 const DEFAULTS = [/(?:\[|, )default ([^\s;]+)/, /(\w+) \(default\)/, /\(((?!\dxx)(?:\d|http:|\{)[^ ()]*|rowbell)\)/, /^ (\d+[smh]) /];
@@ -38,10 +38,12 @@ function* commandLines(program, help) {
 }
 
 export async function helpLines() {
-  const tree = await output(['rowbell', '--help']);
+  const tree = await output(['rowbell', 'help', 'all']);
   const lines = [...flagLines('rowbell', tree)];
-  for (const path of commandsOf(tree)) {
-    const [own] = captures(await output(['rowbell', ...path.split(' '), '--help']), /^(.*)^Flags of every command:/gms);
+  const spellings = captures(readSources(['cli'], /spellings\.c$/), /SPELLING\("(.*?)", NULL/g);
+  for (const path of [...commandsOf(tree), ...spellings]) {
+    const words = path === 'backfill' ? [path, 'NAME'] : path.split(' '); // without a name, it is the group
+    const [own] = captures(await output(['rowbell', ...words, '--help']), /^(.*)^Flags of every command:/gms);
     lines.push(...commandLines(`rowbell ${path}`, own), ...flagLines(`rowbell ${path}`, own));
   }
   // Each broker also takes the flags of the others, which its help hides. An unknown flag would fail here.

@@ -64,6 +64,10 @@ async function fillDatabase(database, { command, lines }) {
   await command('published list');
   await command('deliver');
   await command('unpublish', ['notes']);
+  await command('table publish', ['notes']);
+  await command('table set', ['notes', '--no-webhook']);
+  await command('table list');
+  await command('table unpublish', ['notes']);
   await command('publish', ['posts', '--scope', 'tenant,team', '--soft-delete', 'gone', '--watch', 'title']);
   const posts = ['--type', 'posts.*'];
   await command('subscription add webhook', ['hook', await startReceiver(lines), ...posts, '--scope', 'acme', '--allow-http',
@@ -136,7 +140,7 @@ const AT_REST = `select not exists (select from rowbell.events where fanned_out_
 
 async function readingCommands({ command, lines }, database, seq) {
   for (const label of ['status', 'history', 'job count', 'subscription list', 'attempt errors', 'generate client', 'migrate --status',
-    'migrate --uninstall --dry-run']) await command(label);
+    'migrate --uninstall --dry-run', 'schema migrate --dry-run', 'schema status', 'schema uninstall --dry-run']) await command(label);
   for (const list of ['event list', 'job list', 'attempt list']) {
     await command(list);
     await command(`${list} --page`, ['--subscription', 'hook', '--limit', '1']);
@@ -160,9 +164,10 @@ async function changingCommands({ command }, database, seq) {
   await command('subscription pause', ['hook']);
   for (const label of ['job cancel', 'job retry']) await command(label, ['hook', seq]);
   for (const label of ['job cancel --all', 'job retry --all', 'event cancel --all']) await command(label);
-  for (const label of ['requeue jobs', 'requeue events']) await command(label, ['--all']);
-  await command('replay', ['hook', '--since', '1h']);
-  await command('backfill', ['hook', '--no-wait']);
+  for (const label of ['requeue jobs', 'requeue events', 'job requeue', 'event requeue']) await command(label, ['--all']);
+  for (const label of ['replay', 'subscription replay']) await command(label, ['hook', '--since', '1h']);
+  for (const label of ['backfill', 'backfill start']) await command(label, ['hook', '--no-wait']);
+  for (const verb of ['status', 'pause', 'resume', 'cancel']) await command(`backfill ${verb}`, ['hook']);
   for (const verb of ['resume', 'enable', 'remove']) await command(`subscription ${verb}`, ['hook']);
   await command('index rebuild', ['search']);
   await command('index verify', ['search']);

@@ -243,7 +243,8 @@ START_TEST(doctor_names_a_copy_that_misses_a_change_of_many_rows) {
     worker("copy", "a", "`include`: [`total`], `condition`: `$.new.status == \\`open\\``");
     sql_run(admin, stories[_i][0]);
     JOBS("copy", "");
-    EXPECT(admin, stories[_i][1], "select max(detail) from rowbell.doctor() where remedy = 'rowbell backfill copy'");
+    EXPECT(admin, stories[_i][1],
+           "select max(detail) from rowbell.doctor() where remedy = 'rowbell backfill start copy'");
 }
 
 START_TEST(follow_ddl_lets_a_later_statement_give_a_name_to_another_column) {

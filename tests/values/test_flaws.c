@@ -180,10 +180,10 @@ START_TEST(one_remedy_mends_a_flaw_of_many_and_sends_only_what_matches) {
                    "insert into orders values (3, 'a', '', 1);"
                    "select rowbell.set_published('orders', '{\"include\": [\"total\"]}')");
     fan_out();
-    CONTAINS(finding("values are not read", "advice"), "requeue jobs --matching --subscription w,x`");
+    CONTAINS(finding("values are not read", "advice"), "job requeue --matching --subscription w,x`");
     ck_assert_str_eq(finding("poisoned", "subject, detail, remedy"),
                      "jobs of w, x / 6: condition / "
-                     "rowbell requeue jobs --matching --subscription w,x --class condition");
+                     "rowbell job requeue --matching --subscription w,x --class condition");
     sql_run(admin, text("grant select on orders to %s", PQuser(one)));
     const char *out, *err;
     program_run("rowbell", WITH("requeue", "jobs", "--matching", "--subscription", "w,x", "--class", "condition"), &out,
@@ -195,7 +195,7 @@ START_TEST(one_remedy_mends_a_flaw_of_many_and_sends_only_what_matches) {
     sql_run(one, "select rowbell.requeue_jobs('x')"); // a person may still send the job without a result
     JOBS("x", "{op: create, key: 3}");
     ck_assert_str_eq(finding("poisoned", "subject, detail"), "jobs of w / 1: condition");
-    CONTAINS(finding("poisoned", "advice"), "requeue jobs --matching --subscription w --class");
+    CONTAINS(finding("poisoned", "advice"), "job requeue --matching --subscription w --class");
 }
 END_TEST
 

@@ -117,7 +117,7 @@ START_TEST(joins_change_online_and_follow_their_tables) {
 
     // Without the link in its events, a change costs a walk.
     sql_run(conn, "select rowbell.set_published('reviews', '{\"include\": null}')");
-    expect_text(sql_text(conn, doctor), "rowbell published set public.reviews --include film");
+    expect_text(sql_text(conn, doctor), "rowbell table set public.reviews --include film");
     ck_assert_str_eq(rewritten_by("update reviews set film = 2 where id = 1"), "1 2 3 4");
     ck_assert_str_eq(field(1, "reviews"), "[]");
 
@@ -227,7 +227,7 @@ START_TEST(a_join_that_cannot_work_is_refused_with_its_remedy) {
         {"select", "actors.nam", "table public.actors has no column nam"},
         {"select", "covers.countries.name", "no such foreign key or join table connects covers and countries"},
         {"select", "films.title", "write films(sequel_of) or films[sequel_of]"},
-        {"select", "films[sequel_of].title", "rowbell published set public.films --include sequel_of"},
+        {"select", "films[sequel_of].title", "rowbell table set public.films --include sequel_of"},
         {"select", "title=actors.name", "the field title is also a column of table films"},
         {"select", "x=actors.name,x=reviews.body", "the field x is taken by another join"},
         {"select", "rowbell_scope=actors.name", "does not begin with rowbell_"},

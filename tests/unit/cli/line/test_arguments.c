@@ -58,6 +58,16 @@ START_TEST(test_options_anywhere) {
 }
 END_TEST
 
+START_TEST(test_one_word_after_backfill_is_a_name) {
+    ck_assert(parse("rowbell backfill status"));
+    ck_assert_str_eq(cli.command->path, "backfill");
+    ck_assert_str_eq(cli.arguments[0], "status");
+    ck_assert(parse("rowbell backfill status start"));
+    ck_assert_str_eq(cli.command->path, "backfill status");
+    ck_assert_str_eq(cli.arguments[0], "start");
+}
+END_TEST
+
 START_TEST(test_double_dash) {
     ck_assert(parse("rowbell publish -- --posts"));
     ck_assert_str_eq(cli.arguments[0], "--posts");
@@ -189,6 +199,7 @@ void add_arguments_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "arguments", 10);
     tcase_add_test(tcase, test_longest_path_wins);
     tcase_add_test(tcase, test_options_anywhere);
+    tcase_add_test(tcase, test_one_word_after_backfill_is_a_name);
     tcase_add_test(tcase, test_double_dash);
     tcase_add_test(tcase, test_refusals);
     tcase_add_loop_test(tcase, test_abbreviations_of_the_first_release, 0, sizeof abbreviated / sizeof abbreviated[0]);
