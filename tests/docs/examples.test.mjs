@@ -19,7 +19,7 @@ const OTHER_PAGES = {
   'brokers.md': 'tests/docs/brokers.test.mjs',
   'event-types.md': 'tests/contract',
   'row-values.md': 'tests/docs/values.test.mjs',
-  'scaling.md': 'tests/docs/scaling.test.mjs',
+  'several-databases.md': 'tests/docs/scaling.test.mjs',
   'indexing.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/worker/guide.test.mjs',

@@ -1,4 +1,4 @@
-// The commands of docs/scaling.md, with the files of examples/shards: two databases, their processes, and one receiver.
+// The commands of docs/several-databases.md, with the files of examples/shards: two databases, their processes, and one receiver.
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,8 +15,8 @@ const example = (/** @type {string} */ name) => readFileSync(`${root}examples/sh
 const [ORDERS] = example('init.sql').match(/^create table .*/m) ?? [''];
 const SECRET = `whsec_${Buffer.alloc(32, 7).toString('base64')}`;
 const IDLE = 'select not exists (select from rowbell.job_states) and not exists (select from rowbell.events where fanned_out_at is null)';
-const [APPLY, DRAIN, RAISE, MOVE, ...OTHERS] = blocks('docs/scaling.md', 'sh');
-const [NEW_SOURCE] = blocks('docs/scaling.md', 'sql');
+const [APPLY, DRAIN, RAISE, MOVE, ...OTHERS] = blocks('docs/several-databases.md', 'sh');
+const [NEW_SOURCE] = blocks('docs/several-databases.md', 'sql');
 
 /** @param {import('node:test').TestContext} t */
 async function shards(t) {
@@ -54,7 +54,7 @@ async function shards(t) {
   return { eu, us, sh, run, settled, requests };
 }
 
-test('docs/scaling.md: receivers of every format, and workers, tell two databases apart', HANG, async t => {
+test('docs/several-databases.md: receivers of every format, and workers, tell two databases apart', HANG, async t => {
   assert.deepEqual(OTHERS, [], 'each block is run here');
   const { eu, us, sh, run, settled, requests } = await shards(t);
   assert.match(await sh(APPLY), /^\["eu",\d+\]\n\["us",\d+\]\n$/m);
@@ -85,7 +85,7 @@ const AS_OWNER = MOVE.replace(/-c 'set local session_replication_role = replica'
   `-c 'alter table orders disable trigger user' $1 -c 'alter table orders enable trigger user'`);
 
 for (const [way, move] of [['with session_replication_role', MOVE], ['as the owner of its table', AS_OWNER]]) {
-  test(`docs/scaling.md: a tenant moves ${way}, and a receiver sees only its changes, with rising versions`, HANG, async t => {
+  test(`docs/several-databases.md: a tenant moves ${way}, and a receiver sees only its changes, with rising versions`, HANG, async t => {
     const { eu, us, sh, run, settled, requests } = await shards(t);
     await sh(APPLY);
     eu.sql(`insert into orders select i, 'other', 'open' from generate_series(101, 120) i`);
