@@ -74,13 +74,6 @@ static bool read_secret_file(const char *path, enum kind_secret purpose, struct 
                      path, most);
 }
 
-void secret_wipe(struct buffer *buffer) {
-    if (buffer->bytes) {
-        OPENSSL_cleanse(buffer->bytes, buffer->length);
-    }
-    buffer_free(buffer);
-}
-
 bool new_secret_make(struct cli *cli, const struct seal_keys *keys, enum kind_secret purpose, struct new_secret *secret,
                      struct error *ret_error) {
     *secret = (struct new_secret){0};
@@ -112,8 +105,8 @@ void new_secret_plain(const struct new_secret *secret, struct buffer *ret_form) 
 }
 
 void new_secret_wipe(struct new_secret *secret) {
-    secret_wipe(&secret->text);
-    secret_wipe(&secret->shown);
+    seal_wipe(&secret->text);
+    seal_wipe(&secret->shown);
 }
 
 void new_secret_print(const struct new_secret *secret, const char *from_database, json_object *json) {
@@ -192,7 +185,7 @@ static bool reseal(const struct seal_keys *keys, struct seal_place place, const 
     if (ok) {
         seal_text(keys, place, buffer_cstr(&text), ret_stored);
     }
-    secret_wipe(&text);
+    seal_wipe(&text);
     *ret_changed |= ok;
     return ok;
 }

@@ -35,4 +35,3 @@ struct seal_place secret_place_main(const struct secret_place *place);
 bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const char *name, const char *text,
                          struct error *ret_error);
 void secret_generate(struct buffer *text); // appends a whsec_ secret
-void secret_wipe(struct buffer *buffer);

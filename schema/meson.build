@@ -135,6 +135,7 @@ function_files = files(
   'subscribe/borrowed_rights.sql',
   'subscribe/subscriptions.sql',
   'subscribe/reassign.sql',
+  'subscribe/oauth.sql',
   'subscribe/webhooks.sql',
   'subscribe/brokers.sql',
   'subscribe/workers.sql',

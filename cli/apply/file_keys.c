@@ -54,12 +54,13 @@ static struct file_key *add_key(struct file_keys *keys, const struct option_rule
     return key;
 }
 
-// A secret has two keys, NAME and NAME_file. The document calls it `secret`, whatever its kind does.
+// A secret has two keys, NAME and NAME_file. The document calls the main one `secret`, whatever its kind does.
 static void add_secret(struct file_keys *keys, const struct option_rule *rule) {
+    const char *key = option_rule_is_secret_setting(rule) ? rule->key : "secret";
     add_key(keys, rule, "")->rule = (struct option_rule){
-        .key = "secret", .type = VALUE_SECRET, .flag = "", .help = "the secret, from a variable: ${NAME}"};
+        .key = key, .type = VALUE_SECRET, .flag = "", .help = "the secret, from a variable: ${NAME}"};
     struct file_key *path = add_key(keys, rule, "_file");
-    path->rule.key = "secret";
+    path->rule.key = key;
     path->is_path = true;
 }
 

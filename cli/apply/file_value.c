@@ -28,7 +28,7 @@ static char *text_of(struct reading *reading, const struct file_key *key, json_o
     struct buffer text = {0};
     bool ok = expansion_run(reading->expansion, json_object_get_string(node), &text, reading->error);
     char *clean = ok ? flags_clean(buffer_cstr(&text), flags_traits(key->rule.flag, key->rule.argument)) : NULL;
-    secret_wipe(&text);
+    seal_wipe(&text);
     return clean;
 }
 
@@ -76,7 +76,7 @@ static bool read_pairs(struct reading *reading, const struct file_key *key, json
         struct buffer pair = {0};
         buffer_format(&pair, "%s%s%s", name, is_header ? ": " : "=", value);
         bool ok = option_values_add(&key->rule, "", pair.bytes, json, reading->error);
-        secret_wipe(&pair);
+        seal_wipe(&pair);
         free(value);
         if (!ok) {
             return false;
@@ -120,7 +120,7 @@ static json_object *read_credential(struct reading *reading, const struct file_k
          (is_secret ? value.length <= SEAL_TEXT_MAX_BYTES || refuse(reading, "it is too long")
                     : pem_certificates_check(value.bytes, "the certificate", reading->error));
     json_object *json = ok ? json_object_new_string(value.bytes) : NULL;
-    secret_wipe(&value);
+    seal_wipe(&value);
     return json;
 }
 

@@ -1,9 +1,8 @@
 #include "cli/apply/sealing.h"
 #include "cli/secrets.h"
+#include "common/rules/options.h"
 #include <openssl/hmac.h>
 #include <string.h>
-
-static const char *const sealed_keys[] = {"secret", "client_key"};
 
 // One for each key, so that a secret is still recognized while the key is being changed. Without a key, a fingerprint
 // does not help to guess the secret.
@@ -21,7 +20,7 @@ static json_object *fingerprints_of(const struct seal_keys *keys, const char *na
         }
         json_object_array_add(list, json_object_new_string(hex.bytes));
     }
-    secret_wipe(&text);
+    seal_wipe(&text);
     buffer_free(&hex);
     return list;
 }
@@ -30,17 +29,28 @@ static void take_secrets(struct sealing *sealing, const char *name, json_object 
     json_object *texts = json_object_new_object(), *fingerprints = json_object_new_object();
     json_object_object_add(sealing->secrets, name, texts);
     json_object_object_add(options, "fingerprints", fingerprints);
-    for (size_t i = 0; i < sizeof sealed_keys / sizeof *sealed_keys; i++) {
-        const char *key = sealed_keys[i];
-        json_object *text = json_object_get(json_object_object_get(options, key));
-        if (text) {
-            json_object_object_add(texts, key, text);
+    for (const struct option_rule *rule = option_rules; rule->key; rule++) {
+        const char *key = rule->key;
+        json_object *text = json_object_object_get(options, key);
+        if (text && (rule->traits & TRAIT_SECRET)) {
+            json_object_object_add(texts, key, json_object_get(text));
             json_object_object_add(fingerprints, key,
                                    fingerprints_of(&sealing->keys, key, json_object_get_string(text)));
             json_object_object_add(options, key,
                                    json_object_new_string("sealed:")); // see rowbell.subscription_secrets_problem
         }
     }
+}
+
+static bool check_needs_no_key(const char *name, json_object *options, struct error *ret_error) {
+    for (const struct option_rule *rule = option_rules; rule->key; rule++) {
+        if (rule->type == VALUE_SEALED && json_object_object_get(options, rule->key)) {
+            return error_set(ret_error, ERROR_USAGE,
+                             "%s: %s is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers", name,
+                             rule->key);
+        }
+    }
+    return true;
 }
 
 bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct error *ret_error) {
@@ -54,10 +64,8 @@ bool sealing_init(struct sealing *sealing, json_object *subscriptions, struct er
     json_object_object_foreach(subscriptions, name, options) {
         if (sealing->keys.count > 0) {
             take_secrets(sealing, name, options);
-        } else if (json_object_object_get(options, "client_key")) {
-            return error_set(
-                ret_error, ERROR_USAGE,
-                "%s: client_key is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers", name);
+        } else if (!check_needs_no_key(name, options, ret_error)) {
+            return false;
         }
     }
     return true;
@@ -78,8 +86,7 @@ bool sealing_fill(struct sealing *sealing, struct cli *cli, const char *name, co
     json_object_object_foreach(texts, key, text) {
         struct buffer form = {0};
         bool is_main = strcmp(key, "secret") == 0;
-        seal_text(&sealing->keys,
-                  is_main ? secret_place_main(&place) : (struct seal_place){place.seal_id, SEAL_CLIENT_KEY},
+        seal_text(&sealing->keys, is_main ? secret_place_main(&place) : (struct seal_place){place.seal_id, key},
                   json_object_get_string(text), &form);
         json_object_object_add(options, key, json_object_new_string(form.bytes));
         buffer_free(&form);
@@ -91,6 +98,6 @@ bool sealing_generate(struct sealing *sealing, struct cli *cli, const char *name
     struct buffer secret = {0};
     secret_generate(&secret);
     bool ok = secret_store_sealed(cli, &sealing->keys, name, secret.bytes, ret_error);
-    secret_wipe(&secret);
+    seal_wipe(&secret);
     return ok;
 }

@@ -15,7 +15,7 @@ select s.kind, rowbell.subscription_settings(s.name)::text as settings,
        rowbell.event_id(now(), 0)::text as id,
        to_char(now() at time zone 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS.US"Z"') as at,
        has_column_privilege('rowbell.subscriptions', 'settings', 'select')
-         or not rowbell.subscription_settings(s.name) ?| '{headers,client_key}' as readable,
+         or not rowbell.subscription_settings(s.name) ?| (rowbell.secret_settings() || '{headers}') as readable,
        s.seal_id, extract(epoch from now())::bigint as at_s, rowbell.source() as source,
        coalesce((select regexp_replace(t.type, '[.][^.]*$', '')
                    from rowbell.routes r join rowbell.event_types t on t.id = r.type_id

@@ -108,16 +108,9 @@ static bool store_sealed(struct cli *cli, const struct credentials *credentials,
         !secret_store_sealed(cli, &credentials->keys, cli->arguments[0], credentials->secret.text.bytes, ret_error)) {
         return false;
     }
-    if (credentials->client_key.length == 0) {
-        return true;
-    }
-    static const char *const keys[] = {"client_certificate", "client_key"};
-    json_object *pair = json_object_new_object();
-    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-        json_object_object_add(pair, keys[i], json_object_get(json_object_object_get(options, keys[i])));
-    }
-    bool ok = store_changes(cli, credentials, pair, ret_error);
-    json_object_put(pair);
+    json_object *postponed = credentials_postponed(credentials, options);
+    bool ok = json_object_object_length(postponed) == 0 || store_changes(cli, credentials, postponed, ret_error);
+    json_object_put(postponed);
     return ok;
 }
 
@@ -172,12 +165,12 @@ struct unsetting {
     struct error *error;
 };
 
-// Returns the key that `--unset NAME` removes, or NULL. A client key goes only with its certificate.
+// Returns the key that `--unset NAME` removes, or NULL. A secret setting goes only with the option that it is part of.
 static const char *key_to_unset(const struct cli *cli, const char *name) {
     for (const struct command_option *option = option_flags_of(cli->command); option->flag; option++) {
         const struct option_rule *rule = option->rule;
         if (rule && strcmp(rule->type == VALUE_SECRET ? rule->key : rule->flag, name) == 0) {
-            bool stays = (rule->traits & (TRAIT_REQUIRED | TRAIT_SET_ONLY)) || rule->type == VALUE_SEALED;
+            bool stays = (rule->traits & (TRAIT_REQUIRED | TRAIT_SET_ONLY)) || option_rule_is_secret_setting(rule);
             return stays ? NULL : rule->key;
         }
     }
@@ -197,8 +190,6 @@ static bool read_unset(void *arg, const char *flag) {
     json_object_object_add(unsetting->changes, key, NULL);
     if (strcmp(key, "scope") == 0) {
         json_object_object_add(unsetting->changes, "all_scopes", json_object_new_boolean(true));
-    } else if (strcmp(key, "client_certificate") == 0) {
-        json_object_object_add(unsetting->changes, "client_key", NULL);
     }
     return true;
 }
@@ -266,7 +257,7 @@ bool run_subscription_rotate_secret(struct cli *cli, struct error *ret_error) {
         new_secret_print(&secret, PQgetvalue(result, 0, 0), NULL);
     }
     PQclear(result);
-    secret_wipe(&form);
+    seal_wipe(&form);
     new_secret_wipe(&secret);
     return ok;
 }

@@ -2,6 +2,7 @@
 #include "cli/line/arguments.h"
 #include "common/base/text_file.h"
 #include "common/webhook/pem.h"
+#include <assert.h>
 #include <string.h>
 
 enum { AUTHORIZATION_MOST_BYTES = 4096, CREDENTIALS_MOST_BYTES = 32768 };
@@ -35,7 +36,7 @@ static bool read_nats_file(const char *path, json_object *options, struct buffer
                          "%s: expected a user's JWT and seed, as `nsc generate creds` writes them", path));
     json_object_object_add(options, "user", json_object_new_string(buffer_cstr(&jwt)));
     json_object_object_add(options, "mechanism", json_object_new_string("jwt"));
-    secret_wipe(&text);
+    seal_wipe(&text);
     buffer_free(&jwt);
     return ok || error_set(ret_error, ret_error->code, "--credentials-file %s", ret_error->text);
 }
@@ -70,24 +71,56 @@ static bool read_secret(struct credentials *credentials, struct cli *cli, json_o
     return read_nats_file(nats_path, options, text, ret_error);
 }
 
-static bool read_client_key(struct credentials *credentials, const struct cli *cli, json_object *options,
-                            struct error *ret_error) {
-    const char *path = path_of(cli, "client-key");
-    const char *certificate = json_object_get_string(json_object_object_get(options, "client_certificate"));
+// Gives the options a secret in its plain form, or the stand-in if it is to be sealed.
+static void add_form(const struct credentials *credentials, json_object *options, const char *key, const char *text) {
+    struct buffer form = {0};
+    buffer_format(&form, "plain:%s", text);
+    json_object_object_add(options, key, json_object_new_string(credentials->keys.count > 0 ? stand_in : form.bytes));
+    seal_wipe(&form);
+}
+
+// The key must belong to the certificate that it is part of.
+static bool read_private_key(const struct credentials *credentials, const struct cli *cli, json_object *options,
+                             struct secret_setting *setting, struct error *ret_error) {
+    const struct option_rule *rule = setting->rule;
+    const char *path = path_of(cli, rule->flag);
+    const char *certificate = json_object_get_string(json_object_object_get(options, rule->part_of));
     if (!path || !certificate) {
-        return (!path && !certificate) ||
-               error_set(ret_error, ERROR_USAGE, "--client-certificate and --client-key need each other");
+        return (!path && !certificate) || error_set(ret_error, ERROR_USAGE, "--%s and --%s need each other",
+                                                    option_rule_find(rule->part_of)->flag, rule->flag);
     }
     if (credentials->keys.count == 0) {
-        return error_set(
-            ret_error, ERROR_USAGE,
-            "--client-key: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers");
+        return error_set(ret_error, ERROR_USAGE,
+                         "--%s: it is stored sealed only: set ROWBELL_SECRET_KEY, here and for the dispatchers",
+                         rule->flag);
     }
-    if (!text_file_read(path, SEAL_TEXT_MAX_BYTES, &credentials->client_key, ret_error)) {
-        return error_set(ret_error, ret_error->code, "--client-key %s", ret_error->text);
+    if (!text_file_read(path, SEAL_TEXT_MAX_BYTES, &setting->text, ret_error)) {
+        return error_set(ret_error, ret_error->code, "--%s %s", rule->flag, ret_error->text);
     }
-    json_object_object_add(options, "client_key", json_object_new_string(stand_in));
-    return pem_pair_check(certificate, buffer_cstr(&credentials->client_key), ret_error);
+    return pem_pair_check(certificate, buffer_cstr(&setting->text), ret_error);
+}
+
+static bool read_settings(struct credentials *credentials, const struct cli *cli, json_object *options,
+                          struct error *ret_error) {
+    for (const struct option_rule *rule = option_rules; rule->key; rule++) {
+        if (!option_rule_is_secret_setting(rule)) {
+            continue;
+        }
+        struct secret_setting setting = {.rule = rule};
+        bool ok = rule->type == VALUE_SEALED
+                      ? read_private_key(credentials, cli, options, &setting, ret_error)
+                      : read_line(cli, rule->flag, "the secret", SEAL_TEXT_MAX_BYTES, &setting.text, ret_error);
+        if (!ok) {
+            seal_wipe(&setting.text);
+            return false;
+        }
+        if (setting.text.length > 0) {
+            assert(credentials->setting_count < CREDENTIALS_SETTINGS_MOST);
+            credentials->settings[credentials->setting_count++] = setting;
+            add_form(credentials, options, rule->key, setting.text.bytes);
+        }
+    }
+    return true;
 }
 
 bool credentials_read(struct credentials *credentials, struct cli *cli, json_object *options, struct error *ret_error) {
@@ -95,20 +128,15 @@ bool credentials_read(struct credentials *credentials, struct cli *cli, json_obj
     if (!option_find(cli, "client-key") && !option_find(cli, "authorization-file")) {
         return true; // a worker has none, so it needs no valid key
     }
-    bool ok = secrets_keys(&credentials->keys, ret_error) && read_client_key(credentials, cli, options, ret_error) &&
+    bool ok = secrets_keys(&credentials->keys, ret_error) && read_settings(credentials, cli, options, ret_error) &&
               read_secret(credentials, cli, options, ret_error);
     if (!ok || credentials->secret.text.length == 0) {
         return ok;
     }
-    if (credentials->keys.count > 0) {
-        json_object_object_add(options, "secret", json_object_new_string(stand_in));
-    } else if (path_of(cli, "authorization-file")) { // it may be longer than a secret
+    if (credentials->keys.count == 0 && path_of(cli, "authorization-file")) { // it may be longer than a secret
         json_object_object_add(options, "authorization", json_object_new_string(credentials->secret.text.bytes));
     } else {
-        struct buffer form = {0};
-        new_secret_plain(&credentials->secret, &form);
-        json_object_object_add(options, "secret", json_object_new_string(form.bytes));
-        secret_wipe(&form);
+        add_form(credentials, options, "secret", credentials->secret.text.bytes);
     }
     return true;
 }
@@ -125,22 +153,39 @@ static void seal_into(json_object *value, const struct seal_keys *keys, struct s
 bool credentials_seal(const struct credentials *credentials, struct cli *cli, json_object *options,
                       struct error *ret_error) {
     json_object *secret = json_object_object_get(options, "secret");
-    json_object *client_key = json_object_object_get(options, "client_key");
     struct secret_place place;
-    if (credentials->keys.count == 0 || (!secret && !client_key)) {
+    if (credentials->keys.count == 0 || (!secret && credentials->setting_count == 0)) {
         return true;
     }
     if (!secret_place_read(cli, cli->arguments[0], &place, ret_error)) {
         return false;
     }
     seal_into(secret, &credentials->keys, secret_place_main(&place), credentials->secret.text.bytes);
-    seal_into(client_key, &credentials->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY},
-              credentials->client_key.bytes);
+    for (int i = 0; i < credentials->setting_count; i++) {
+        const char *key = credentials->settings[i].rule->key;
+        seal_into(json_object_object_get(options, key), &credentials->keys, (struct seal_place){place.seal_id, key},
+                  credentials->settings[i].text.bytes);
+    }
     return true;
+}
+
+json_object *credentials_postponed(const struct credentials *credentials, json_object *options) {
+    json_object *postponed = json_object_new_object();
+    for (int i = 0; i < credentials->setting_count && credentials->keys.count > 0; i++) {
+        json_object_object_foreach(options, key, value) {
+            const char *part_of = option_rule_find(key)->part_of;
+            if (strcmp(part_of ? part_of : key, credentials->settings[i].rule->part_of) == 0) {
+                json_object_object_add(postponed, key, json_object_get(value));
+            }
+        }
+    }
+    return postponed;
 }
 
 void credentials_close(struct credentials *credentials) {
     seal_keys_close(&credentials->keys);
     new_secret_wipe(&credentials->secret);
-    secret_wipe(&credentials->client_key);
+    for (int i = 0; i < credentials->setting_count; i++) {
+        seal_wipe(&credentials->settings[i].text);
+    }
 }

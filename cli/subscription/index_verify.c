@@ -344,7 +344,7 @@ bool run_index_verify(struct cli *cli, struct error *ret_error) {
          verify_tables(&verify, tables, ret_error);
     engine_reader_free(verify.engine);
     json_object_put(tables);
-    secret_wipe(&authorization);
+    seal_wipe(&authorization);
     buffer_free(&trusted);
     PQclear(index);
     return ok;

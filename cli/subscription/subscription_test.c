@@ -1,7 +1,7 @@
 // subscription test: sends a test event and explains each step.
 //
-//   settings --> dns --> egress --> connect --> tls --> http        a webhook
-//   settings --> publish                                            a broker
+//   settings --> dns --> egress --> (oauth) --> connect --> tls --> http     a webhook
+//   settings --> publish                                                     a broker
 //
 // It uses the dispatcher's code, but this machine's DNS, network and --allow-egress. Nothing is stored.
 #include "cli/line/arguments.h"
@@ -91,9 +91,10 @@ static bool read_settings(struct test *test, const PGresult *row) {
         return step(test, false, "settings", "it is not a webhook: its kind is %s", PQgetvalue(row, 0, 0));
     }
     if (!db_bool(row, 0, 5)) {
-        return step(test, false, "settings",
-                    "its headers or its client key may be credentials, which this login may not read: connect as the "
-                    "schema's owner");
+        return step(test, false, "settings", "%s, which this login may not read: connect as the schema's owner",
+                    strstr(PQgetvalue(row, 0, 1), "\"oauth_client_secret\":")
+                        ? "it has an OAuth2 client secret"
+                        : "its headers or its client key may be credentials");
     }
     json_object *secrets = json_tokener_parse(PQgetvalue(row, 0, 2));
     int count = json_object_is_type(secrets, json_type_array) ? (int)json_object_array_length(secrets) : 0;
@@ -185,7 +186,10 @@ static const struct advice {
     {500, 599, "; a dispatcher would try again later"},
 };
 
-static const char *advice_for(int status) {
+static const char *advice_for(const struct test *test, int status) {
+    if (test->settings.oauth && (status == 401 || status == 403)) {
+        return "; does it expect this OAuth2 scope and audience, and verify with this signing secret?";
+    }
     for (size_t i = 0; i < sizeof advices / sizeof *advices; i++) {
         if (status >= advices[i].from && status <= advices[i].to) {
             return advices[i].text;
@@ -198,7 +202,8 @@ static void explain_answer(struct test *test, const struct http_outcome *http) {
     enum status_fate fate = status_policy_find(&test->settings.statuses, http->status);
     bool good = fate == STATUS_DELIVERED || (fate == STATUS_USUAL && http->status >= 200 && http->status <= 299);
     step(test, good, "http", "%d after %.0f ms%s%s%s", http->status, http->first_byte_ms,
-         fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "", good ? "" : advice_for(http->status),
+         fate != STATUS_USUAL ? " (judged by this subscription's statuses)" : "",
+         good ? "" : advice_for(test, http->status),
          http->delivery_control ? "; it sent webhook-delivery, which controls further deliveries" : "");
     if (http->location) {
         step(test, good, "location", "%.300s", http->location);
@@ -218,6 +223,13 @@ static void on_answer(void *arg, const struct http_outcome *http) {
     if (http->failure == HTTP_PROXY) {
         step(test, false, "proxy", "%s", http->error);
         return;
+    }
+    if (http->code && strcmp(http->code, OAUTH_FAILED) == 0) {
+        step(test, false, "oauth", "%s", http->error);
+        return;
+    }
+    if (test->settings.oauth) {
+        step(test, true, "oauth", "the token server gave an access token to %s", test->settings.values.oauth_client_id);
     }
     if (http->connect_ms < 0) {
         step(test, false, "connect", "%s; is the receiver running and reachable from this machine?", http->error);
@@ -280,7 +292,7 @@ static void send_event(struct test *test, const PGresult *row) {
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
     struct http_call call = webhook_settings_call(&test->settings, &event, db_int64(row, 0, 7), &body, &headers, list);
     test->done = false;
-    http_client_send(client, &call, on_answer, test);
+    oauth_send(test->settings.oauth, client, &call, on_answer, test);
     while (!test->done) {
         uv_run(&test->loop, UV_RUN_ONCE);
     }

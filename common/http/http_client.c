@@ -526,6 +526,14 @@ unsigned http_client_wait_ms(struct http_client *client, const char *url) {
     return http_proxy_takes_name(client->proxy, to) ? 0 : resolver_wait_ms(client->resolver, to->host);
 }
 
+uv_loop_t *http_client_loop(const struct http_client *client) {
+    return client->loop;
+}
+
+bool http_client_is_closing(const struct http_client *client) {
+    return client->closing != NULL;
+}
+
 size_t http_client_in_flight(const struct http_client *client) {
     return client->in_flight;
 }

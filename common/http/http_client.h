@@ -71,6 +71,8 @@ void http_client_send(struct http_client *client, const struct http_call *call, 
 // 0: the address of the URL's host is cached, or its lookup error is: a call would not wait for it. Else it is being
 // looked up, and the result is the number of milliseconds to wait before asking again.
 unsigned http_client_wait_ms(struct http_client *client, const char *url);
+uv_loop_t *http_client_loop(const struct http_client *client);
+bool http_client_is_closing(const struct http_client *client); // then it takes no more calls
 size_t http_client_in_flight(const struct http_client *client);
 uint64_t http_client_connections_opened(const struct http_client *client); // since the start
 void http_client_close(struct http_client *client, void (*on_closed)(void *arg),

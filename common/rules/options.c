@@ -93,3 +93,7 @@ void option_rule_write_range(const struct option_rule *rule, const char *prefix,
 bool option_rule_is_negated(const struct option_rule *rule) {
     return rule->flag && strncmp(rule->flag, "no-", 3) == 0;
 }
+
+bool option_rule_is_secret_setting(const struct option_rule *rule) {
+    return (rule->traits & TRAIT_SECRET) && !(rule->traits & TRAIT_NO_SETTING);
+}

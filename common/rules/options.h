@@ -74,6 +74,7 @@ struct option_rule {
     double least, most;         // of a number, or of each delay; most 0: there is no range
     const char *const *choices; // of a text; ends with NULL
     const char *fallback;       // the default, as JSON
+    const char *part_of;        // the key of an option that it needs, and is removed with
     // Its field in the console's forms. A file or a credential gets no label, because the console runs command lines.
     const char *label, *example, *hint;
 };
@@ -87,3 +88,5 @@ struct option_rule option_rule_for(const struct option_rule *row, unsigned kind)
 // Appends the prefix and the range as a user types it, such as "100ms to 20s". Appends nothing if there is no range.
 void option_rule_write_range(const struct option_rule *rule, const char *prefix, struct buffer *out);
 bool option_rule_is_negated(const struct option_rule *rule); // its flag begins with no-
+// True for a secret that is stored among the settings. It is sealed with its key as the purpose.
+bool option_rule_is_secret_setting(const struct option_rule *rule);

@@ -83,6 +83,7 @@ static bool read_value(const struct option_rule *rule, json_object *value, void 
     case VALUE_DELAYS:
         return !value || read_delays(rule, value, field, ret_error);
     case VALUE_TEXT:
+    case VALUE_SECRET:
     case VALUE_CERTIFICATES:
     case VALUE_SEALED:
         return !value || read_text(rule, value, field, ret_error);

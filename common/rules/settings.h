@@ -32,7 +32,7 @@ typedef bool setting_BOOLEAN;
 typedef unsigned setting_INTEGER, setting_DURATION;
 typedef double setting_RATE;
 typedef struct setting_delays setting_DELAYS;
-typedef const char *setting_TEXT, *setting_CERTIFICATES, *setting_SEALED;
+typedef const char *setting_TEXT, *setting_SECRET, *setting_CERTIFICATES, *setting_SEALED;
 typedef struct json_object *setting_NAMES, *setting_HEADERS, *setting_STATUSES, *setting_PROPERTIES;
 
 // One field for each SETTING. A missing or null key gives a number's default, or else zero. Pointers are views of

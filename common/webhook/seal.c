@@ -223,3 +223,10 @@ bool seal_is_current(const struct seal_keys *keys, const char *form) {
     return keys->count > 0 && starts_with(form, sealed) && starts_with(form + strlen(sealed), keys->keys[0].id) &&
            form[strlen(sealed) + SEAL_KEY_ID_BYTES - 1] == ':';
 }
+
+void seal_wipe(struct buffer *text) {
+    if (text->bytes) {
+        explicit_bzero(text->bytes, text->length);
+    }
+    buffer_free(text);
+}

@@ -1,4 +1,4 @@
-// seal: encrypts the secrets in rowbell.subscriptions (secrets and settings.client_key). No I/O.
+// seal: encrypts the secrets in rowbell.subscriptions (the column secrets, and secret settings). No I/O.
 //
 //   stored = ["until=" seconds ";"] form        Unix time at which the secret stops signing
 //   form   = "plain:" text | ("sealed:2:" | "sealed:1:") key id ":" base64(nonce[12] ciphertext tag[16])
@@ -35,10 +35,11 @@ void seal_keys_close(struct seal_keys *keys); // wipes them
 // returns the whole text, which seal_open rejects.
 const char *seal_split(const char *stored, int64_t *ret_end_s);
 
-// The purpose of a secret.
+// The purpose of a secret. That of a secret setting is its key.
 #define SEAL_SIGNING "signing"
 #define SEAL_AUTHORIZATION "authorization"
 #define SEAL_CLIENT_KEY "client_key"
+#define SEAL_OAUTH_CLIENT_SECRET "oauth_client_secret"
 
 // Where a form can be opened: a subscription's seal_id (a view) and a purpose. Both are required.
 struct seal_place {
@@ -54,3 +55,5 @@ bool seal_open(const struct seal_keys *keys, struct seal_place place, const char
                struct error *ret_error);
 // True if the form is sealed:2 with the first key.
 bool seal_is_current(const struct seal_keys *keys, const char *form);
+// Overwrites a buffer that held a secret, and frees it.
+void seal_wipe(struct buffer *text);

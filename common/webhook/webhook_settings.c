@@ -12,7 +12,7 @@ enum {
     OWN_HEADERS = 7, // content type, id, timestamp, signature, and perhaps source, scope and traceparent
 };
 
-_Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS <= HTTP_CALL_MAX_HEADERS, "a call must take all headers");
+_Static_assert(WEBHOOK_HEADERS_MAX + OWN_HEADERS < HTTP_CALL_MAX_HEADERS, "a call must take these and a token");
 
 // ---- settings
 
@@ -57,6 +57,21 @@ static bool read_tls(struct webhook_settings *settings, const char *seal_id, con
     return !has_certificate || pem_pair_check(values->client_certificate, settings->client_key.bytes, ret_error);
 }
 
+static bool read_oauth(struct webhook_settings *settings, const char *seal_id, const struct seal_keys *keys,
+                       struct error *ret_error) {
+    const struct settings *values = &settings->values;
+    if (!values->oauth_client_id || !values->oauth_client_secret) {
+        return error_set(ret_error, ERROR_USAGE, "oauth_token_url needs oauth_client_id and oauth_client_secret");
+    }
+    struct seal_place place = {.id = seal_id, .purpose = SEAL_OAUTH_CLIENT_SECRET};
+    struct buffer secret = {0};
+    if (seal_open(keys, place, values->oauth_client_secret, &secret, ret_error)) {
+        settings->oauth = oauth_new(values, buffer_cstr(&secret));
+    }
+    seal_wipe(&secret);
+    return settings->oauth || error_wrap(ret_error, "oauth_client_secret");
+}
+
 // Opens the secrets, newest first, and makes the signer. An old secret signs until its grace period ends.
 static bool read_secrets(struct webhook_settings *settings, char *const *stored, int count, const char *seal_id,
                          const struct seal_keys *keys, struct error *ret_error) {
@@ -84,10 +99,7 @@ static bool read_secrets(struct webhook_settings *settings, char *const *stored,
         webhook_signer_end(settings->signer, i, ends_s[i]);
     }
     for (int i = 0; i < count; i++) {
-        if (opened[i].bytes) {
-            explicit_bzero(opened[i].bytes, opened[i].length);
-        }
-        buffer_free(&opened[i]);
+        seal_wipe(&opened[i]);
     }
     free(opened);
     free(secrets);
@@ -114,6 +126,7 @@ bool webhook_settings_init(struct webhook_settings *settings, const char *json, 
            (!values->headers || read_headers(settings, values->headers, ret_error)) &&
            (!values->statuses || status_policy_read(&settings->statuses, values->statuses, ret_error)) &&
            read_tls(settings, seal_id, keys, ret_error) &&
+           (!values->oauth_token_url || read_oauth(settings, seal_id, keys, ret_error)) &&
            read_secrets(settings, secrets, secret_count, seal_id, keys, ret_error);
 }
 
@@ -122,10 +135,8 @@ void webhook_settings_close(struct webhook_settings *settings) {
     for (size_t i = 0; i < settings->header_count; i++) {
         free(settings->headers[i]);
     }
-    if (settings->client_key.bytes) {
-        explicit_bzero(settings->client_key.bytes, settings->client_key.length);
-    }
-    buffer_free(&settings->client_key);
+    oauth_unref(settings->oauth);
+    seal_wipe(&settings->client_key);
     settings_close(&settings->values);
     *settings = (struct webhook_settings){0};
 }

@@ -5,6 +5,7 @@
 #include "common/base/buffer.h"
 #include "common/http/http_client.h"
 #include "common/rules/settings.h"
+#include "common/webhook/oauth.h"
 #include "common/webhook/seal.h"
 #include "common/webhook/status_policy.h"
 #include "common/webhook/webhook_body.h"
@@ -19,6 +20,7 @@ struct webhook_settings {
     bool secret_has_blanks;   // at its ends; they sign too
     struct buffer client_key; // opened
     struct webhook_signer *signer;
+    struct oauth *oauth; // for oauth_send; NULL if the webhook does not use OAuth2
 };
 
 // `secrets` are in their stored form, newest first. allow_http allows http: even if the settings do not. ERROR_USAGE

@@ -120,6 +120,9 @@ static void describe_for_sql(const struct option_rule *rule, struct buffer *text
         }
     }
     buffer_char(text, ']');
+    if (rule->part_of) {
+        buffer_format(text, ", \"part_of\": \"%s\"", rule->part_of);
+    }
     if (rule->most > 0) {
         buffer_format(text, ", \"min\": %.10g, \"max\": %.10g", rule->least, rule->most);
     }

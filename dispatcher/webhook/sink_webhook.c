@@ -136,7 +136,7 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
         send->statuses = settings->statuses;
         send->keeps_answers = settings->values.keep_answers;
     }
-    http_client_send(webhook->client, &call, on_answer, send);
+    oauth_send(settings ? settings->oauth : NULL, webhook->client, &call, on_answer, send);
 }
 
 // ---- life

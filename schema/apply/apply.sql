@@ -107,8 +107,8 @@ declare
   options     constant jsonb := step -> 'options';
   ticket      constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
 begin
-  if step -> 'seals' = 'false' and 'sealed:' in (options ->> 'secret', options ->> 'client_key', step ->> 'rotation')
-  then
+  if step -> 'seals' = 'false' and (step ->> 'rotation' = 'sealed:' or exists (
+       select from unnest(rowbell.secret_settings() || '{secret}') key where options ->> key = 'sealed:')) then
     raise warning 'rowbell.apply: sealed: alone is no credential, and is not stored for %. '
                   'Give the secret itself, or one that is sealed for the subscription (rowbell.seal_place)', name;
   end if;

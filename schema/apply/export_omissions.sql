@@ -25,7 +25,8 @@ begin
        else array[
          'references to variables and files, because ' || rowbell.references_doubt(caller, s, m),
          case when s.secrets[1] is not null and entries #> array[s.name, 'references', 'secret'] is null
-                or s.settings ? 'client_key' and entries #> array[s.name, 'references', 'client_key'] is null
+                or exists (select from unnest(rowbell.secret_settings()) key
+                            where s.settings ? key and entries #> array[s.name, 'references', key] is null)
               then 'the secrets of subscriptions' end,
          (select 'the values of headers' from jsonb_object_keys(entries #> array[s.name, 'headers']) as header
            where entries #> array[s.name, 'references', 'headers', 'headers', header] is null limit 1)] end) as omission

@@ -9,7 +9,8 @@ returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   hidden constant text[] := rowbell.option_keys('hidden') || referenced
-                            || array(select 'url' where concat(before ->> 'url', after ->> 'url') ~ '[?@]');
+                            || array(select key from unnest('{url,oauth_token_url}'::text[]) key
+                                      where concat(before ->> key, after ->> key) ~ '[?@]');
 begin
   return rowbell.plan_changes(before, after, hidden)
          || array(select format('%s: %s', key, case action when 'change' then 'changed' else 'set' end)

@@ -52,7 +52,8 @@ begin
     return;
   end if;
   if step @> '{"action": "change", "seals": true}' then
-    for path in values ('{rotation}'::text[]), ('{options,secret}'), ('{options,client_key}') loop
+    for path in select array['options', key] from unnest(rowbell.option_keys('secret')) key
+                union all select '{rotation}' loop
       step := case when step #>> path = 'sealed:' then jsonb_set(step, path, sample) else step end;
     end loop;
   end if;

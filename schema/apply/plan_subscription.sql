@@ -48,7 +48,7 @@ begin
 end $$;
 
 -- Returns the keys of the entry's secrets that are neither stored nor the ones that were applied last. So a rotation by
--- hand stays until the file's secret changes. `applied` has the fingerprints of the last apply. A client key that
+-- hand stays until the file's secret changes. `applied` has the fingerprints of the last apply. A secret setting that
 -- was removed by hand is new again. For a new row, all secrets are new.
 create or replace function rowbell.plan_new_secrets(stored rowbell.subscriptions, applied jsonb, options jsonb)
 returns text[]
@@ -56,10 +56,11 @@ language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
   return array(
     select s.key
-      from (values ('client_key', stored.settings ->> 'client_key'), ('secret', stored.secrets[1])) as s (key, form)
+      from (select key, stored.settings ->> key from unnest(rowbell.secret_settings()) key
+            union all select 'secret', stored.secrets[1]) as s (key, form)
      where options ? s.key and options ->> s.key is distinct from s.form
        and ((options -> 'fingerprints' -> s.key ? (applied ->> s.key)) is not true
-            or s.key = 'client_key' and s.form is null));
+            or s.key <> 'secret' and s.form is null));
 end $$;
 
 -- Returns the fingerprints to keep after an entry is applied. A secret that the CLI passes later has none yet.
@@ -128,13 +129,14 @@ declare
   passed jsonb;
 begin
   -- Another host gets only credentials that are given again.
-  keys := keys || array(select key from unnest('{headers,client_certificate}'::text[]) key
-                         where rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url')
-                           and after ? key);
-  -- A client key comes and goes with its certificate.
-  if 'client_certificate' = any (keys) and (options ? 'client_key' or not after ? 'client_certificate') then
-    keys := keys || '{client_key}';
+  if after ? 'headers' and rowbell.url_origin(before ->> 'url') <> rowbell.url_origin(after ->> 'url') then
+    keys := keys || '{headers}';
   end if;
+  -- A secret also comes with the option that it is part of, as a client key does with its certificate.
+  keys := keys || array(
+    select key from unnest(rowbell.secret_settings()) key
+     where options ? key
+       and (rowbell.destination_change(before, after) is not null or rowbell.option_parts() ->> key = any (keys)));
   -- A broker's password comes with a new URL, and goes with its user.
   if after ->> 'kind' = 'broker'
      and (case when options ? 'secret' then 'url' = any (keys) else before ? 'user' and not after ? 'user' end) then

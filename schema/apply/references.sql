@@ -19,7 +19,8 @@ begin
     return (select jsonb_object_agg(h.key, kept)
               from jsonb_each(written) h cross join rowbell.reference_without_defaults(h.value) as kept
              where kept is not null);
-  elsif option in ('headers', 'secret') and spelling !~ '_file$' or written::text ~ 'PRIVATE KEY' then
+  elsif written::text ~ 'PRIVATE KEY' or spelling !~ '_file$' and exists (
+          select from rowbell.option_table() o where o.key = option and o.rule ->> 'type' in ('headers', 'secret')) then
     return rowbell.reference_without_defaults(written);
   end if;
   return written;
@@ -36,11 +37,12 @@ begin
            where kept is not null);
 end $$;
 
--- Returns managed.origin, which tells who has stored the references, and for which URL.
+-- Returns managed.origin, which tells who has stored the references, and for which URLs.
 create or replace function rowbell.references_origin(author name, target rowbell.subscriptions) returns jsonb
 language sql stable
-return jsonb_build_object(
-  'author', author, 'url', encode(sha256(convert_to((target).settings ->> 'url', getdatabaseencoding())), 'hex'));
+return jsonb_build_object('author', author) || (
+  select jsonb_object_agg(key, encode(sha256(convert_to((target).settings ->> key, getdatabaseencoding())), 'hex'))
+    from unnest('{url,oauth_token_url}'::text[]) key);
 
 -- Returns why the caller's export must not have a subscription's references, or NULL if it may. Their author needs the
 -- rights of the caller or of the schema's owner. Being an operator is not enough, as operators may not read secrets.
@@ -55,7 +57,8 @@ begin
     when author is null then 'their author is not known until the file is applied again'
     when not rowbell.acts_as(author, caller) and not rowbell.acts_as(author, current_user)
       then 'another role has applied them'
-    when not managed.sources ? 'url' and managed.origin <> rowbell.references_origin(author, target)
+    when exists (select from jsonb_each_text(rowbell.references_origin(author, target)) o
+                  where not managed.sources ? o.key and o.value is distinct from managed.origin ->> o.key)
       then 'they were applied for another URL' end;
 end $$;
 

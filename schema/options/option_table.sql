@@ -78,9 +78,23 @@ begin atomic
     ('client_certificate', '{webhook, kafka, nats, redis}',
      '{"type": "certificates", "traits": ["hidden"]}'),
     ('client_key', '{webhook, kafka, nats, redis}',
-     '{"type": "sealed", "traits": ["secret"]}'),
+     '{"type": "sealed", "traits": ["secret"], "part_of": "client_certificate"}'),
     ('allow_http', '{webhook, index}',
      '{"type": "boolean", "traits": []}'),
+    ('oauth_token_url', '{webhook}',
+     '{"type": "text", "traits": ["trimmed"]}'),
+    ('oauth_client_id', '{webhook}',
+     '{"type": "text", "traits": ["trimmed"], "part_of": "oauth_token_url"}'),
+    ('oauth_client_secret', '{webhook}',
+     '{"type": "secret", "traits": ["secret", "trimmed"], "part_of": "oauth_token_url"}'),
+    ('oauth_scope', '{webhook}',
+     '{"type": "text", "traits": ["trimmed"], "part_of": "oauth_token_url"}'),
+    ('oauth_audience', '{webhook}',
+     '{"type": "text", "traits": ["trimmed"], "part_of": "oauth_token_url"}'),
+    ('oauth_credentials', '{webhook}',
+     '{"type": "text", "traits": ["word", "trimmed"], "part_of": "oauth_token_url",
+       "choices": ["header", "body"],
+       "default": "header"}'),
     ('topic', '{kafka, nats, redis}',
      '{"type": "text", "traits": ["trimmed"]}'),
     ('backfill_with_creates', '{kafka, nats, redis}',
@@ -164,6 +178,22 @@ create or replace function rowbell.option_keys(trait text, kind text default nul
 language sql immutable
 return array(select distinct o.key from rowbell.option_table() o
               where o.rule -> 'traits' ? trait and (kind is null or kind = any (o.kinds)) order by 1);
+
+-- Returns the secrets that are stored among the settings, such as client_key.
+create or replace function rowbell.secret_settings() returns text[]
+language sql immutable
+return array(select distinct o.key from rowbell.option_table() o
+              where o.rule -> 'traits' ? 'secret' and not o.rule -> 'traits' ? 'no_setting' order by 1);
+
+-- Returns the options that are part of another one, such as {"client_key": "client_certificate"}.
+create or replace function rowbell.option_parts() returns jsonb
+language sql immutable
+return (select jsonb_object_agg(o.key, o.rule -> 'part_of') from rowbell.option_table() o where o.rule ? 'part_of');
+
+-- Returns the settings without some options and their parts.
+create or replace function rowbell.settings_without(settings jsonb, keys text[]) returns jsonb
+language sql immutable
+return settings - keys - array(select p.key from jsonb_each_text(rowbell.option_parts()) p where p.value = any (keys));
 
 -- Returns kafka, nats or redis, or NULL if the URL is not that of a broker.
 create or replace function rowbell.broker_of(url text) returns text

@@ -68,7 +68,8 @@ declare
   change record;
 begin
   for change in
-      select c.key, c.value, rowbell.option_rules() -> kind -> c.key -> 'traits' as traits
+      select c.key, c.value, rowbell.option_rules() -> kind -> c.key -> 'traits' as traits,
+             rowbell.option_rules() -> kind -> c.key ->> 'type' as type
         from jsonb_each(changes) c loop
     if change.traits is null or change.traits ? 'derived' or change.traits ? 'set_only' and was.id is null then
       -- Programs may rely on it that a new subscription, set_webhook and set_broker take a null for any key.
@@ -77,9 +78,10 @@ begin
       elsif (was.settings ? change.key) is not true then
         raise warning '%: %', called, rowbell.option_unknown_problem(kind, change.key);
       end if;
-    elsif change.key = 'client_key' and was.id is null and change.value not in ('null', '"sealed:"') then
+    elsif change.key = any (rowbell.secret_settings()) and was.id is null and change.value not in ('null', '"sealed:"')
+          and (change.type = 'sealed' or change.value #>> '{}' like 'sealed:%') then
       perform rowbell.refuse(called, format(
-        'client_key is given to set_%s, sealed for the subscription (rowbell.seal_place)', was.kind));
+        '%s is given to set_%s, sealed for the subscription (rowbell.seal_place)', change.key, was.kind));
     elsif change.traits ? 'add_only' and was.id is not null then
       perform rowbell.refuse(called, case
         when change.traits ? 'secret' then format('the %s is changed by rotate_secret', change.key)
@@ -96,7 +98,8 @@ create or replace function rowbell.subscription_changed(called text, was rowbell
 returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  options jsonb := coalesce(was.settings, '{}') || changes;
+  removed constant text[] := array(select c.key from jsonb_each(changes) c where c.value = 'null');
+  options jsonb := rowbell.settings_without(coalesce(was.settings, '{}'), removed) || changes;
   kind    constant text := rowbell.option_kind(was.kind, options ->> 'url');
   rules   constant jsonb := rowbell.option_rules() -> kind;
   wanted  rowbell.subscriptions := was;
@@ -149,7 +152,9 @@ return case
   when settings ? 'batch_bytes' and not settings ? 'batch_size'
     then 'batch_bytes needs batch_size: set both, or unset both'
   when settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include'
-    then format('the format %s carries row values: name their columns with include', settings ->> 'format') end;
+    then format('the format %s carries row values: name their columns with include', settings ->> 'format')
+  else (select min(format('%s needs %s', p.key, p.value)) from jsonb_each_text(rowbell.option_parts()) p
+         where settings ? p.key and not settings ? p.value) end;
 
 -- Checks that no running dispatcher would ignore an option that the subscription gains.
 create or replace function rowbell.subscription_release_problem(was jsonb, wanted jsonb) returns text
@@ -169,14 +174,15 @@ create or replace function rowbell.subscription_secrets_problem(
 returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  stand_in   constant text := case when wanted.id is null or planning then 'sealed:' end;
-  secret     constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret'), stand_in);
-  client_key constant text := nullif(changes ->> 'client_key', stand_in);
+  stand_in constant text := case when wanted.id is null or planning then 'sealed:' end;
+  secret   constant text := nullif(coalesce('plain:' || (changes ->> 'password'), changes ->> 'secret'), stand_in);
 begin
   if wanted.id is null and secret like 'sealed:%' then
     return 'a sealed secret is given to rotate_secret, sealed for the subscription (rowbell.seal_place)';
   end if;
-  return coalesce(rowbell.given_secret_problem(wanted, secret), rowbell.given_form_problem(client_key));
+  return coalesce(rowbell.given_secret_problem(wanted, secret),
+                  (select min(rowbell.secret_setting_problem(key, nullif(changes ->> key, stand_in)))
+                     from unnest(rowbell.secret_settings()) key));
 end $$;
 
 -- Returns the subscription with the changes applied, without storing it. Raises an error if they are invalid, or if the

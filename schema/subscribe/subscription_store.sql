@@ -77,7 +77,7 @@ begin
   -- Of the public functions, only add_broker takes the stand-in for a sealed secret.
   perform rowbell.refuse(called, format('%s is sealed for an existing subscription (rowbell.seal_place)', o.key))
      from jsonb_each_text(options) o
-    where o.value = 'sealed:' and (o.key = 'client_key' or o.key = 'secret' and kind <> 'broker');
+    where o.value = 'sealed:' and (o.key = any (rowbell.secret_settings()) or o.key = 'secret' and kind <> 'broker');
   return options || arguments;
 end $$;
 
@@ -91,9 +91,11 @@ declare
   blank  constant rowbell.subscriptions := rowbell.subscription_new(name, kind, caller);
   wanted rowbell.subscriptions := rowbell.subscription_checked(caller, blank, options);
 begin
-  -- The caller passes sealed secrets next. A certificate is stored only with its key.
+  -- The caller passes sealed secrets next. The options that need them, such as a certificate, are stored then.
   wanted.secrets := array_remove(wanted.secrets, 'sealed:');
-  wanted.settings := wanted.settings - 'client_key' - 'client_certificate';
+  wanted.settings := rowbell.settings_without(wanted.settings, array(
+    select rowbell.option_parts() ->> key from unnest(rowbell.secret_settings()) key
+     where wanted.settings ->> key = 'sealed:'));
   if rowbell.kind_secret(kind) = 'signing' and wanted.secrets = '{}' then
     secret := rowbell.new_secret();
     wanted.secrets := array['plain:' || secret];

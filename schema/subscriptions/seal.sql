@@ -31,13 +31,25 @@ create or replace function rowbell.url_origin(url text) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return regexp_replace(lower(substring(url from '^[A-Za-z]+://[^/?#]*')), '^(https://.*):443$|^(http://.*):80$', '\1\2');
 
+-- Returns how new settings would send secrets or tokens to another place, or NULL. All of a token URL counts, because
+-- the tenants of a token server often differ only in the path.
+create or replace function rowbell.destination_change(settings jsonb, new_settings jsonb) returns text
+language sql immutable set search_path = pg_catalog, pg_temp
+return case
+  when rowbell.url_origin(settings ->> 'url') <> rowbell.url_origin(new_settings ->> 'url')
+    then 'the URL leads to another host'
+  when coalesce(settings ->> 'oauth_token_url', '') <> new_settings ->> 'oauth_token_url'
+    then 'oauth_token_url is another URL' end;
+
 -- Returns a problem if a change would send a webhook's stored credentials to another host, otherwise NULL. A role that may change the
 -- URL is not always allowed to know the credentials.
 create or replace function rowbell.redirect_problem(settings jsonb, new_settings jsonb, changes jsonb) returns text
 language sql immutable set search_path = pg_catalog, pg_temp
 return case
-  when rowbell.url_origin(settings ->> 'url') = rowbell.url_origin(new_settings ->> 'url') then null
-  when coalesce(settings -> 'headers', '{}') <> '{}' and not changes ? 'headers' then
+  when coalesce(settings -> 'headers', '{}') <> '{}' and not changes ? 'headers'
+       and rowbell.url_origin(settings ->> 'url') is distinct from rowbell.url_origin(new_settings ->> 'url') then
     'the URL leads to another host, which would be sent the headers, and they may be credentials: give headers again, or null'
-  when settings ? 'client_key' and not changes ? 'client_key' then
-    'the URL leads to another host, which would be shown the client certificate: give client_certificate and client_key again, or null' end;
+  else rowbell.destination_change(settings, new_settings) || (
+    select min(format(', for which the stored credentials are not used: give %s again, or remove %s',
+                      key, rowbell.option_parts() ->> key))
+      from unnest(rowbell.secret_settings()) key where settings ? key and new_settings ? key and not changes ? key) end;
