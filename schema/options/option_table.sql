@@ -82,7 +82,7 @@ begin atomic
     ('allow_http', '{webhook, index}',
      '{"type": "boolean", "traits": []}'),
     ('oauth_token_url', '{webhook}',
-     '{"type": "text", "traits": ["trimmed"]}'),
+     '{"type": "text", "traits": ["recent", "trimmed"]}'),
     ('oauth_client_id', '{webhook}',
      '{"type": "text", "traits": ["trimmed"], "part_of": "oauth_token_url"}'),
     ('oauth_client_secret', '{webhook}',

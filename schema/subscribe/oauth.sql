@@ -1,5 +1,5 @@
--- Returns what is wrong with the OAuth2 options of a webhook, or NULL. `stored` is NULL for a new webhook.
-create or replace function rowbell.oauth_problem(stored jsonb, settings jsonb) returns text
+-- Returns what is wrong with the OAuth2 options of a webhook, or NULL.
+create or replace function rowbell.oauth_problem(settings jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   url constant text := settings ->> 'oauth_token_url';
@@ -18,10 +18,6 @@ begin
     when exists (select from jsonb_object_keys(settings -> 'headers') name
                   where lower(name collate "C") = 'authorization') then
       'oauth_token_url cannot be used with an Authorization header, because the token is sent in it: remove one of them'
-    when stored ->> 'oauth_token_url' is null
-         and exists (select from rowbell.processes p
-                      where p.program = 'rowbell-dispatcher' and p.version ~ '^0[.][123][.]') then
-      'a dispatcher of version 0.3 or older is running, which would send no OAuth2 token: upgrade it first'
     -- RFC 6749, appendix A.
     else (select min(key) || ' must be 1 to 2048 printable ASCII characters'
             from unnest('{oauth_client_id,oauth_scope,oauth_audience}'::text[]) key

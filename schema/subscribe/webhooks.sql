@@ -48,7 +48,7 @@ begin
     rowbell.url_shown(url) || ' is not a URL for a webhook: ' || rowbell.url_problem(url),
     case when url ~* '^http:' and wanted.settings ?| '{ca,client_certificate}'
          then 'ca and client_certificate cannot be used without https' end,
-    rowbell.oauth_problem(was.settings, wanted.settings),
+    rowbell.oauth_problem(wanted.settings),
     rowbell.redirect_problem(was.settings, wanted.settings, changes)));
   -- The stored secrets may have been made for another signature style.
   perform rowbell.refuse(called, rowbell.secret_problem(p.form, 'standard'))
