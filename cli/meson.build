@@ -186,6 +186,7 @@ cli_dependency = declare_dependency(
     'run/deliver.c',
     'run/dev.c',
     'run/inbox.c',
+    'run/process.c',
     'run/program.c',
     'run/readiness.c',
     'event/event.c',

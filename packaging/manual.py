@@ -13,7 +13,7 @@ Command = namedtuple("Command", "path usage help flags")
 PROGRAM = os.path.abspath(sys.argv[1])
 NAME = os.path.basename(PROGRAM)
 FUNCTION = "_" + NAME.replace("-", "_")
-FAMILY = ("rowbell", "rowbell-relay", "rowbell-dispatcher", "rowbell-gateway")
+FAMILY = ("rowbell", "rowbell-relay", "rowbell-dispatcher", "rowbell-gateway", "rowbell-portal")
 
 
 def run(*words):
@@ -38,7 +38,7 @@ def read_commands(text):
             group = words
             continue
         path = words if len(indent) == 2 else f"{group} {words}"
-        own = run(*path.split(), "--help")
+        own = run("help", *path.split())
         usage, sentence = own.split("\n\n")[:2]
         yield Command(path, usage.removeprefix("Usage: "), one_line(sentence), read_flags(own))
 

@@ -28,7 +28,7 @@ install_emptydir(config_directory, install_mode: 'rwx------')
 executable('docker-env', 'docker/docker_env.c', include_directories: root, c_args: strict, dependencies: common)
 
 if meson.can_run_host_binaries()
-  foreach program : [cli_program, relay_program, dispatcher_program, gateway_program]
+  foreach program : [cli_program, relay_program, dispatcher_program, gateway_program, portal_program]
     name = program.name()
     custom_target(name + '-manual',
       input: 'manual.py', output: [name + '.1', name + '.bash', '_' + name, name + '.fish'],

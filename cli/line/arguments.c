@@ -172,6 +172,10 @@ static bool read_line(struct reading *reading, int argc, char **argv) {
                 return false;
             }
             snprintf(program, sizeof program, "rowbell%s%s", path[0] != '\0' ? " " : "", path);
+            if (cli->command && cli->command->run == run_portal) { // rowbell-portal reads the rest
+                cli->program = flags.next;
+                break;
+            }
         } else if (flags.ended && strstr(cli->command->arguments, " -- ")) {
             cli->program = flags.next - 1;
             break;

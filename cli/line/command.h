@@ -43,7 +43,7 @@ struct cli {
     const struct command *command;
     const char **arguments; // owned, and trimmed; NULL for each of the first two that was not given
     int argument_count;
-    char **program;             // view of argv: the words after `--`, ending with NULL; NULL if there are none
+    char **program;             // view of argv: the words after `--` or `portal`, ending with NULL; else NULL
     struct given_option *given; // owned; in the order of the command line
     int given_count;
     bool json;
@@ -120,4 +120,5 @@ bool run_apply(struct cli *cli, struct error *ret_error);
 bool run_export(struct cli *cli, struct error *ret_error);
 bool run_generate_schema(struct cli *cli, struct error *ret_error);
 bool run_deliver(struct cli *cli, struct error *ret_error);
+bool run_portal(struct cli *cli, struct error *ret_error);
 bool run_dev(struct cli *cli, struct error *ret_error);

@@ -1,9 +1,11 @@
-// dev: runs relay, dispatcher and gateway as child processes, for application development.
-// check: runs one of them with --check.
+// dev: runs relay, dispatcher, gateway and portal as child processes, for application development.
 //
 // Each child has its own process group, so Ctrl-C reaches only this process, which signals each child once. The first
 // signal drains them; the second ends them at once. If one child exits, the others are stopped. If this process is
 // killed, the children end too.
+//
+// Many applications do not use the portal, so it must never be in their way. It starts when the others have their ports
+// and connections, and unless --portal-listen asks for it, they go on if it cannot start.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -25,9 +27,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { CHILDREN = 3, USUAL_PORT = 8080 };
-
-static const char *const names[] = {"relay", "dispatcher", "gateway"};
+enum { GATEWAY_PORT = 8080, PORTAL_PORT = 8090 };
 
 struct child {
     char **arguments;
@@ -35,6 +35,19 @@ struct child {
     char path[PATH_MAX];
     pid_t pid; // 0: not running
     bool ready;
+    char address[80]; // where it listens, once it is ready
+};
+
+struct watch {
+    struct child *children;
+    int signal_fd;
+    sigset_t signals;
+    bool ok, stopping;
+    struct error *error;
+    struct readiness readiness;
+    const char *portal_listen; // may be NULL
+    bool portal_may_move;      // it tries its usual port, which another process can take first
+    const char *next_step;
 };
 
 static bool add_argument(void *arg, const char *value) {
@@ -54,9 +67,9 @@ static bool add_flag(void *arg, const char *value) {
     return add_argument(repeated->child, repeated->flag) && add_argument(repeated->child, value);
 }
 
-static bool usual_port_is_busy(void) {
+static bool port_is_busy(uint16_t port) {
     struct sockaddr_in address = {
-        .sin_family = AF_INET, .sin_port = htons(USUAL_PORT), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+        .sin_family = AF_INET, .sin_port = htons(port), .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return false;
@@ -68,26 +81,31 @@ static bool usual_port_is_busy(void) {
 }
 
 // A developer's endpoints and pages are on the same machine.
-static void command_lines(struct cli *cli, struct child children[CHILDREN]) {
-    struct child *dispatcher = &children[1], *gateway = &children[2];
+static void command_lines(struct cli *cli, struct child children[PROGRAMS]) {
+    struct child *dispatcher = &children[PROGRAM_DISPATCHER], *gateway = &children[PROGRAM_GATEWAY];
     add_flag(&(struct repeated){dispatcher, "--allow-egress"}, "127.0.0.0/8");
     add_flag(&(struct repeated){dispatcher, "--allow-egress"}, "::1");
     option_each(cli, "allow-egress", ',', add_flag, &(struct repeated){dispatcher, "--allow-egress"});
     const char *variable = getenv("ROWBELL_LISTEN");
     if (option_given(cli, "listen")) {
         add_flag(&(struct repeated){gateway, "--listen"}, option_value(cli, "listen"));
-    } else if ((!variable || variable[0] == '\0') && usual_port_is_busy()) {
-        printf("port %d is busy, so the gateway takes a free one; choose it with --listen\n", USUAL_PORT);
+    } else if ((!variable || variable[0] == '\0') && port_is_busy(GATEWAY_PORT)) {
+        printf("port %d is busy, so the gateway takes a free one; choose it with --listen\n", GATEWAY_PORT);
         add_flag(&(struct repeated){gateway, "--listen"}, "127.0.0.1:0");
     }
     option_each(cli, "cors-origin", ',', add_flag, &(struct repeated){gateway, "--cors-origin"});
     add_argument(gateway, "--auth");
     add_argument(gateway, "none"); // on the loopback address
     add_argument(gateway, "--demo");
+
+    struct child *portal = &children[PROGRAM_PORTAL];
+    option_each(cli, "cors-origin", ',', add_flag, &(struct repeated){portal, "--allow-origin"});
+    add_argument(portal, "--database-connections=2");
+    add_argument(portal, "--allow-privileged-login"); // on the loopback address
 }
 
-static bool child_start(struct child *child, const char *name, const sigset_t *signals, const char *notify_socket,
-                        struct error *ret_error) {
+static bool child_start(struct watch *watch, int program, struct error *ret_error) {
+    struct child *child = &watch->children[program];
     pid_t parent = getpid();
     child->pid = fork();
     if (child->pid < 0) {
@@ -95,7 +113,7 @@ static bool child_start(struct child *child, const char *name, const sigset_t *s
         return error_set(ret_error, ERROR_IO, "fork: %m");
     }
     if (child->pid > 0) {
-        printf("rowbell-%s runs as process %d\n", name, (int)child->pid);
+        printf("rowbell-%s runs as process %d\n", program_names[program], (int)child->pid);
         fflush(stdout);
         return true;
     }
@@ -104,8 +122,11 @@ static bool child_start(struct child *child, const char *name, const sigset_t *s
     if (getppid() != parent) {
         _exit(1);
     }
-    sigprocmask(SIG_UNBLOCK, signals, NULL);
-    setenv("NOTIFY_SOCKET", notify_socket, 1);
+    sigprocmask(SIG_UNBLOCK, &watch->signals, NULL);
+    setenv("NOTIFY_SOCKET", watch->readiness.name, 1);
+    if (program == PROGRAM_PORTAL) {
+        program_unset_secrets();
+    }
     char **argv = memory_alloc(((size_t)child->argument_count + 2) * sizeof *argv);
     argv[0] = child->path;
     for (int i = 0; i < child->argument_count; i++) {
@@ -116,59 +137,79 @@ static bool child_start(struct child *child, const char *name, const sigset_t *s
     _exit(127);
 }
 
-static void stop_all(struct child children[CHILDREN]) {
-    for (int i = 0; i < CHILDREN; i++) {
+static void stop_all(struct child children[PROGRAMS]) {
+    for (int i = 0; i < PROGRAMS; i++) {
         if (children[i].pid > 0) {
             kill(children[i].pid, SIGTERM);
         }
     }
 }
 
-static int running(const struct child children[CHILDREN]) {
+static int running(const struct child children[PROGRAMS]) {
     int count = 0;
-    for (int i = 0; i < CHILDREN; i++) {
+    for (int i = 0; i < PROGRAMS; i++) {
         count += children[i].pid > 0;
     }
     return count;
 }
 
-// Reaps the children that exited. The first unexpected or failed exit becomes the command's error.
-static void reap(struct child children[CHILDREN], bool stopping, bool *ret_ok, struct error *ret_error) {
-    for (int i = 0; i < CHILDREN; i++) {
-        int status;
-        if (children[i].pid == 0 || waitpid(children[i].pid, &status, WNOHANG) != children[i].pid) {
-            continue;
-        }
-        children[i].pid = 0;
-        bool clean = WIFEXITED(status) && WEXITSTATUS(status) == 0;
-        if ((stopping && clean) || !*ret_ok) {
-            continue;
-        }
-        *ret_ok = error_set(ret_error, ERROR_IO, "rowbell-%s ended with %s %d, so the others were stopped", names[i],
-                            WIFEXITED(status) ? "status" : "signal",
-                            WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    }
-}
-
-struct watch {
-    struct child *children;
-    int signal_fd;
-    bool ok, stopping;
-    struct error *error;
-    struct readiness readiness;
-    char address[80]; // the gateway's
-    const char *next_step;
-};
-
 static void print_ready(const struct watch *watch) {
+    const struct child *gateway = &watch->children[PROGRAM_GATEWAY], *portal = &watch->children[PROGRAM_PORTAL];
     printf("\nRowbell is ready. %s\n"
            "  watch changes:   http://%s/\n"
            "  follow them:     curl -N http://%s/events\n"
-           "  see deliveries:  rowbell console\n"
-           "Ctrl-C stops it.\n\n",
-           watch->next_step, watch->address, watch->address);
+           "  see deliveries:  rowbell console\n",
+           watch->next_step, gateway->address, gateway->address);
+    if (portal->ready) {
+        printf("  customer portal: http://%s (rowbell.portal_link makes a link to it)\n", portal->address);
+    } else {
+        puts("  customer portal: it could not start; the reason is above");
+    }
+    puts("Ctrl-C stops it.\n");
     fflush(stdout);
     supervisor_notify("READY=1");
+}
+
+static void start_portal(struct watch *watch, bool on_usual_port) {
+    struct child *portal = &watch->children[PROGRAM_PORTAL];
+    char listen[32];
+    snprintf(listen, sizeof listen, "127.0.0.1:%d", on_usual_port ? PORTAL_PORT : 0);
+    add_flag(&(struct repeated){portal, "--listen"}, watch->portal_listen ? watch->portal_listen : listen);
+    watch->portal_may_move = on_usual_port;
+    struct error error;
+    if (!program_find("portal", portal->path, &error) || !child_start(watch, PROGRAM_PORTAL, &error)) {
+        fprintf(stderr, "rowbell: %s\n", error.text);
+        print_ready(watch);
+    }
+}
+
+// Handles the exit of a child. The first unexpected or failed exit becomes the command's error.
+static void on_child_exit(struct watch *watch, int program, int status) {
+    bool optional = program == PROGRAM_PORTAL && !watch->children[program].ready && !watch->portal_listen;
+    bool clean = WIFEXITED(status) && WEXITSTATUS(status) == 0;
+    if ((watch->stopping && (clean || optional)) || !watch->ok) {
+        return;
+    }
+    if (!optional) {
+        watch->ok = error_set(watch->error, ERROR_IO, "rowbell-%s ended with %s %d, so the others were stopped",
+                              program_names[program], WIFEXITED(status) ? "status" : "signal",
+                              WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
+    } else if (watch->portal_may_move && port_is_busy(PORTAL_PORT)) {
+        start_portal(watch, false);
+    } else {
+        print_ready(watch);
+    }
+}
+
+static void reap(struct watch *watch) {
+    for (int i = 0; i < PROGRAMS; i++) {
+        struct child *child = &watch->children[i];
+        int status;
+        if (child->pid != 0 && waitpid(child->pid, &status, WNOHANG) == child->pid) {
+            child->pid = 0;
+            on_child_exit(watch, i, status);
+        }
+    }
 }
 
 static void on_readiness(uv_poll_t *poll, int status, int events) {
@@ -179,17 +220,20 @@ static void on_readiness(uv_poll_t *poll, int status, int events) {
     }
     int ready = 0;
     bool changed = false;
-    for (struct child *child = watch->children; child < watch->children + CHILDREN; child++) {
+    for (struct child *child = watch->children; child < watch->children + PROGRAMS; child++) {
         if (child->pid != 0 && child->pid == news.pid && !child->ready) {
             child->ready = changed = true;
+            memcpy(child->address, news.address, sizeof child->address);
         }
         ready += child->ready;
     }
-    if (changed && news.address[0] != '\0') {
-        memcpy(watch->address, news.address, sizeof watch->address);
+    if (!changed || watch->stopping) {
+        return;
     }
-    if (changed && ready == CHILDREN && !watch->stopping) {
+    if (ready == PROGRAMS) {
         print_ready(watch);
+    } else if (ready == PROGRAMS - 1) {
+        start_portal(watch, !port_is_busy(PORTAL_PORT));
     }
 }
 
@@ -199,7 +243,7 @@ static void on_signal(uv_poll_t *poll, int status, int events) {
     if (read(watch->signal_fd, &received, sizeof received) < 0) {
         return;
     }
-    reap(watch->children, watch->stopping, &watch->ok, watch->error);
+    reap(watch);
     if (received.ssi_signo != SIGCHLD || (!watch->ok && !watch->stopping)) {
         watch->stopping = true;
         stop_all(watch->children);
@@ -207,14 +251,19 @@ static void on_signal(uv_poll_t *poll, int status, int events) {
 }
 
 // Runs the loop until all children have exited.
-static bool run_children(uv_loop_t *loop, struct child children[CHILDREN], const char *next_step,
-                         struct error *ret_error) {
+static bool run_children(uv_loop_t *loop, struct child children[PROGRAMS], const char *portal_listen,
+                         const char *next_step, struct error *ret_error) {
     sigset_t signals;
     sigemptyset(&signals);
     sigaddset(&signals, SIGINT);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGCHLD);
-    struct watch watch = {children, signalfd(-1, &signals, SFD_CLOEXEC), .ok = true, .error = ret_error,
+    struct watch watch = {children,
+                          signalfd(-1, &signals, SFD_CLOEXEC),
+                          signals,
+                          .ok = true,
+                          .portal_listen = portal_listen,
+                          .error = ret_error,
                           .next_step = next_step};
     if (watch.signal_fd < 0) {
         return error_set(ret_error, ERROR_IO, "signalfd: %m");
@@ -224,8 +273,8 @@ static bool run_children(uv_loop_t *loop, struct child children[CHILDREN], const
         return false;
     }
     sigprocmask(SIG_BLOCK, &signals, NULL);
-    for (int i = 0; i < CHILDREN && watch.ok; i++) {
-        watch.ok = child_start(&children[i], names[i], &signals, watch.readiness.name, ret_error);
+    for (int i = 0; i < PROGRAM_PORTAL && watch.ok; i++) {
+        watch.ok = child_start(&watch, i, ret_error);
     }
     if (!watch.ok) {
         watch.stopping = true;
@@ -257,12 +306,12 @@ static const char *find_next_step(struct cli *cli) {
 }
 
 bool run_dev(struct cli *cli, struct error *ret_error) {
-    struct child children[CHILDREN] = {0};
+    struct child children[PROGRAMS] = {0};
     if (!cli_connect(cli, CONNECT_FOR_WORK, ret_error)) { // one clear error instead of one from each child
         return false;
     }
-    for (int i = 0; i < CHILDREN; i++) {
-        if (!program_find(names[i], children[i].path, ret_error)) {
+    for (int i = 0; i < PROGRAM_PORTAL; i++) {
+        if (!program_find(program_names[i], children[i].path, ret_error)) {
             return false;
         }
     }
@@ -276,31 +325,15 @@ bool run_dev(struct cli *cli, struct error *ret_error) {
     bool ok = !option_given(cli, "inbox") || inbox_init(&inbox, &loop, cli, ret_error);
     const char *next_step = find_next_step(cli);
     cli_disconnect(cli);
-    ok = ok && run_children(&loop, children, next_step, ret_error);
+    ok = ok && run_children(&loop, children, option_value(cli, "portal-listen"), next_step, ret_error);
     inbox_close(&inbox, cli);
     uv_run(&loop, UV_RUN_DEFAULT);
     uv_loop_close(&loop);
-    for (int i = 0; i < CHILDREN; i++) {
+    for (int i = 0; i < PROGRAMS; i++) {
         for (int k = 0; k < children[i].argument_count; k++) {
             free(children[i].arguments[k]);
         }
         free(children[i].arguments);
     }
     return ok;
-}
-
-bool run_check(struct cli *cli, struct error *ret_error) {
-    for (int i = 0; i < CHILDREN; i++) {
-        if (strcmp(cli->arguments[0], names[i]) != 0) {
-            continue;
-        }
-        char path[PATH_MAX];
-        if (!program_find(names[i], path, ret_error)) {
-            return false;
-        }
-        program_export_database_url(cli);
-        execl(path, path, "--check", (char *)NULL);
-        return error_set(ret_error, ERROR_IO, "%s: %m", path);
-    }
-    return error_set(ret_error, ERROR_USAGE, "check %s: expected relay, dispatcher or gateway", cli->arguments[0]);
 }

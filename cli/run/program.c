@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+const char *const program_names[PROGRAMS] = {"relay", "dispatcher", "gateway", "portal"};
+
 // Installed programs share one directory. In a build directory, each is in its component's folder.
 bool program_find(const char *name, char ret_path[PATH_MAX], struct error *ret_error) {
     char self[PATH_MAX];
@@ -28,4 +30,11 @@ void program_export_database_url(const struct cli *cli) {
     if (option_given(cli, "database-url")) {
         setenv("ROWBELL_DATABASE_URL", option_value(cli, "database-url"), 1);
     }
+}
+
+void program_unset_secrets(void) {
+    unsetenv("ROWBELL_SECRET_KEY");
+    unsetenv("ROWBELL_SECRET_KEY_FILE");
+    unsetenv("ROWBELL_JWT_SECRET");
+    unsetenv("ROWBELL_JWT_SECRET_FILE");
 }

@@ -145,7 +145,7 @@ static const struct {
     {{"subscription", "remove", "w"}, 0},
 };
 // They run until they are ended, or start processes: further down.
-static const char *const lasting[] = {"tail", "console", "dev", "worker", "deliver"};
+static const char *const lasting[] = {"tail", "console", "dev", "worker", "deliver", "portal"};
 
 static const char *line_text(const char *const *words) {
     static char text[300];
@@ -238,6 +238,22 @@ START_TEST(the_console_leaves_nothing) {
     console_answers(console);
     end(console);
     expect_nothing_left("console");
+}
+END_TEST
+
+START_TEST(the_portal_leaves_nothing) {
+    pooled_world();
+    struct daemon *portal = daemon_start(
+        "rowbell", WITH("portal", "--listen", "127.0.0.1:0", "--database-url", pooled, "--allow-privileged-login"));
+    daemon_wait_log(portal, "event=portal_started", SOON_MS);
+    char line[300];
+    snprintf(line, sizeof line,
+             "curl -sf --noproxy '*' -o /dev/null -H 'Authorization: Bearer %s' http://127.0.0.1:%d/api/v1/types",
+             sql_text(conn, "select token from rowbell.portal_link('https://a.example', 't1', '{*}')"),
+             daemon_log_port(portal, "listen"));
+    ck_assert_int_eq(system(line), 0);
+    expect_nothing_left("portal");
+    end(portal);
 }
 END_TEST
 
@@ -444,6 +460,7 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, no_command_leaves_anything_on_a_pooled_connection);
     add_long_test(tcase, the_first_migration_goes_through_a_pooler_too);
     add_long_test(tcase, the_console_leaves_nothing);
+    add_long_test(tcase, the_portal_leaves_nothing);
     add_long_test(tcase, a_worker_leaves_nothing);
     add_long_test(tcase, dev_and_tail_leave_nothing);
     add_long_test(tcase, a_pooler_instead_of_a_session_is_named_and_nothing_is_left_on_it);

@@ -84,9 +84,9 @@ s = socket(AF_UNIX, SOCK_DGRAM); s.bind("\\0${socket}"); print("bound"); print(s
 });
 
 test('install: the man pages have every command and flag, and bash completes them', () => {
-  const helps = PROCESSES.map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
+  const helps = [...PROCESSES, 'portal'].map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
   for (const [, path] of readFileSync(`${root}docs/reference/cli.md`, 'utf8').matchAll(/^### rowbell (.*)/gm)) {
-    helps.push(['rowbell', output(`${bin}/cli/rowbell`, ...path.split(' '), '--help')]);
+    helps.push(['rowbell', output(`${bin}/cli/rowbell`, 'help', ...path.split(' '))]);
   }
   assert.ok(helps.length > 60);
   for (const [program, help] of helps) {

@@ -1,7 +1,7 @@
 # The keys are explained in tests/meson.build.
 
 test_scripts += {'package-e2e': {
-  'sources': files('env_file.test.mjs', 'install.test.mjs', 'version.test.mjs'),
+  'sources': files('env_file.test.mjs', 'install.test.mjs', 'portal.test.mjs', 'version.test.mjs'),
   'needs': ['node'],
 }}
 

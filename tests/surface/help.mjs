@@ -43,7 +43,7 @@ export async function helpLines() {
   const spellings = captures(readSources(['cli'], /spellings\.c$/), /SPELLING\("(.*?)", NULL/g);
   for (const path of [...commandsOf(tree), ...spellings]) {
     const words = path === 'backfill' ? [path, 'NAME'] : path.split(' '); // without a name, it is the group
-    const [own] = captures(await output(['rowbell', ...words, '--help']), /^(.*)^Flags of every command:/gms);
+    const [own] = captures(await output(['rowbell', 'help', ...words]), /^(.*)^Flags of every command:/gms);
     lines.push(...commandLines(`rowbell ${path}`, own), ...flagLines(`rowbell ${path}`, own));
   }
   // Each broker also takes the flags of the others, which its help hides. An unknown flag would fail here.

@@ -1,0 +1,51 @@
+// The ways to start the portal: `rowbell dev` and `rowbell portal`.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:net';
+import { test } from 'node:test';
+import { server, world } from './world.mjs';
+
+const HANG = { timeout: 300_000 };
+const WITH_KEY = `env ROWBELL_SECRET_KEY=${Buffer.alloc(32).toString('base64')}`;
+const INSTALL = 'rowbell migrate --no-roles; rowbell publish posts --scope title';
+
+/** @param {(statement: string) => string} sql @param {string} url */
+async function assertLinkWorks(sql, url) {
+  const [page, token] = sql(`select link from rowbell.portal_link('${url}', 'acme', '{posts.*}')`).split('#token=');
+  assert.equal((await fetch(page)).status, 200);
+  const session = await fetch(`${page}api/v1/session`, { headers: { authorization: `Bearer ${token}` } });
+  assert.equal((await session.json()).customer, 'acme');
+}
+
+test('start: dev runs the portal without the key, and the portal is never in its way', HANG, async t => {
+  const { sql, run, start } = world(t);
+  run(INSTALL);
+  const squatter = createServer().listen(8090, '127.0.0.1').unref();
+  await once(squatter, 'listening').catch(error => assert.equal(error.code, 'EADDRINUSE'));
+  const dev = start(`${WITH_KEY} rowbell dev`);
+  const { 1: url, input: log } = await dev.prints(/customer portal: (\S+) /);
+  squatter.close();
+  assert.doesNotMatch(log, /ROWBELL_SECRET_KEY/, 'a portal that has the key warns of it');
+  await assertLinkWorks(sql, url);
+  dev.kill('SIGINT');
+  assert.equal(await dev.ended, 0);
+
+  const without = start('env ROWBELL_COLOUR=red rowbell dev');
+  await without.prints(/--colour takes.*Rowbell is ready.*could not start/s);
+  without.kill('SIGINT');
+  assert.equal(await without.ended, 0);
+  run(`rowbell dev --portal-listen ${new URL(server).host}`, 1, /rowbell-portal ended/);
+});
+
+test('start: rowbell portal passes its flags on, but not the key', HANG, async t => {
+  const { sql, run, start } = world(t);
+  run(INSTALL);
+  run('rowbell portal --help', 0, /--allow-origin/);
+  for (const command of ['portal', 'check portal']) run(`rowbell ${command}`, 2, /owns the schema/);
+  const portal = start(`${WITH_KEY} DATABASE_URL= rowbell --database-url $DATABASE_URL portal --allow-privileged-login`);
+  const { 1: address, input: log } = await portal.prints(/portal_started .*listen=(\S+) /);
+  assert.doesNotMatch(log, /ROWBELL_SECRET_KEY/);
+  await assertLinkWorks(sql, `http://${address}`);
+  portal.kill('SIGTERM');
+  assert.equal(await portal.ended, 0);
+});
