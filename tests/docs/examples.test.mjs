@@ -28,6 +28,7 @@ const OTHER_PAGES = {
 };
 const OTHER_BLOCKS = {
   'rowbell-relay & ': 'tests/docs/commands.test.mjs',
+  'pg_restore ': 'tests/docs/operating.test.mjs',
   'systemctl ': 'tests/package/release',
   'docker compose ': 'tests/compose',
 };

@@ -18,6 +18,7 @@ test_scripts += {'guides-e2e': {
     'backfill.test.mjs',
     'commands.test.mjs',
     'dev_test.test.mjs',
+    'operating.test.mjs',
     'roles.test.mjs',
     'scaling.test.mjs',
     'shapes.test.mjs',

@@ -1,0 +1,78 @@
+// The operators' pages: their grants are complete, and their procedures end in a delivered webhook.
+import assert from 'node:assert/strict';
+import { execFile, execFileSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { tmpdir } from 'node:os';
+import { text } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { promisify } from 'node:util';
+import { Webhook } from 'standardwebhooks';
+import { blocks, psql, world } from './world.mjs';
+
+const HANG = { timeout: 300_000 };
+const POSTS = 'create table posts (id int primary key, tenant text)';
+const [, GRANTS, MOVE_TO_ROLES] = blocks('docs/roles.md', 'sql');
+
+/** @param {string} role */
+const privilegesOf = role => `
+  select o.name || ' ' || a.privilege_type
+    from (select oid::regprocedure::text, proacl from pg_proc
+          union all select oid::regclass::text, relacl from pg_class
+          union all select attrelid::regclass || '.' || attname, attacl from pg_attribute) o (name, acl), aclexplode(o.acl) a
+   where a.grantee = '${role}'::regrole order by 1`;
+
+test('docs/roles.md: the grants without roles equal those of the groups', HANG, async t => {
+  const { superuserUrl } = await world(t, 'select');
+  for (const group of ['record', 'publish', 'subscribe', 'index', 'app', 'gateway'].map(name => `rowbell_${name}`)) {
+    const login = `like_${group}`;
+    const parts = GRANTS.split('\n\n').filter(part => part.split(':')[0].includes(group));
+    psql(superuserUrl, `create role ${login};\n${parts.join('\n').replace(/ to \w+;/g, ` to ${login};`)}`);
+    assert.deepEqual(psql(superuserUrl, privilegesOf(login)).split('\n'), psql(superuserUrl, privilegesOf(group)).split('\n'));
+  }
+});
+
+test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from production, its restore, and after a move to roles', HANG, async t => {
+  /** @type {{headers: any, body: string}[]} */
+  const requests = [];
+  const receiver = createServer(async (request, response) => {
+    requests.push({ headers: request.headers, body: await text(request) });
+    response.end();
+  }).listen(0, '127.0.0.1');
+  await once(receiver, 'listening');
+  t.after(() => receiver.close().closeAllConnections());
+  const { port } = /** @type {import('node:net').AddressInfo} */ (receiver.address());
+  const folder = mkdtempSync(`${tmpdir()}/rowbell-production-`);
+  t.after(() => rmSync(folder, { recursive: true }));
+
+  const live = await world(t, POSTS), restored = await world(t, 'select', [], { migrated: false });
+  const [migrate, makeKey, apply] = blocks('docs/production.md', 'sh');
+  const [logins] = blocks('docs/production.md', 'sql'), [file] = blocks('docs/production.md', 'yaml');
+  writeFileSync(`${folder}/rowbell.yaml`, `${file.replace('https://partner.example', `http://127.0.0.1:${port}`)}    allow_http: true\n`);
+  live.sql(`create role app; create role alice; ${logins.replaceAll('...', new URL(live.url).password)}`);
+  const [key, secret] = live.sh(`cd ${folder}; { ${migrate}${makeKey}${apply} } >&2; echo -n $ROWBELL_SECRET_KEY $PARTNER_SECRET`).split(' ');
+
+  /** Runs the two processes with these logins, and returns the subjects that arrive with a valid signature. */
+  const deliver = async (/** @type {string} */ url, relay = 'relay', dispatcher = 'dispatcher') => {
+    for (const [program, login] of [['rowbell-relay', relay], ['rowbell-dispatcher', dispatcher]]) {
+      const variables = { DATABASE_URL: url.replace('you', login), ROWBELL_SECRET_KEY: key, ROWBELL_ALLOW_EGRESS: '127.0.0.1' };
+      await promisify(execFile)(program, ['--once'], { env: { ...live.env, ...variables } });
+    }
+    return requests.splice(0).map(({ body, headers }) => /** @type {any} */ (new Webhook(secret).verify(body, headers)).subject);
+  };
+  live.sql(`insert into posts values (1, 'tenant-1'), (2, 'tenant-2')`);
+  assert.deepEqual(await deliver(live.url), ['posts/1']);
+
+  live.sql(`insert into posts values (3, 'tenant-1')`);
+  const [restore] = blocks('docs/backup.md', 'sh');
+  live.sh(`cd ${folder}; RESTORED_URL=${restored.url}\n${restore.replace('rowbell doctor', '$& || [ $? = 5 ]')}`);
+  assert.ok(!live.sh(`pg_restore --data-only --file - ${folder}/app.dump`).includes(secret), 'the secret is sealed');
+  assert.deepEqual(await deliver(restored.url, 'you', 'you'), ['posts/3']);
+
+  execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', restored.superuserUrl], { input: MOVE_TO_ROLES, stdio: 'pipe' });
+  restored.sh('rowbell migrate');
+  restored.sql(`insert into posts values (4, 'tenant-1')`);
+  assert.deepEqual(await deliver(restored.url), ['posts/4']);
+  assert.equal(restored.sql(`select tableowner from pg_tables where tablename = 'posts'`), 'you');
+});
