@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Signed deliveries compared with graphile-worker and undici: rate and CPU by receiver delay, for 1 or 1,000 endpoints; isolation.
-# [--jobs N] per run (20000; tripled when the receiver has no delay, so that a run takes seconds); [--rounds N] (3);
+# [--jobs N] per run (20000; tripled when the receiver has no delay or gets batches, so that a run takes seconds); [--rounds N] (3);
 # [--seconds N] of the isolation runs (15). CPU is that of the sending process.
-# [--only PART,...] of https, 0ms, 20ms, 100ms, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
+# [--only PART,...] of https, 0ms, 20ms, 100ms, batched, isolation; [--baseline PROGRAM] alternates the https runs with another build of the dispatcher.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
-usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms isolation) baseline=''
+usual=20000 rounds=3 seconds=15 parts=(https 0ms 20ms 100ms batched isolation) baseline=''
 while [ $# -gt 0 ]; do
     case $1 in
     --jobs) usual=$2 ;;
@@ -139,6 +139,27 @@ part_delay() {
         name=$delay$([ $count = 1 ] && echo ms || echo ms_1000)
         results+=("$(ratio webhook_vs_graphile_$name "$(median <"$run/speeds")")" "$(ratio webhook_cpu_vs_graphile_$name "$(median <"$run/cpus")")")
     done
+}
+
+# One endpoint that needs 20 ms for a request, with default settings: single events against batches of 100.
+part_batched() {
+    local single
+    printf '%-22s %10s %10s\n' receiver single/s batched/s
+    receiver 20
+    : >"$run/speeds"
+    for ((round = 0; round < rounds; round++)); do
+        endpoints 1
+        sql "select rowbell.set_webhook('w1', '{\"max_in_flight\": null}')" >/dev/null
+        jobs=$usual
+        ours
+        single=$speed
+        sql "select rowbell.set_webhook('w1', '{\"batch_size\": 100}')" >/dev/null
+        jobs=$((3 * usual))
+        ours
+        divide "$speed" "$single" >>"$run/speeds"
+        printf '%-22s %10.0f %10.0f\n' 'after 20 ms' "$single" "$speed"
+    done
+    results+=("$(ratio webhook_batched "$(median <"$run/speeds")")")
 }
 
 # 100 endpoints get 200 jobs per second. Either all are healthy, or one refuses connections and one answers after 30 s.

@@ -18,6 +18,7 @@
 #include "common/http/http_target.h"
 #include "common/net/egress.h"
 #include "common/net/resolver.h"
+#include "common/webhook/webhook_batch.h"
 #include "common/webhook/webhook_settings.h"
 #include <arpa/inet.h>
 #include <signal.h>
@@ -285,12 +286,15 @@ static void use_sample(const struct test *test, struct webhook_event *event) {
 
 static void send_event(struct test *test, const PGresult *row) {
     struct http_client *client = outbound_client_new(test->cli, &test->loop, &test->outbound);
-    struct buffer body = {0}, headers = {0}, data = {0};
+    struct buffer headers = {0}, data = {0};
     struct webhook_event event = test_event(test, row, &data);
     use_sample(test, &event);
-    webhook_body_write(&body, &test->settings.values, &event);
+    struct webhook_batch batch = {0};
+    webhook_batch_add(&batch, &test->settings.values, &event);
+    webhook_batch_end(&batch, &test->settings.values);
     const char *list[HTTP_CALL_MAX_HEADERS + 1];
-    struct http_call call = webhook_settings_call(&test->settings, &event, db_int64(row, 0, 7), &body, &headers, list);
+    struct http_call call =
+        webhook_settings_call(&test->settings, &batch.shared, db_int64(row, 0, 7), &batch.body, &headers, list);
     test->done = false;
     oauth_send(test->settings.oauth, client, &call, on_answer, test);
     while (!test->done) {
@@ -298,7 +302,7 @@ static void send_event(struct test *test, const PGresult *row) {
     }
     http_client_close(client, NULL, NULL);
     uv_run(&test->loop, UV_RUN_DEFAULT);
-    buffer_free(&body);
+    webhook_batch_close(&batch);
     buffer_free(&headers);
     buffer_free(&data);
 }

@@ -74,3 +74,7 @@ void webhook_body_write(struct buffer *body, const struct settings *settings, co
 const char *webhook_body_type(const char *format) {
     return is_cloudevents(format) ? "application/cloudevents+json" : "application/json";
 }
+
+const char *webhook_body_array_type(const char *format) {
+    return is_cloudevents(format) ? "application/cloudevents-batch+json" : "application/json";
+}

@@ -23,6 +23,7 @@ static inline bool webhook_event_has_scope_header(const struct webhook_event *ev
 // Appends the body that the settings `format` and `scope_in_body` ask for. Our own body is
 // {"id","type","timestamp","subject","data"}. It is also that of events for which a format has no shape.
 void webhook_body_write(struct buffer *body, const struct settings *settings, const struct webhook_event *event);
-const char *webhook_body_type(const char *format); // its content type; static
+const char *webhook_body_type(const char *format);       // its content type; static
+const char *webhook_body_array_type(const char *format); // the content type of an array of bodies
 // The data of a row change is its address. Its type is "TABLE.OP".
 void webhook_address_write(struct buffer *text, const char *type, const char *op, const char *key);

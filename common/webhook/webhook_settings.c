@@ -150,7 +150,8 @@ static void list_headers(const struct webhook_settings *settings, const struct w
     buffer_clear(headers);
     offsets[0] = headers->length;
     buffer_text(headers, "content-type: ");
-    buffer_text(headers, webhook_body_type(settings->values.format));
+    const char *format = settings->values.format;
+    buffer_text(headers, settings->values.batch_size > 0 ? webhook_body_array_type(format) : webhook_body_type(format));
     buffer_char(headers, '\0');
     offsets[1] = headers->length;
     buffer_text(headers, "webhook-id: ");

@@ -105,6 +105,41 @@ static struct job *job_of_claim(struct lane *lane, const struct queue *queue, st
     return job;
 }
 
+// True if attempt_begin ends the job without a request.
+static bool is_unsendable(const struct claimed_job *claim) {
+    return !claim->event_id || claim->denied || claim->too_large || claim->lost_alone >= JOB_MOST_LOST;
+}
+
+// Finds the job a place in one of the claim's requests. Returns false if they are full.
+static bool place(struct lane *lane, struct queue *queue, struct job *job) {
+    struct batcher *batcher = &queue->batcher;
+    if (batcher->size_most == 0 || lane->quarantine.state == QUARANTINE_CLAIMING) {
+        return queue->accepted < batcher->slots_left; // the claim may have been made while it still had batches
+    }
+    if (is_unsendable(&job->claim)) {
+        job->shares_slot = true; // it ends at once, and joins no batch
+        return true;
+    }
+    if (job->claim.lost == JOB_MOST_LOST - 1) { // one more crash would make a suspect of each job in flight
+        batcher_halve(batcher, 1);
+    }
+    const struct sink *sink = lane->options.sink;
+    struct delivery measured = job->delivery;
+    measured.subscription = &queue->version->subscription;
+    enum batch_place found = batcher_place(batcher, sink->measure(sink->arg, &measured));
+    if (found == BATCH_FULL) {
+        queue_wake(queue, job->claim.event_seq);
+        return false;
+    }
+    if (found == BATCH_JOINS) {
+        job->shares_slot = true;
+        queue->batch_last->next = &job->delivery;
+    }
+    queue->batch_last = &job->delivery;
+    job->batch_epoch = batcher->claim_epoch;
+    return true;
+}
+
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     struct queue *queue = queue_find(&lane->queues, claimed->subscription_id);
     if (queue && adopt(lane, queue, claimed)) {
@@ -117,7 +152,7 @@ void attempt_accept(struct lane *lane, const struct claimed_job *claimed) {
     }
     // The host's address may have expired since the claim was chosen.
     if (!queue || !may_send(lane, job) || would_overtake(queue, job) || hold_suspect(lane, queue, job) ||
-        queue_waits_for_name(queue, lane->now_ms)) {
+        queue_waits_for_name(queue, lane->now_ms) || !place(lane, queue, job)) {
         job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
         return;
     }
@@ -142,6 +177,9 @@ static void reject(struct lane *lane, struct job *job, enum verdict verdict, con
 void attempt_begin(struct lane *lane, struct job *job) {
     const struct error *fault = &job->version->fault;
     job_move(&lane->jobs, job, JOB_SENDING, lane->now_ms);
+    for (struct job *other = job_next_in_batch(job); other; other = job_next_in_batch(other)) {
+        job_move(&lane->jobs, other, JOB_SENDING, lane->now_ms);
+    }
     if (!job->claim.event_id) {
         reject(lane, job, VERDICT_REJECTED, "the event is not in rowbell.events any more");
     } else if (job->claim.denied) {
@@ -180,6 +218,11 @@ void attempt_follow(struct lane *lane, struct job *job) {
     }
 }
 
+// False if the outcome says nothing about the receiver or the event.
+static bool is_result(const struct attempt_outcome *outcome) {
+    return !outcome->unsent && outcome->class != CLASS_LOST;
+}
+
 // Returns the job's next stage.
 static enum job_stage judge(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     if (outcome->unsent) {
@@ -192,15 +235,13 @@ static enum job_stage judge(struct lane *lane, struct job *job, const struct att
         return JOB_FREED; // it may or may not have arrived; the next claim records the attempt as lost
     }
     job_decide(job, outcome, random_next(lane->options.random));
-    queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
     if (job->end.subject) {
         job->end.unblocks = queue_subject_shrank(job->queue, job->link.chain ? chain_slots(&job->link) - 1 : 0);
     }
     return JOB_ENDED;
 }
 
-void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
-    lane->last_end_ms = lane->now_ms;
+static void end_job(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
     enum job_stage stage = judge(lane, job, outcome);
     struct job *later = job_of_link(job->link.later);
     if (stage != JOB_ENDED || job->end.fate != JOB_DELIVERED) {
@@ -209,6 +250,52 @@ void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcom
         job_move(&lane->jobs, later, JOB_DUE, lane->now_ms);
     }
     job_move(&lane->jobs, job, stage, lane->now_ms);
+}
+
+// The outcome of a batch does not say which event has caused it, so it never poisons or cancels a job. The jobs are
+// given back instead, and come again in batches of half the size, under new leases and the usual limits.
+static void end_batch(struct lane *lane, struct job *first, struct attempt_outcome outcome) {
+    if (outcome.disable_subscription && outcome.verdict != VERDICT_DELIVERED) {
+        outcome.verdict = VERDICT_RETRY; // the jobs are held
+    }
+    int count = 0;
+    bool splits = false;
+    for (const struct job *job = first; job; job = job_next_in_batch(job)) {
+        splits = splits || (is_result(&outcome) && job_would_give_up(job, &outcome));
+        count++;
+    }
+    if (splits || outcome.class == CLASS_TIMEOUT) {
+        batcher_halve(&first->queue->batcher, count);
+    }
+    if (splits) {
+        queue_wake(first->queue, first->claim.event_seq);
+        metric_add(METRIC_BATCHES_SPLIT, NULL, NULL, 1);
+        log_info("batch_split", LOG_INT("subscription_id", first->queue->id), LOG_INT("events", count),
+                 LOG_INT("status", outcome.status));
+    }
+    for (struct job *job = first, *next; job; job = next) {
+        next = job_next_in_batch(job);
+        if (splits) {
+            job_move(&lane->jobs, job, JOB_UNSENT, lane->now_ms);
+        } else {
+            end_job(lane, job, &outcome);
+        }
+    }
+}
+
+void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome) {
+    lane->last_end_ms = lane->now_ms;
+    if (is_result(outcome)) {
+        queue_learn(job->queue, outcome, lane->now_ms, random_next(lane->options.random));
+    }
+    if (outcome->verdict == VERDICT_DELIVERED) {
+        batcher_delivered(&job->queue->batcher, job->batch_epoch);
+    }
+    if (job_next_in_batch(job)) {
+        end_batch(lane, job, *outcome);
+    } else {
+        end_job(lane, job, outcome);
+    }
     struct quarantine *quarantine = &lane->quarantine;
     if (quarantine->state == QUARANTINE_SENDING) {
         quarantine->state = QUARANTINE_NONE;

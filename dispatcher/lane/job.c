@@ -68,12 +68,19 @@ void job_move(struct job_lists *lists, struct job *job, enum job_stage to, uint6
     }
     if (!job->version && job_stage_holds_slot(to)) {
         chain_count_slot(&job->link, 1);
-        job->version = queue_take_slot(job->queue, job->bytes, now_ms);
+        lists->sharing += job->shares_slot;
+        job->version = job->shares_slot ? queue_share_slot(job->queue, job->bytes)
+                                        : queue_take_slot(job->queue, job->bytes, now_ms);
         job->delivery.subscription = &job->version->subscription;
         job->end.started_ms = now_ms;
     } else if (job->version && !job_stage_holds_slot(to)) {
         chain_count_slot(&job->link, -1);
-        queue_return_slot(job->queue, job->version, job->bytes, job->end.started_ms, now_ms);
+        lists->sharing -= job->shares_slot;
+        if (job->shares_slot) {
+            queue_leave_slot(job->queue, job->version, job->bytes);
+        } else {
+            queue_return_slot(job->queue, job->version, job->bytes, job->end.started_ms, now_ms);
+        }
         job->queue = NULL;
         job->version = NULL;
         job->delivery.subscription = NULL;
@@ -122,6 +129,14 @@ static enum job_fate fate_of_failure(struct job *job, const struct attempt_outco
     int failures = MAX(job->end.attempt - job->claim.uncounted, 1);
     bool again = retry_schedule_next(&job->version->schedule, failures, outcome->after_ms, unit, &job->end.delay_ms);
     return again ? JOB_WAITING : JOB_POISONED;
+}
+
+bool job_would_give_up(const struct job *job, const struct attempt_outcome *outcome) {
+    if (outcome->verdict != VERDICT_RETRY) {
+        return outcome->verdict != VERDICT_DELIVERED;
+    }
+    struct job trial = *job;
+    return fate_of_failure(&trial, outcome, 0) == JOB_POISONED;
 }
 
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit) {

@@ -11,6 +11,8 @@
 //
 //   NEW --accepted--> BEHIND --the earlier job is delivered--> DUE --tick--> SENDING
 //
+// The jobs of a webhook's batch move together. The first holds the slot, and the others share it.
+//
 // A failed round moves its jobs back. A job may be freed in any stage; its lease then runs out and it is claimed again.
 #pragma once
 #include "dispatcher/lane/chain.h"
@@ -42,8 +44,10 @@ struct job {
     struct queue *queue;                  // set it before it takes a slot; NULL after the slot is given back
     struct subscription_version *version; // while it holds a slot
     enum { LEASE_HELD, LEASE_RENEWING, LEASE_LOST } lease;
-    uint64_t renew_ms;   // when the lease should be renewed
-    uint64_t send_by_ms; // later, the lease of its claim would not cover a request
+    uint64_t renew_ms;    // when the lease should be renewed
+    uint64_t send_by_ms;  // later, the lease of its claim would not cover a request
+    bool shares_slot;     // set it before the job is CLAIMED
+    unsigned batch_epoch; // of its claim (batcher.h)
     struct chain_link link;
     struct claimed_job claim;
     struct delivery delivery;
@@ -55,12 +59,18 @@ struct job {
 struct job_lists {
     struct job *first[JOB_FREED];
     int count[JOB_FREED];
+    int sharing; // jobs that share a slot
     struct chain *chains;
 };
 
 // NULL for NULL.
 static inline struct job *job_of_link(struct chain_link *link) {
     return link ? (void *)((char *)link - offsetof(struct job, link)) : NULL;
+}
+
+// The next job of its batch, or NULL. Valid until the batch has its outcome.
+static inline struct job *job_next_in_batch(const struct job *job) {
+    return job->delivery.next ? (void *)((char *)job->delivery.next - offsetof(struct job, delivery)) : NULL;
 }
 
 static inline bool job_stage_holds_slot(enum job_stage stage) {
@@ -84,6 +94,8 @@ void job_move_all(struct job_lists *lists, enum job_stage from, enum job_stage t
 void job_lease(struct job *job, uint64_t since_ms, unsigned lease_ms);
 // Fills job->end from the sink's outcome. unit is a random number, uniform in [0, 1).
 void job_decide(struct job *job, const struct attempt_outcome *outcome, double unit);
+// True if job_decide would poison or cancel the job.
+bool job_would_give_up(const struct job *job, const struct attempt_outcome *outcome);
 // Turns a delivery into a lost attempt, which is retried at once.
 void job_repeat(struct job *job);
 // Removes the texts that came from the receiver, because the database refused them.

@@ -79,7 +79,7 @@ struct job_end {
 
 struct job_claim {
     int subscription_id;
-    int slots;
+    int slots; // the most jobs to take
     unsigned lease_ms;
     bool ordered;
     int depth;               // above 0: the lane keeps the order, and a general claim leases so many jobs of a subject

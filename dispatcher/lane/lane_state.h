@@ -90,7 +90,7 @@ static inline uint64_t lane_claimable(const struct lane *lane) {
 
 static inline int lane_slots_used(const struct lane *lane) {
     const int *count = lane->jobs.count;
-    return count[JOB_BEHIND] + count[JOB_DUE] + count[JOB_CLAIMED] + count[JOB_SENDING];
+    return count[JOB_BEHIND] + count[JOB_DUE] + count[JOB_CLAIMED] + count[JOB_SENDING] - lane->jobs.sharing;
 }
 
 // The lane's memory may differ from the database now: a claim may have leased jobs unseen, or leases may be taken over.
@@ -146,6 +146,6 @@ operation_start round_start;
 operation_done round_committed, round_failed;
 // attempt.c
 void attempt_accept(struct lane *lane, const struct claimed_job *claimed);
-void attempt_begin(struct lane *lane, struct job *job);
+void attempt_begin(struct lane *lane, struct job *job);  // with the rest of its batch, as attempt_end
 void attempt_follow(struct lane *lane, struct job *job); // sends a job that is DUE, or gives it back
 void attempt_end(struct lane *lane, struct job *job, const struct attempt_outcome *outcome);

@@ -1,5 +1,6 @@
 #include "dispatcher/lane/queue.h"
 #include "common/base/memory.h"
+#include "common/rules/jobs.h"
 #include <assert.h>
 #include <math.h>
 #include <stdlib.h>
@@ -17,6 +18,10 @@ enum {
     DEPTH_MS = 500, // jobs that would wait longer for their subject are blocked, and leave their slots to others
     DEPTH_LEAST = 4,
     DEPTH_SHARE = 5, // the depth is at most a batch divided by this
+
+    BATCH_ROUND_JOBS = SETTINGS_BATCH_MOST,  // see widen_claims
+    BATCH_QUEUE_JOBS = 2 * JOB_BROKER_BATCH, // in flight for one webhook; lease_survey.sql must find them all
+    BATCH_MEMORY_SHARE = 8,                  // one webhook's batches may hold the lane's bytes divided by this
 };
 
 // ---- the table
@@ -67,6 +72,7 @@ void queue_table_apply(struct queue_table *table, const struct subscription_chan
     }
     subscription_version_unref(queue->version);
     const struct subscription_version *version = queue->version = subscription_version_new(table->sink, change);
+    batcher_set(&queue->batcher, version->prepared ? version->batch_size : 0, version->batch_bytes);
     queue_wake(queue, 0);
     queue->may_have_held = true;
     queue_scan_recheck(&queue->scan);
@@ -112,6 +118,10 @@ static int open_slots(const struct queue *queue, uint64_t shards) {
         return 0;
     }
     int slots = health_concurrency(&queue->health) - queue->in_flight - queue->foreign_leases;
+    if (queue->batcher.size_most > 0) {
+        int jobs = BATCH_QUEUE_JOBS - queue->in_flight - queue->sharing;
+        slots = MIN(slots, jobs / batcher_expected_jobs(&queue->batcher));
+    }
     int batch = queue->table->sink->batch;
     if (slots < batch / 2 && queue->behind > batch) {
         return 0; // each wave frees only a few slots, which are not worth a claim
@@ -196,16 +206,33 @@ void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uin
     }
 }
 
-void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
-                       uint64_t now_ms) {
-    assert(queue->in_flight > 0 && queue->bytes >= bytes);
-    queue->in_flight--;
+static void release_job(struct queue *queue, struct subscription_version *version, size_t bytes) {
+    assert(queue->bytes >= bytes);
     queue->bytes -= bytes;
-    slot_use_end(&queue->use, started_ms, now_ms);
     subscription_version_unref(version);
-    if (queue->removed && queue->in_flight == 0) {
+    if (queue->removed && queue->in_flight + queue->sharing == 0) {
         queue_free(queue);
     }
+}
+
+void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
+                       uint64_t now_ms) {
+    assert(queue->in_flight > 0);
+    queue->in_flight--;
+    slot_use_end(&queue->use, started_ms, now_ms);
+    release_job(queue, version, bytes);
+}
+
+struct subscription_version *queue_share_slot(struct queue *queue, size_t bytes) {
+    queue->sharing++;
+    queue->bytes += bytes;
+    return subscription_version_ref(queue->version);
+}
+
+void queue_leave_slot(struct queue *queue, struct subscription_version *version, size_t bytes) {
+    assert(queue->sharing > 0);
+    queue->sharing--;
+    release_job(queue, version, bytes);
 }
 
 // ---- claims
@@ -240,7 +267,8 @@ static size_t list_wants(struct queue_table *table, uint64_t shards, uint64_t no
         pool->lent += class == SLOT_SLOW && queue->use.borrows ? queue->in_flight : 0;
         pool->held[class] += queue->in_flight;
         pool->bytes[class] += queue->bytes;
-        int slots = slots_now(queue, shards, now_ms);
+        bool is_full = queue->batcher.size_most > 0 && queue->bytes >= pool->bytes_most / BATCH_MEMORY_SHARE;
+        int slots = is_full ? 0 : slots_now(queue, shards, now_ms);
         if (slots > 0 && may_join(queue, &first_ordered)) {
             table->wanting[count] = queue;
             table->wants[count++] = (struct slot_want){
@@ -275,6 +303,25 @@ static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_
     return queue->claim;
 }
 
+// Lets the claims of webhooks with batches ask for a batch for each slot. A long round would delay every subscription,
+// so the busy ones share BATCH_ROUND_JOBS. The idle ones share as many, and ask for one batch: most will find nothing.
+static void widen_claims(const struct queue_table *table, struct job_claim *claims, size_t count) {
+    int busy = 0, idle = 0;
+    for (size_t i = 0; i < count; i++) {
+        const struct queue *queue = queue_find(table, claims[i].subscription_id);
+        *(queue->busy ? &busy : &idle) += queue->batcher.size_most > 0;
+    }
+    for (size_t i = 0; i < count && busy + idle > 0; i++) {
+        struct queue *queue = queue_find(table, claims[i].subscription_id);
+        if (queue->batcher.size_most == 0 || queue->health.state != HEALTH_WELL) {
+            continue; // a probe has one job, so that the others keep their retries
+        }
+        int share = BATCH_ROUND_JOBS / MAX(queue->busy ? busy : idle, 1);
+        int size = MIN(batcher_expected_jobs(&queue->batcher), share);
+        claims[i].slots = queue->claim.slots = queue->busy ? size * MIN(claims[i].slots, share / size) : size;
+    }
+}
+
 size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total, int room, uint64_t now_ms,
                           struct job_claim *ret_claims, size_t most) {
     size_t slot_bytes = table->sink->batch > 0 ? SLOT_BYTES / 2 : SLOT_BYTES;
@@ -295,6 +342,7 @@ size_t queue_table_choose(struct queue_table *table, uint64_t shards, int total,
             }
         }
     }
+    widen_claims(table, ret_claims, count);
     if (count > 0) { // if all were served, the order rotates by one
         table->last_served = ret_claims[count == wanting ? 0 : count - 1].subscription_id;
     }
@@ -314,6 +362,8 @@ struct job_claim queue_claim(struct queue *queue, int slots, int64_t lowest, int
                            .lowest = lowest,
                            .highest = highest,
                            .values_version = version->takes_values ? strtoll(version->row_version, NULL, 10) : 0};
+    batcher_begin_claim(&queue->batcher, slots);
+    queue->busy = queue->found > 0;
     queue->scanned = false;
     queue->found = queue->accepted = 0;
     queue->highest_found = 0;

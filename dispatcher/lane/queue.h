@@ -3,6 +3,7 @@
 //
 // Each shard has one owner, so the limits kept here (slots, rate, health) are exact for the whole fleet.
 #pragma once
+#include "dispatcher/lane/batcher.h"
 #include "dispatcher/lane/fair_share.h"
 #include "dispatcher/lane/health.h"
 #include "dispatcher/lane/job_store.h"
@@ -27,6 +28,7 @@ struct queue {
     bool removed;                         // it is freed with its last job
     int in_flight;                        // jobs that hold a slot
     int behind;                           // of those, jobs that wait for an earlier one of their subject
+    int sharing;                          // further jobs in the batches of those slots
     int foreign_leases;                   // running leases of former owners; they hold slots too
     struct subscription_version *version; // the newest
     struct queue_table *table;
@@ -40,12 +42,16 @@ struct queue {
     int depth;                    // of a broker: the jobs of one subject that it sends in about half a second
     bool slow;                    // its latest ordered claim was in a slow round
 
+    struct batcher batcher;
+    struct delivery *batch_last; // of the batch that is being filled
+
     struct queue_scan scan;
     uint64_t check_ms;      // from then on, the next ordered claim starts at seq 0
     bool unchecked_below;   // the last claim found too few jobs, and did not start from the base
     int simple_after;       // the number of general claims until the next simple one
     struct job_claim claim; // the latest
     bool scanned;           // its range came from the scan
+    bool busy;              // the claim before it brought jobs
     int found;              // jobs that it brought
     int accepted;           // of those, jobs that took a slot; only they count towards the rate
     int64_t highest_found, lowest_left;
@@ -116,6 +122,10 @@ struct subscription_version *queue_take_slot(struct queue *queue, size_t bytes, 
 void queue_learn(struct queue *queue, const struct attempt_outcome *outcome, uint64_t now_ms, double unit);
 void queue_return_slot(struct queue *queue, struct subscription_version *version, size_t bytes, uint64_t started_ms,
                        uint64_t now_ms);
+
+// A further job of a batch takes memory, but no slot.
+struct subscription_version *queue_share_slot(struct queue *queue, size_t bytes);
+void queue_leave_slot(struct queue *queue, struct subscription_version *version, size_t bytes);
 
 // Subjects of an ordered queue. `slots` is the number that the subject's jobs hold now.
 void queue_subject_grew(struct queue *queue, int slots);

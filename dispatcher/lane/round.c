@@ -11,7 +11,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-enum { MOST_JOBS = 512, MOST_BROKER_JOBS = 2048 }; // ends in one round; as many returns, and as many renewals
+enum { MOST_JOBS = 512, MOST_BATCHED_JOBS = 2048 }; // ends in one round; as many returns, and as many renewals
 
 // ---- the request
 
@@ -26,8 +26,12 @@ static int compare_ends(const void *a, const void *b) {
     return compare_jobs(&(*(const struct job_end *const *)a)->ref, &(*(const struct job_end *const *)b)->ref);
 }
 
+static bool takes_batches(const struct lane *lane) {
+    return lane->options.sink->batch > 0 || lane->options.sink->measure;
+}
+
 static size_t most_jobs(const struct lane *lane) {
-    return lane->options.sink->batch > 0 ? MOST_BROKER_JOBS : MOST_JOBS;
+    return takes_batches(lane) ? MOST_BATCHED_JOBS : MOST_JOBS;
 }
 
 static size_t take_ends(struct lane *lane, const struct job_end **ret_ends) {
@@ -110,8 +114,8 @@ static bool gathers(struct lane *lane, size_t others) {
 }
 
 void round_start(struct lane *lane) {
-    const struct job_end *ends[MOST_BROKER_JOBS];
-    struct job_ref returns[MOST_BROKER_JOBS], renewals[MOST_BROKER_JOBS];
+    const struct job_end *ends[MOST_BATCHED_JOBS];
+    struct job_ref returns[MOST_BATCHED_JOBS], renewals[MOST_BATCHED_JOBS];
     struct job_round round = {.ends = ends,
                               .returns = returns,
                               .renewals = renewals,
@@ -221,14 +225,14 @@ static int compare_seqs(const void *a, const void *b) {
     return (first->event_seq > second->event_seq) - (first->event_seq < second->event_seq);
 }
 
-// The store returns the rows in any order, and chains need them by seq.
+// The store returns the rows in any order, and chains and batches need them by seq.
 static void accept_rows(struct lane *lane, const struct job_round_result *result) {
     const struct claimed_job **rows =
         (const struct claimed_job **)memory_resize(NULL, result->claimed_count + 1, sizeof *rows);
     for (size_t i = 0; i < result->claimed_count; i++) {
         rows[i] = &result->claimed[i];
     }
-    if (lane->options.sink->batch > 0) {
+    if (takes_batches(lane)) {
         qsort((void *)rows, result->claimed_count, sizeof *rows, compare_seqs);
     }
     for (size_t i = 0; i < result->claimed_count; i++) {

@@ -4,6 +4,7 @@
 #include "common/base/error.h"
 #include "common/rules/states.h"
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
 // A subscription as the lane knows it; reloaded when it changes.
@@ -37,6 +38,7 @@ struct delivery {
     const char *data;        // JSON text: {"table","key","op"} for a row change, the recorded data for a domain event
     bool is_body;            // data is a whole body, in the subscription's format
     const char *traceparent; // NULL if there is none, or the subscription does not ask
+    struct delivery *next;   // in the same request, if the subscription has a batch_size; else NULL
 };
 
 enum verdict {
@@ -81,6 +83,9 @@ struct sink {
     // Returns 0 if the host's address is known. Else starts the look-up, and returns the milliseconds after which the
     // lane should ask again. May be NULL.
     unsigned (*wait_ms)(void *arg, const struct subscription *subscription);
+    // Returns the bytes of a delivery's body. A sink that has it takes batches: one send carries a list of deliveries,
+    // and its outcome is that of all. May be NULL.
+    size_t (*measure)(void *arg, const struct delivery *delivery);
     void (*send)(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg);
     // The process is stopping: long work may be ended as unsent. May be NULL.
     void (*drain)(void *arg);

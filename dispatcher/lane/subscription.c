@@ -16,6 +16,8 @@ static bool read_limits(struct subscription_version *version, const char *json, 
             version->deadline_ms = settings.deadline_ms;
         }
         version->takes_values = settings.include || settings.context;
+        version->batch_size = version->sink->measure ? (int)settings.batch_size : 0;
+        version->batch_bytes = settings.batch_bytes;
         version->rate = settings.rate;
         version->resume_rate = settings.resume_rate;
         if (version->sink->batch == 0) {

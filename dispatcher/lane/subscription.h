@@ -13,8 +13,10 @@ struct subscription_version {
     bool active;
     bool takes_values; // or the context
     int max_in_flight, concurrency_most;
+    int batch_size; // 0: each job has its own request
+    size_t batch_bytes;
     unsigned deadline_ms; // of one request
-    double rate;          // jobs a second; 0: no limit
+    double rate;          // requests or messages a second; 0: no limit
     double resume_rate;   // held jobs a second after a pause; 0: no limit
     struct retry_schedule schedule;
     bool prepared;

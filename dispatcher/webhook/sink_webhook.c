@@ -1,7 +1,8 @@
-// sink_webhook: sends a delivery as a signed HTTPS POST (Standard Webhooks 1.0). Each send is one attempt.
+// sink_webhook: sends a delivery or a batch as a signed HTTPS POST (Standard Webhooks 1.0). Each send is one attempt.
 #include "common/base/buffer.h"
 #include "common/base/log.h"
 #include "common/base/memory.h"
+#include "common/webhook/webhook_batch.h"
 #include "common/webhook/webhook_settings.h"
 #include "dispatcher/sink/outcome.h"
 #include "dispatcher/sink/sinks.h"
@@ -15,7 +16,8 @@ struct webhook {
     bool allow_http;
     struct seal_keys keys;
     struct send *free_sends;
-    struct buffer body, headers; // kept between sends for their memory
+    struct webhook_batch batch; // these three are kept between sends for their memory
+    struct buffer headers, measured;
     void (*on_closed)(void *arg);
     void *on_closed_arg;
 };
@@ -63,6 +65,25 @@ static unsigned webhook_wait_ms(void *arg, const struct subscription *subscripti
     const struct webhook *webhook = arg;
     const struct webhook_settings *settings = subscription->sink_state;
     return settings ? http_client_wait_ms(webhook->client, settings->values.url) : 0;
+}
+
+// ---- bodies
+
+static size_t webhook_measure(void *arg, const struct delivery *delivery) {
+    struct webhook *webhook = arg;
+    const struct webhook_settings *settings = delivery->subscription->sink_state;
+    const struct webhook_event event = delivery_as_event(delivery);
+    buffer_clear(&webhook->measured);
+    webhook_body_write(&webhook->measured, &settings->values, &event);
+    return webhook->measured.length;
+}
+
+static void write_batch(struct webhook_batch *batch, const struct settings *settings, const struct delivery *first) {
+    for (const struct delivery *delivery = first; delivery; delivery = delivery->next) {
+        const struct webhook_event event = delivery_as_event(delivery);
+        webhook_batch_add(batch, settings, &event);
+    }
+    webhook_batch_end(batch, settings);
 }
 
 // ---- sending
@@ -127,12 +148,10 @@ static void webhook_send(void *arg, const struct delivery *delivery, sink_done *
         .url = "", .body = "", .deadline_ms = SETTINGS_DEADLINE_MS, .connect_ms = SETTINGS_DEADLINE_MS};
     const char *headers[HTTP_CALL_MAX_HEADERS + 1];
     if (settings) { // else prepare failed, and the empty URL is refused
-        buffer_clear(&webhook->body);
-        const struct webhook_event event = delivery_as_event(delivery);
-        webhook_body_write(&webhook->body, &settings->values, &event);
+        write_batch(&webhook->batch, &settings->values, delivery);
         send->has_values = settings->values.include != NULL;
-        call = webhook_settings_call(settings, &event, database_clock_now_s(webhook->clock), &webhook->body,
-                                     &webhook->headers, headers);
+        call = webhook_settings_call(settings, &webhook->batch.shared, database_clock_now_s(webhook->clock),
+                                     &webhook->batch.body, &webhook->headers, headers);
         send->statuses = settings->statuses;
         send->keeps_answers = settings->values.keep_answers;
     }
@@ -150,7 +169,8 @@ static void on_client_closed(void *arg) {
         webhook->free_sends = send->next_free;
         free(send);
     }
-    buffer_free(&webhook->body);
+    webhook_batch_close(&webhook->batch);
+    buffer_free(&webhook->measured);
     buffer_free(&webhook->headers);
     seal_keys_close(&webhook->keys);
     free(webhook);
@@ -189,6 +209,7 @@ bool sink_webhook_init(struct sink *ret_sink, uv_loop_t *loop, const struct sink
         .prepare = webhook_prepare,
         .forget = webhook_forget,
         .wait_ms = webhook_wait_ms,
+        .measure = webhook_measure,
         .send = webhook_send,
         .close = webhook_close,
     };

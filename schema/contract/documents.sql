@@ -12,6 +12,17 @@ create or replace function rowbell.document_link(section text, name text) return
 language sql stable
 return json_build_object('$ref', '#/' || section || '/' || name);
 
+-- Returns the schemas of the types, followed by that of a batch of them. No type can have the key _batch.
+create or replace function rowbell.document_batch_schemas(schemas json, batch_size jsonb) returns json
+language sql stable
+return (select json_object_agg(s.key, s.value)
+          from (select t.key, t.value from json_each(schemas) t
+                union all
+                select '_batch', json_build_object(
+                         'type', 'array', 'minItems', 1, 'maxItems', batch_size, 'items',
+                         json_build_object('anyOf', json_agg(rowbell.document_link('components/schemas', key))))
+                  from json_object_keys(schemas) as key) s);
+
 -- Returns the OpenAPI document. `messages` has the type and description, and `schemas` the body, for each key.
 create or replace function rowbell.openapi_document(
   target rowbell.subscriptions, info json, messages json, schemas json)
@@ -101,6 +112,10 @@ begin
     when standard = 'openapi' and target.kind <> 'webhook'
       then format('OpenAPI describes webhooks, and %s is a %s: use asyncapi', subscription, target.kind)
     when messages is null then 'no event type matches that may be sent: see rowbell type list' end);
+  if target.settings ? 'batch_size' then
+    messages := '{"_batch": {"type": "batch", "description": "One or more events. The answer applies to all."}}';
+    schemas := rowbell.document_batch_schemas(schemas, target.settings -> 'batch_size');
+  end if;
   info := json_build_object('title', concat_ws(' of ', 'Events', subscription),
                             'version', left(encode(sha256(convert_to(schemas::text, 'UTF8')), 'hex'), 12));
   return case standard when 'openapi' then rowbell.openapi_document(target, info, messages, schemas)

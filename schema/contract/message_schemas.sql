@@ -72,8 +72,9 @@ end $$;
 -- Returns the content type of a subscription's bodies.
 create or replace function rowbell.body_content_type(target rowbell.subscriptions) returns text
 language sql stable
-return case (target).settings ->> 'format' when 'cloudevents' then 'application/cloudevents+json'
-            else 'application/json' end;
+return case when (target).settings ->> 'format' is distinct from 'cloudevents' then 'application/json'
+            when (target).settings ? 'batch_size' then 'application/cloudevents-batch+json'
+            else 'application/cloudevents+json' end;
 
 -- Returns the name of the header with a webhook's signature.
 create or replace function rowbell.signature_header(target rowbell.subscriptions) returns text
@@ -85,9 +86,14 @@ create or replace function rowbell.contract_headers(target rowbell.subscriptions
 returns table (name text, required boolean, description text)
 language sql stable
 begin atomic
-  select n.name, h.required, h.description
+  select n.name, h.required,
+         concat(h.description, case when (target).settings ? 'batch_size' and n.name in ('webhook-scope', 'traceparent')
+                                    then ' It is sent only if all events of the batch have the same.' end)
     from (values
-      ('webhook-id', 'id', true, true, 'The id of the event. It is the same in each attempt.'),
+      ('webhook-id', 'id', true, true,
+       case when (target).settings ? 'batch_size'
+            then 'The id of this set of events. A retry may have another set, so drop duplicates by the events'' ids.'
+            else 'The id of the event. It is the same in each attempt.' end),
       ('webhook-timestamp', null, true, true, 'The time of this attempt, in seconds since 1970.'),
       (rowbell.signature_header(target), null, true, true, 'An HMAC-SHA256 with the secret of the subscription.'),
       ('webhook-source', 'source', true, false, 'The installation that sent it.'),

@@ -7,6 +7,7 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return jsonb_build_array(
     array(select nullif(target.settings -> key, 'false') from unnest(rowbell.option_keys('body')) as key order by key),
+    target.settings ? 'batch_size',
     case when target.settings ? 'include' then target.owner end,
     case when target.settings ->> 'format' = 'hasura'
          then jsonb_build_array(target.name, target.settings -> 'retry') end);
@@ -97,6 +98,8 @@ begin
     case when attempt.started_at is null then 'the attempt is not on record, so this is what would be sent now'
          when attempt.status is null and attempt.class not in ('delivered', 'failed')
            then 'the attempt got no answer, so this may not have arrived' end,
+    case when target.settings ? 'batch_size'
+         then 'the subscription sends batches, so this is one element of the array in a request' end,
     -- A change takes about a second to reach the dispatchers.
     case when target.body_changed_at > attempt.started_at - interval '2 seconds'
          then format('the subscription was changed or upgraded at %s UTC, so the attempt may have sent another body',

@@ -35,6 +35,7 @@ export function fileOf({ columns, name: published, hook, formerHook, keepsNames,
     schedules: { leap: { cron: '0 0 29 2 *', type: 'due', scope: 'a', subject: hook, latest_only: true } },
     subscriptions: {
       [hook]: { ...webhook('/copy'), types: [...types, 'due'], renamed_from: formerHook },
+      batched: { ...webhook('/batched'), batch_size: 3, ordered: true },
       paid: { ...webhook('/paid'), condition: '$.new.status == "paid"' },
       bus: { kind: 'redis', url: site.redisUrl, topic: site.stream, types, include: values, backfill: true },
       tenants: { kind: 'redis', url: site.redisUrl, topic: `${site.stream}.{scope}`, types, include: ['status', 'total'], backfill: true,

@@ -24,7 +24,7 @@ const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-eg
 export async function openSite(t) {
   const clients = [], requests = [], folder = mkdtempSync(`${tmpdir()}/rowbell-deploys-`);
   const receiver = createServer((request, response) => json(request).then(body => {
-    requests.push({ path: request.url, body });
+    requests.push(...[body].flat().map(event => ({ path: request.url, body: event })));
     response.end();
   }, () => response.destroy())).listen(0, '127.0.0.1');
   await once(receiver, 'listening');

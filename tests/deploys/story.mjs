@@ -163,11 +163,13 @@ export class Story {
       from orders o left join customers c on c.id = o.${columns.customer}`);
     const ofTenant = rows.filter(row => row.tenant === 'a');
     if (copyOf(this.#got('/copy')).isStale) await this.#backfill(hook);
+    if (copyOf(this.#got('/batched')).isStale) await this.#backfill('batched');
     if (copyOf(await site.messages()).isStale) await this.#backfill('bus');
     if ((await this.#copyOfTenant('a')).isStale || (await this.#copyOfTenant('b')).isStale) await this.#backfill('tenants');
     await this.#checkPaid(ofTenant.filter(row => row.status === 'paid'), poisons);
 
     assert.deepEqual({ webhook: copyOf(this.#got('/copy')).rows }, { webhook: valuesOf(ofTenant, ['status', 'total']) });
+    assert.deepEqual({ batched: copyOf(this.#got('/batched')).rows }, { batched: valuesOf(ofTenant, ['status', 'total']) });
     const names = ['status', 'total', 'note'].filter(name => columns[name]);
     const streamed = Object.entries(copyOf(await site.messages()).rows).map(([id, values]) => ({ id, ...values }));
     assert.deepEqual({ stream: valuesOf(streamed, names) }, { stream: valuesOf(rows, names) });
@@ -183,7 +185,7 @@ export class Story {
     assert.deepEqual([...fired.values()].sort(), this.#timers.sort());
     assert.deepEqual(await site.admin('select subject from rowbell.timers'), [{ subject: hook }]);
     assert.deepEqual((await site.admin("select name from rowbell.subscriptions where kind = 'webhook'")).map(({ name }) => name).sort(),
-      [hook, 'paid', this.#customer.endpoint].sort());
+      [hook, 'batched', 'paid', this.#customer.endpoint].sort());
     await this.#customer.check(this.#got('/copy'));
 
     assert.deepEqual(await site.admin(`select e.subject, e.scope from unnest('{${site.requests.map(({ body }) => body.id)}}'::uuid[]) as id

@@ -17,6 +17,7 @@ update rowbell.jobs j
                        and c.event_seq >= (select rowbell.queue_start(o.subscription_id))
                      order by c.event_seq
                      limit (select case when count(*) > 0 then 4 * :JOB_BROKER_BATCH else 200 end
-                              from rowbell.subscriptions b where b.id = o.subscription_id and b.kind = 'broker')
+                              from rowbell.subscriptions b
+                             where b.id = o.subscription_id and (b.kind = 'broker' or b.settings ? 'batch_size'))
                        for update skip locked) k
              where k.lease_until > now() and k.lease_token >> 24 = o.owner) l));

@@ -1,6 +1,7 @@
 -- Leases of other processes that still run: a new owner of a shard counts them as in flight (max_in_flight holds for
 -- the fleet). Only the lowest 200 jobs of a subscription are looked at: leases are given from the low end, and
 -- a backlog of a million must not be read. A broker has two batches in flight, and as many jobs may lie between them.
+-- A webhook with batches has at most as many.
 -- Parameters:
 --   @subscription_ids
 --   @owner             the process part of our own tokens (token >> 24)
@@ -23,7 +24,8 @@ select s.id, coalesce(l.leases, 0), coalesce(l.owner, 0),
             where k.subscription_id = s.id and k.event_seq >= s.start
             order by k.event_seq
             limit (select case when count(*) > 0 then 4 * :JOB_BROKER_BATCH else 200 end
-                     from rowbell.subscriptions b where b.id = s.id and b.kind = 'broker')) j
+                     from rowbell.subscriptions b
+                    where b.id = s.id and (b.kind = 'broker' or b.settings ? 'batch_size'))) j
     where j.lease_until > now() and (j.lease_token >> 24) <> @owner::bigint
     group by 1) l on true
  where l.leases > 0 or s.start > 0;

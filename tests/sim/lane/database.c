@@ -77,7 +77,8 @@ static void finish(const struct job_end *end, struct reply *reply) {
     if (!row) {
         return;
     }
-    sim_require(end->fate != JOB_POISONED || row->lost_alone >= 3, "a job was poisoned without cause");
+    bool bad = database.subscriptions[database_index(end->ref.subscription_id)].bad[end->ref.event_seq];
+    sim_require(end->fate != JOB_POISONED || bad || row->lost_alone >= 3, "a job was poisoned without cause");
     *row = (struct row){.state = end->fate == JOB_DELIVERED ? ROW_DELIVERED
                                  : end->fate == JOB_WAITING ? ROW_WAITING
                                                             : ROW_POISONED,

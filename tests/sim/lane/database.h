@@ -14,14 +14,16 @@ struct row {
 
 struct model_subscription {
     int id, max_in_flight;
-    int rate; // a second; 0: no limit
+    int rate;       // a second; 0: no limit
+    int batch_size; // 0: no batches
     bool paused, ordered;
-    char settings[120];
+    char settings[160];
     char version[2];
     uint64_t last_end_ms;
     struct row rows[SEQS]; // by seq
     int subjects[SEQS];
     bool large[SEQS]; // a simple claim leaves it
+    bool bad[SEQS];   // the receiver rejects each request that has it
 };
 
 struct session {

@@ -27,7 +27,7 @@ struct connection {
     // The arrays of the round in flight.
     struct job_end ends[SUBSCRIPTIONS * SEQS];
     const struct job_end *end_pointers[SUBSCRIPTIONS * SEQS];
-    struct job_ref returns[SUBSCRIPTIONS * SEQS], renewals[BROKER_CONCURRENCY];
+    struct job_ref returns[SUBSCRIPTIONS * SEQS], renewals[SUBSCRIPTIONS * SEQS];
     struct job_claim claims[SUBSCRIPTIONS];
 };
 
@@ -251,6 +251,7 @@ void process_start(void *unused) {
                                   .arg = process,
                                   .prepare = prepare,
                                   .forget = forget,
+                                  .measure = fleet.measure,
                                   .send = fleet.send};
     struct lane_options options = {.name = "webhook",
                                    .concurrency = fleet.concurrency,

@@ -30,6 +30,7 @@ extern struct fleet {
     int concurrency;
     int batch;              // of the sinks
     uint64_t deaf_until_ms; // NOTIFY is lost until then
+    size_t (*measure)(void *process, const struct delivery *delivery);
     void (*send)(void *process, const struct delivery *delivery, sink_done *done, void *done_arg);
 } fleet;
 

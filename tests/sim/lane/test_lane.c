@@ -13,15 +13,16 @@
 #include <string.h>
 #include <utlist.h>
 
-enum { LOAD_MS = 20000, ABSENT_MS = 5000 };
+enum { LOAD_MS = 20000, ABSENT_MS = 5000, BATCH_BYTES = 1024 };
 
-// An HTTP request or a message in flight.
+// An HTTP request or a message in flight. A batch has one for each of its jobs.
 struct request {
     struct request *prev, *next;
     struct process *process;
     struct job *job;
     struct job_ref ref;
     bool revoked;
+    struct request *first, *rest; // of its batch
 };
 
 static struct world {
@@ -39,30 +40,48 @@ static struct world {
 
 // ---- receivers
 
+static size_t measure(void *arg, const struct delivery *delivery) {
+    const struct model_subscription *subscription = &database.subscriptions[database_index(delivery->subscription->id)];
+    return subscription->large[delivery->event_seq] ? 2 * BATCH_BYTES : 100 + 20 * (size_t)delivery->event_seq;
+}
+
 static void respond(void *arg) {
     struct request *request = arg;
     struct process *process = request->process;
-    DL_DELETE(world.requests, request);
+    int index = database_index(request->ref.subscription_id);
+    const struct request *deadly = NULL;
+    bool has_bad = false;
+    for (struct request *part = request; part; part = part->rest) {
+        DL_DELETE(world.requests, part);
+        deadly = database_row(part->ref) == world.deadly ? part : deadly;
+        has_bad = has_bad || database.subscriptions[index].bad[part->ref.event_seq];
+    }
     if (!process->lane) {
         return;
     }
-    if (database_row(request->ref) == world.deadly) {
-        order_settled(database_index(request->ref.subscription_id), request->ref.event_seq);
+    if (deadly) {
+        order_settled(index, deadly->ref.event_seq);
         process_kill(process, 500);
         return;
     }
-    int index = database_index(request->ref.subscription_id);
     struct attempt_outcome outcome = {.verdict = VERDICT_RETRY, .class = CLASS_HTTP_5XX, .status = 503};
-    if (sim_now() >= world.receivers[index].down_until_ms && (sim_now() > LOAD_MS || sim_chance(0.85))) {
+    if (has_bad) {
+        outcome = (struct attempt_outcome){.verdict = VERDICT_REJECTED, .class = CLASS_HTTP_4XX, .status = 422};
+    } else if (sim_now() >= world.receivers[index].down_until_ms && (sim_now() > LOAD_MS || sim_chance(0.85))) {
         outcome = (struct attempt_outcome){.verdict = VERDICT_DELIVERED, .class = CLASS_DELIVERED, .status = 200};
-        world.receivers[index].accepted[request->ref.event_seq] = true;
-        order_settled(index, request->ref.event_seq);
     } else if (fleet.batch > 0) {
         outcome.unsent = sim_chance(0.3);
         outcome.of_destination = sim_chance(0.5);
     }
     sim_trace("process %d gets %d for job %d/%d", process->id, outcome.status, index, (int)request->ref.event_seq);
-    process->unwritten[index][request->ref.event_seq] |= !outcome.unsent;
+    bool is_split = has_bad && request->rest;
+    for (const struct request *part = request; part && !is_split; part = part->rest) {
+        world.receivers[index].accepted[part->ref.event_seq] |= outcome.verdict == VERDICT_DELIVERED;
+        process->unwritten[index][part->ref.event_seq] |= !outcome.unsent;
+        if (outcome.verdict != VERDICT_RETRY) {
+            order_settled(index, part->ref.event_seq);
+        }
+    }
     lane_on_outcome(request->job, &outcome, process_now(process));
     process_tick(process);
 }
@@ -75,14 +94,15 @@ static void check_limits(const struct request *request) {
             // A broker's job can wait in its chain, and be sent just after its lease was taken over.
             bool revoked = other->revoked || (fleet.batch > 0 && request->revoked);
             bool known = !revoked || other->process == request->process;
-            in_flight += known;
+            in_flight += known && other == other->first && other != request->first;
             sim_require(other->ref.event_seq != request->ref.event_seq || !known, "a job has two holders");
         }
     }
     sim_require(in_flight <= subscription->max_in_flight, "max_in_flight is exceeded");
     sim_require(lane_in_flight(request->process->lane) <= fleet.concurrency, "the concurrency is exceeded");
     sim_require(!request->process->stopping, "a request began after the stop");
-    if (subscription->rate) { // a rate spaces claims; a late answer can delay one request towards the next
+    // A rate spaces claims; a late answer can delay one request towards the next.
+    if (subscription->rate && request == request->first) {
         sim_require(request->process->round_began_ms >= world.receivers[index].next_allowed_ms, "the rate is exceeded");
         world.receivers[index].next_allowed_ms = request->process->round_began_ms + 1000 / (uint64_t)subscription->rate;
     }
@@ -99,11 +119,33 @@ static void check_message(struct request *request, const struct delivery *delive
     order_sent(index, delivery->event_seq, has_lease, world.receivers[index].always_ordered || job->link.chain);
 }
 
+// Checks a batch's size and order, and notes its further jobs.
+static void receive_batch(struct request *first) {
+    int index = database_index(first->ref.subscription_id), count = 0;
+    size_t bytes = strlen("[");
+    for (struct request *part = first; part; part = part->rest) {
+        count++;
+        bytes += measure(NULL, &part->job->delivery) + strlen(",");
+        order_sent(index, part->ref.event_seq, false, world.receivers[index].always_ordered);
+        struct job *job = job_next_in_batch(part->job);
+        if (job) {
+            sim_trace("  with job %d/%d", index, (int)job->claim.event_seq);
+            part->rest = sim_alloc(sizeof *part);
+            *part->rest = (struct request){.process = first->process, .job = job, .ref = job->end.ref, .first = first};
+            check_limits(part->rest);
+            DL_APPEND(world.requests, part->rest);
+        }
+    }
+    bool fits = count <= database.subscriptions[index].batch_size && bytes <= BATCH_BYTES;
+    sim_require(count == 1 || (fits && strstr(first->job->delivery.subscription->settings, "batch_size")),
+                "a batch is too large");
+}
+
 static void receive(void *arg, const struct delivery *delivery, sink_done *done, void *done_arg) {
     struct job *job = done_arg;
     struct process *process = arg;
     struct request *request = sim_alloc(sizeof *request);
-    *request = (struct request){.process = process, .job = job, .ref = job->end.ref};
+    *request = (struct request){.process = process, .job = job, .ref = job->end.ref, .first = request};
     sim_trace("process %d sends job %d/%d, attempt %d", process->id, database_index(delivery->subscription->id),
               (int)delivery->event_seq, delivery->attempt);
     if (fleet.batch > 0) {
@@ -111,6 +153,9 @@ static void receive(void *arg, const struct delivery *delivery, sink_done *done,
     }
     check_limits(request);
     DL_APPEND(world.requests, request);
+    if (fleet.measure) {
+        receive_batch(request);
+    }
     bool slow = sim_now() < LOAD_MS && sim_chance(world.slow_share);
     sim_after(slow ? sim_between(DEADLINE_MS / 2, DEADLINE_MS) : sim_between(1, 300), respond, request);
 }
@@ -169,9 +214,38 @@ static void make_broker(struct model_subscription *subscription, int index) {
     }
 }
 
-static void start(int concurrency, int batch) {
+// Adds the options of batches to the settings, or takes them away.
+static void toggle_batches(void *arg) {
+    struct model_subscription *subscription = arg;
+    char *options = strstr(subscription->settings, ", \"batch_size"), *end = strrchr(subscription->settings, '}');
+    if (options) {
+        memcpy(options, "}", sizeof "}");
+    } else {
+        snprintf(end, sizeof subscription->settings - (size_t)(end - subscription->settings),
+                 ", \"batch_size\": %d, \"batch_bytes\": %d}", subscription->batch_size, BATCH_BYTES);
+    }
+    subscription->version[0]++;
+}
+
+static void make_batched(struct model_subscription *subscription, int index) {
+    subscription->batch_size = (int)sim_between(1, 8);
+    subscription->ordered = world.receivers[index].always_ordered = sim_chance(0.5);
+    double bad_share = sim_chance(0.1) ? 1 : 0.1;
+    for (int seq = 0; seq < SEQS; seq++) {
+        subscription->subjects[seq] = (int)sim_between(0, SUBJECTS - 1);
+        subscription->large[seq] = sim_chance(0.05);
+        subscription->bad[seq] = sim_chance(bad_share);
+    }
+    toggle_batches(subscription);
+    for (uint64_t changes = sim_between(0, 2); changes > 0; changes--) {
+        sim_after(sim_between(0, LOAD_MS), toggle_batches, subscription);
+    }
+}
+
+static void start(int concurrency, int batch, bool batched_webhooks) {
     world = (struct world){.slow_share = 0.5 * random_next(sim_random())};
-    fleet = (struct fleet){.send = receive, .concurrency = concurrency, .batch = batch};
+    fleet = (struct fleet){
+        .send = receive, .measure = batched_webhooks ? measure : NULL, .concurrency = concurrency, .batch = batch};
     database = (struct database){.notify = fleet_notify, .on_cut = on_cut, .vacuum_is_held = sim_chance(0.3)};
     for (int i = 0; i < SUBSCRIPTIONS; i++) {
         struct model_subscription *subscription = &database.subscriptions[i];
@@ -185,6 +259,9 @@ static void start(int concurrency, int batch) {
         snprintf(subscription->settings, sizeof subscription->settings,
                  "{\"max_in_flight\": %d, \"retry\": [300], \"retry_forever\": true%s}", subscription->max_in_flight,
                  subscription->rate ? ", \"rate\": 2" : "");
+        if (batched_webhooks) {
+            make_batched(subscription, i);
+        }
         uint64_t at_ms = 0;
         for (int seq = 0; seq < SEQS; seq++) {
             struct job_ref *job = sim_alloc(sizeof *job);
@@ -199,12 +276,17 @@ static void start(int concurrency, int batch) {
 }
 
 static void start_webhooks(void) {
-    start(CONCURRENCY, 0);
+    start(CONCURRENCY, 0, false);
+}
+
+static void start_batches(void) {
+    order_start();
+    start(CONCURRENCY, 0, true);
 }
 
 static void start_brokers(void) {
     order_start();
-    start(BROKER_CONCURRENCY, (int)sim_between(1, 8));
+    start(BROKER_CONCURRENCY, (int)sim_between(1, 8), false);
     world.slow_share *= random_next(sim_random());
 }
 
@@ -414,7 +496,13 @@ START_TEST(brokers_get_each_subject_in_order) {
 }
 END_TEST
 
+START_TEST(batches_lose_only_their_bad_events) {
+    ck_assert(run_world("batches_lose_only_their_bad_events", start_batches));
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
+    tcase_add_test(suite_case(suite, "batches", 600), batches_lose_only_their_bad_events);
     tcase_add_test(suite_case(suite, "lane", 600), lanes_deliver_every_job);
     tcase_add_test(suite_case(suite, "order", 600), brokers_get_each_subject_in_order);
 }
