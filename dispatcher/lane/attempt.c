@@ -114,7 +114,7 @@ static bool is_unsendable(const struct claimed_job *claim) {
 static bool place(struct lane *lane, struct queue *queue, struct job *job) {
     struct batcher *batcher = &queue->batcher;
     if (batcher->size_most == 0 || lane->quarantine.state == QUARANTINE_CLAIMING) {
-        return queue->accepted < batcher->slots_left; // the claim may have been made while it still had batches
+        return queue->claim.slots <= batcher->slots_left; // false if batches were switched off during the claim
     }
     if (is_unsendable(&job->claim)) {
         job->shares_slot = true; // it ends at once, and joins no batch

@@ -56,6 +56,7 @@ begin atomic
     ('owner may not record', 'warning', 'Run this as the owner of the schema. Alternatively, give them to another role with rowbell.reassign_owned.'),
     ('no owner', 'warning', 'First check that this is your application''s role: see docs/upgrading.md.'),
     ('not connected', 'warning', 'Streams are complete but late. Run this on the machine of Redis, or correct REDIS_URL.'),
+    ('option is ignored', 'warning', 'Upgrade or stop that dispatcher. Then resume the subscription, and requeue its poisoned jobs.'),
     ('clock is wrong', 'warning', 'Run this on that machine. Deliveries use the database''s time, but gateways check tokens by their own.'),
     ('housekeeping fails', 'warning', 'Fix the cause of the error. A dispatcher retries within a minute.'),
     ('old snapshot', 'warning', 'Vacuum cannot remove what was delivered since. Let a dump finish; end other sessions as an administrator.'),

@@ -49,6 +49,13 @@ test('batches', async t => {
   await client.connect();
   /** @type {(sql: string, ...values: unknown[]) => Promise<any[]>} */
   const query = async (sql, ...values) => (await client.query(sql, values)).rows;
+  // Writes take turns, so that the relay fans out each in one pass, and its jobs become ready together.
+  let written = Promise.resolve();
+  /** @type {(sql: string, ...values: unknown[]) => Promise<void>} */
+  const write = (sql, ...values) => (written = written.then(async () => {
+    await query(sql, ...values);
+    await until('the fan-out', async () => (await query('select from rowbell.events where fanned_out_at is null')).length === 0);
+  }));
   /** @param {string} script */
   const shell = script => promisify(execFile)('sh', ['-ec', script], { env: { ...database.env, ROWBELL_ALLOW_EGRESS: '127.0.0.1' } });
 
@@ -69,7 +76,7 @@ test('batches', async t => {
    * Records events with n = 1 to count, of ten subjects. `padding` is SQL for the length of a further member.
    * @type {(type: string, count: number, padding?: string) => Promise<unknown>}
    */
-  const record = (type, count, padding = '0') => query(`select rowbell.record($1, 's' || n % 10,
+  const record = (type, count, padding = '0') => write(`select rowbell.record($1, 's' || n % 10,
     jsonb_build_object('n', n, 'padding', repeat('é', ${padding}))) from generate_series(1, $2) n`, type, count);
   /**
    * Waits until a webhook has nothing to send. Returns the jobs that are left.
@@ -78,8 +85,7 @@ test('batches', async t => {
   async function settle(name) {
     const jobs = () => query(`select j.state, (e.data -> 'n')::int as n from rowbell.job_states j
       join rowbell.subscriptions s on s.id = j.subscription_id join rowbell.events e on e.seq = j.event_seq where s.name = $1 order by n`, name);
-    await until(`${name} is idle`, async () => (await query('select from rowbell.events where fanned_out_at is null')).length === 0
-      && (await jobs()).every(({ state }) => !['ready', 'running', 'waiting'].includes(state)));
+    await until(`${name} is idle`, async () => (await jobs()).every(({ state }) => !['ready', 'running', 'waiting'].includes(state)));
     return jobs();
   }
   /** @param {string} name */
@@ -96,7 +102,7 @@ test('batches', async t => {
         pairs.push({ format, singles: await add(`${format}-single`, { ...options, max_in_flight: 1 }, undefined, 'orders.*'),
           batches: await add(format, { ...options, batch_size: 10 }, undefined, 'orders.*') });
       }
-      await query(`insert into orders values (1, 'a', '"é"'), (2, 'b', '],['); delete from orders where id = 1`);
+      await write(`insert into orders values (1, 'a', '"é"'), (2, 'b', '],['); delete from orders where id = 1`);
       for (const { format, singles, batches } of pairs) {
         await Promise.all([settle(format), settle(`${format}-single`)]);
         const bodies = singles.map(({ body }) => body.replace('hasura-single', 'hasura')); // its body names the subscription
@@ -120,7 +126,7 @@ test('batches', async t => {
     async 'a scope or a trace is a header only if all events share it'() {
       const requests = await add('headers', { batch_size: 2, max_in_flight: 1, context: true });
       const other = TRACE.replace('0af7', '1af7');
-      await query([['a', TRACE], ['a', other], ['a', TRACE], ['b', TRACE]].map(([scope, trace]) =>
+      await write([['a', TRACE], ['a', other], ['a', TRACE], ['b', TRACE]].map(([scope, trace]) =>
         `set local rowbell.traceparent = '${trace}'; select rowbell.record('headers', null, scope => '${scope}')`).join(';'));
       await settle('headers');
       assert.deepEqual(requests.map(({ headers }) => [headers['webhook-scope'], headers.traceparent]), [['a', undefined], [undefined, TRACE]]);
@@ -217,5 +223,7 @@ test('batches', async t => {
     await query("select rowbell.heartbeat('rowbell-dispatcher', 1, 'old', 1, '0.3.0', null, 0, '')");
     await assert.rejects(add('late', { batch_size: 2 }), /version 0.3.0 is running, which does not know batch_size/);
     await query(`select rowbell.set_webhook('early', '{"rate": 5}')`);
+    assert.deepEqual(await query("select problem, remedy from rowbell.doctor() where subject = 'subscription early'"),
+      [{ problem: 'option is ignored', remedy: 'rowbell subscription pause early' }]);
   });
 });
