@@ -11,6 +11,7 @@ fuzz_targets = [
   ['jwt', [gateway]],
   ['outcome', [dispatcher_dependency]],
   ['pem', [gateway]],
+  ['portal', [portal]],
   ['redis', []],
   ['seal', []],
   ['sse', [cli_dependency]],

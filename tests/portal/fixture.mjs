@@ -1,5 +1,6 @@
 // What the portal's tests stand on: a database with a published table, the processes, a receiver, and links.
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
@@ -8,6 +9,7 @@ import { daemonStart, databaseMake, everythingStop, logMatch, psql } from '../br
 import { until } from '../surface/build.mjs';
 
 export { until };
+export const madeUpToken = () => `rbp_${randomBytes(32).toString('hex')}`;
 
 const server = process.env.ROWBELL_TEST_PG;
 
@@ -40,8 +42,7 @@ async function receiverStart() {
 export async function fixtureStart({ flags = [], deliver = true } = {}) {
   await databaseMake();
   const url = `${server}/${(await psql('select current_database()')).trim()}`;
-  const client = new pg.Client(url), roles = [];
-  await client.connect();
+  const client = new pg.Pool({ connectionString: url, max: 1, idleTimeoutMillis: 0 }), roles = [];
 
   // Runs as the superuser, and returns the rows of the last statement.
   const sql = async (statement, values) => [await client.query(statement, values)].flat().at(-1).rows;
@@ -67,11 +68,12 @@ export async function fixtureStart({ flags = [], deliver = true } = {}) {
     const daemon = daemonStart('portal', '--listen', '127.0.0.1:0', '--database-url', portalLogin.url, '--customer-rate', '0', ...more);
     const [, listen, admin] = await logMatch(daemon, /event=portal_started .*listen=(\S+) admin=(\S+)\n/);
     const origin = `http://${listen}`;
-    return { daemon, url: origin, admin: `http://${admin}`, request: (...words) => request(origin, ...words) };
+    const metric = async series => parseFloat((await (await fetch(`http://${admin}/metrics`)).text()).split(`\n${series} `)[1]);
+    return { daemon, url: origin, admin: `http://${admin}`, metric, request: (...words) => request(origin, ...words) };
   }
 
   async function stop() {
-    await client.end();
+    await client.on('error', () => {}).end(); // the database may be dropped before the connection has closed
     await everythingStop();
     await psql(`drop role ${roles}`, `${server}/postgres`);
     assert.equal(portal.daemon.status, 0, portal.daemon.log);

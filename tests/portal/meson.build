@@ -1,1 +1,19 @@
 # The keys are explained in tests/meson.build.
+
+test_programs += {'portal-unit': {
+  'sources': files('test_customers.c'),
+  'links': [portal],
+}}
+
+test_scripts += {'portal_process-e2e': {
+  'sources': files('fairness.test.mjs', 'process.test.mjs', 'routes.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['portal'],
+}}
+
+# .ci/release installs the program and runs this.
+test_scripts += {'schemathesis-e2e': {
+  'sources': files('schemathesis.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['named'],
+}}
