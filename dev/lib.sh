@@ -40,6 +40,7 @@ packages_for() {
     on) printf '%s\n' debootstrap ;;
     lint) printf '%s\n' git clang clang-format-19 clang-tidy libclang-rt-dev cppcheck docker-compose ;;
     checkers) printf '%s\n' shellcheck flake8 mypy jq "postgresql-$(pg_bin_find | cut -d/ -f5)-plpgsql-check" ;;
+    venv) printf '%s\n' python3-venv ;;
     mutate) printf '%s\n' git ccache ;;
     fuzz) printf '%s\n' clang libclang-rt-dev ;;
     esac

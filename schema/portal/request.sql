@@ -2,7 +2,8 @@
 -- login needs no right. portal/openapi.json describes the operations.
 
 -- Returns the rules of an operation: its status, the function that the link's owner must be allowed to call, the
--- option that limits it (NULL if it only reads), and the members of its body.
+-- option that limits it (NULL if it only reads), and the members of its body. For an operation that reads, these
+-- members are the parameters of its query.
 create or replace function rowbell.portal_operation(operation text)
 returns table (status int, needs text, of_endpoint boolean, quota text, shape jsonb)
 language sql stable
@@ -13,7 +14,8 @@ begin atomic
       ('list_types',      200, 'portal_link',         false, null,      null),
       ('list_endpoints',  200, 'portal_link',         false, null,      null),
       ('get_endpoint',    200, 'portal_link',         true,  null,      null),
-      ('list_attempts',   200, 'attempt_log',         true,  null,      null),
+      ('list_attempts',   200, 'attempt_log',         true,  null,
+       '{"cursor": "string", "limit": "string", "failed": "string", "event": "string"}'),
       ('get_attempt',     200, 'attempt_log',         true,  null,      null),
       ('add_endpoint',    201, 'add_webhook',         false, 'changes', rowbell.endpoint_shape()),
       ('change_endpoint', 200, 'set_webhook',         true,  'changes',
@@ -104,6 +106,9 @@ begin
   if rule.of_endpoint then
     endpoint := rowbell.endpoint_require(link, parameters ->> 'endpoint', rule.quota = 'changes_per_hour');
   end if;
+  perform rowbell.portal_refuse('invalid', format('There is no parameter %s.', to_json(left(key, 60))), left(key, 60))
+     from jsonb_object_keys(parameters - 'endpoint' - 'attempt') as key
+    where (rule.quota is null and rule.shape ? key) is not true;
   if rule.quota is not null then
     given := rowbell.input_body(body, rule.shape);
     request.quota := rowbell.request_quota(link, rule.quota, given ->> 'cursor');

@@ -5,6 +5,11 @@ test_programs += {'portal-unit': {
   'links': [portal],
 }}
 
+test_scripts += {'portal-integration': {
+  'sources': files('sql/attempts.test.mjs', 'sql/links.test.mjs'),
+  'needs': ['npm'],
+}}
+
 test_scripts += {'portal_process-e2e': {
   'sources': files('fairness.test.mjs', 'process.test.mjs', 'routes.test.mjs'),
   'needs': ['npm'],

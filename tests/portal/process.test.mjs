@@ -122,6 +122,7 @@ for (const [what, status, code, ...request] of [
   ['a NUL in the path', 400, 'malformed', 'GET', '/endpoints/a%00'],
   ['a path that is not UTF-8', 404, 'not_found', 'GET', '/endpoints/%ff'],
   ['a query that is not UTF-8', 400, 'malformed', 'GET', '/endpoints?a=%ff'],
+  ['an unknown parameter', 422, 'invalid', 'GET', '/endpoints?limit=1'],
   ['a query that repeats the path', 400, 'malformed', 'GET', '/endpoints/a?endpoint=b'],
   ['a body that is not UTF-8', 400, 'malformed', 'POST', '/endpoints', Buffer.from('"\xff"', 'latin1')],
   ['a NUL after the body', 400, 'malformed', 'POST', '/endpoints', '{}\0'],

@@ -9,7 +9,7 @@ import pg from 'pg';
 const { ROWBELL_TEST_BIN: bin, ROWBELL_TEST_PG: server, PATH } = process.env;
 const HANG_MS = 120_000;
 
-export const daemons = ['rowbell-relay', 'rowbell-dispatcher', 'rowbell-gateway'];
+export const daemons = ['rowbell-relay', 'rowbell-dispatcher', 'rowbell-gateway', 'rowbell-portal'];
 export const source = JSON.parse(readFileSync(`${bin}/meson-info/meson-info.json`, 'utf8')).directories.source;
 const pathOf = program => `${bin}/${program.split('-')[1] ?? 'cli'}/${program}`;
 

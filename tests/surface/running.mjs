@@ -111,15 +111,21 @@ async function adminLines(program, address) {
 async function gatewayLines(gateway, receipt) {
   const lines = [...shape('GET /receipts', JSON.parse((await get(`${gateway}/receipts/${receipt}`)).text))];
   for (const path of ['/', '/rowbell.js']) lines.push(`route rowbell-gateway --demo GET ${path} ${(await get(gateway + path)).status}`);
-  const { paths, components } = JSON.parse((await get(`${gateway}/openapi.json`)).text);
+  return [...lines, ...await openapiLines('rowbell-gateway', gateway, '')];
+}
+
+async function openapiLines(program, origin, schemaPrefix) {
+  const lines = [];
+  const { paths, components } = JSON.parse((await get(`${origin}/openapi.json`)).text);
   for (const [path, methods] of Object.entries(paths)) {
     for (const [method, { parameters = [], responses }] of Object.entries(methods)) {
-      const facts = [...Object.keys(responses), ...parameters.map(parameter => `${parameter.in} ${parameter.name}`)];
-      lines.push(...facts.map(fact => `route rowbell-gateway ${method.toUpperCase()} ${path} ${fact}`));
+      const resolved = parameters.map(parameter => parameter.$ref ? components.parameters[parameter.$ref.split('/').at(-1)] : parameter);
+      const facts = [...Object.keys(responses), ...resolved.map(parameter => `${parameter.in} ${parameter.name}`)];
+      lines.push(...facts.map(fact => `route ${program} ${method.toUpperCase()} ${path} ${fact}`));
     }
   }
   for (const [name, schema] of Object.entries(components.schemas)) {
-    lines.push(...[...Object.keys(schema.properties ?? {}), ...schema.enum ?? []].map(member => `openapi ${name} ${member}`));
+    lines.push(...[...Object.keys(schema.properties ?? {}), ...schema.enum ?? []].map(member => `openapi ${schemaPrefix}${name} ${member}`));
   }
   return lines;
 }
@@ -189,14 +195,15 @@ async function changingCommands({ command }, database, seq) {
 export async function runInstallation(database, record) {
   const { command, lines } = record;
   const { receipt, seq } = await fillDatabase(database, record);
-  const flags = [[], ['--allow-egress', '127.0.0.1'], ['--listen', '127.0.0.1:0', '--auth', 'none', '--demo']];
+  const flags = [[], ['--allow-egress', '127.0.0.1'], ['--listen', '127.0.0.1:0', '--auth', 'none', '--demo'],
+    ['--listen', '127.0.0.1:0', '--allow-privileged-login']];
   const started = await Promise.all(daemons.map((daemon, i) => startDaemon(database, lines, [daemon, ...flags[i]])));
   lines.push(...await workerLines(database));
   await until('all work to end', async () => (await database.sql(AT_REST))[0]);
 
-  const gateway = `http://${started.at(-1).listen}`;
+  const [gateway, portal] = started.slice(-2).map(({ listen }) => `http://${listen}`);
   for (const [i, daemon] of daemons.entries()) lines.push(...await adminLines(daemon, started[i].admin));
-  lines.push(...await gatewayLines(gateway, receipt));
+  lines.push(...await gatewayLines(gateway, receipt), ...await openapiLines('rowbell-portal', portal, 'portal.'));
   const [first] = await database.sql('select min(position) from rowbell.stream_log');
   await command('tail', ['--url', `${gateway}/events`, '--count', '1', '--last-event-id', first]);
   await readingCommands(record, database, seq);

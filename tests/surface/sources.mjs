@@ -4,7 +4,7 @@ import { dirname } from 'node:path';
 import ts from 'typescript';
 import { captures, daemons, readSources, source } from './build.mjs';
 
-const programFolders = ['cli', 'common', 'dispatcher', 'gateway', 'relay'];
+const programFolders = ['cli', 'common', 'dispatcher', 'gateway', 'portal', 'relay'];
 const read = path => readFileSync(path, 'utf8');
 const literals = text => captures(text, /"([^"]*)"/g);
 
