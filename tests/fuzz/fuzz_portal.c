@@ -17,7 +17,8 @@ static void check_input(const struct input *input, const struct route *route, co
         require(strlen(endpoint) == strcspn(segment, "/") && strncmp(endpoint, segment, strlen(endpoint)) == 0);
     }
     json_free(parameters);
-    require(!input->body || (strlen(input->body) == request->body_length && utf8_is_valid(input->body, request->body_length)));
+    require(!input->body ||
+            (strlen(input->body) == request->body_length && utf8_is_valid(input->body, request->body_length)));
     require(!input->idempotency_key || utf8_is_valid(input->idempotency_key, strlen(input->idempotency_key)));
 }
 

@@ -33,11 +33,11 @@ async function customerMake(name) {
 
 // All that a request could change.
 const stateOf = customer => sql(`
-  select s::text, (select count(*) from rowbell.events) as events,
+  select s::text, (select count(*) from rowbell.events e where e.scope = s.scope) as events,
          array(select j::text from rowbell.job_states j where j.subscription_id = s.id) as jobs
     from rowbell.subscriptions s where s.customer = $1`, [customer]);
 
-const acme = await customerMake('acme'), globex = await customerMake('globex');
+const [acme, globex] = await Promise.all(['acme', 'globex'].map(customerMake));
 
 // Runs `check` for the operations at once. None may change anything of acme.
 async function checkEach(chosen, check) {
@@ -100,29 +100,27 @@ test('a foreign attempt is not found below an own endpoint', () =>
   checkEach(operations.filter(({ path }) => path.includes('{attempt}')), async operation =>
     assertProblem(await call(operation, globex.token, { ...globex, attempt: acme.attempt }), 404, 'not_found')));
 
-for (const operation of operations) {
-  test(`${operation.name} succeeds as documented`, async () => {
-    const customer = operation.method === 'GET' ? acme : await customerMake(operation.name);
-    const answer = await call(operation, customer.token, customer);
-    assert.ok(answer.status < 300, JSON.stringify(answer.body));
-    assert.equal(answer.headers.get('cache-control'), 'no-store');
-  });
-}
+test('every route succeeds as documented', () => checkEach(operations, async operation => {
+  const customer = operation.method === 'GET' ? acme : await customerMake(operation.name);
+  const answer = await call(operation, customer.token, customer);
+  assert.ok(answer.status < 300, JSON.stringify(answer.body));
+  assert.equal(answer.headers.get('cache-control'), 'no-store');
+}));
 
 test('a POST that reaches two replicas at once with one Idempotency-Key acts once', async () => {
   const replicas = [portal, await portalStart()];
-  for (const operation of operations.filter(({ method }) => method === 'POST')) {
+  await checkEach(operations.filter(({ method }) => method === 'POST'), async operation => {
     const name = `twice-${operation.name}`, customer = await customerMake(name), headers = { 'idempotency-key': 'one' };
     await call(named('get_session'), customer.token, {}, { replica: replicas[1] });
     const answers = await Promise.all([...replicas, ...replicas].map(replica => call(operation, customer.token, customer, { replica, headers })));
     for (const { status, body } of answers) {
-      assert.ok(status < 300, `${name}: ${JSON.stringify(body)}`);
-      assert.deepEqual({ ...body, secret: null }, { ...answers[0].body, secret: null }, name);
+      assert.ok(status < 300, JSON.stringify(body));
+      assert.deepEqual({ ...body, secret: null }, { ...answers[0].body, secret: null });
     }
-    assert.equal(answers.filter(({ body }) => body.secret).length, 'secret' in answers[0].body ? 1 : 0, name);
+    assert.equal(answers.filter(({ body }) => body.secret).length, 'secret' in answers[0].body ? 1 : 0);
     assertProblem(await call(named('add_endpoint'), customer.token, {}, { headers, changes: { description: 'other' } }), 422, 'key_reused');
-    assert.equal((await stateOf(name)).length, operation.name === 'add_endpoint' ? 2 : 1, name);
-  }
+    assert.equal((await stateOf(name)).length, operation.name === 'add_endpoint' ? 2 : 1);
+  });
 });
 
 test('the limits of a link are told with their status and Retry-After', async () => {
