@@ -3,13 +3,13 @@
 #include "cli/line/connect.h"
 #include "cli/line/output.h"
 #include "cli/line/progress.h"
-#include "cli/line/result_json.h"
 #include "cli/sql.h"
 #include "common/base/flags.h"
 #include "common/base/memory.h"
 #include "common/base/text_file.h"
 #include "common/base/variables.h"
 #include "common/db/db_row.h"
+#include "common/webhook/reseal.h"
 #include <assert.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -169,84 +169,33 @@ bool secret_store_sealed(struct cli *cli, const struct seal_keys *keys, const ch
 
 // ---- secrets rekey
 
-// Seals a stored secret with the first key and keeps its expiry. *ret_changed is false if it was already sealed that
-// way.
-static bool reseal(const struct seal_keys *keys, struct seal_place place, const char *stored, struct buffer *ret_stored,
-                   bool *ret_changed, struct error *ret_error) {
-    int64_t end_s;
-    const char *form = seal_split(stored, &end_s);
-    buffer_append(ret_stored, stored, (size_t)(form - stored));
-    if (seal_is_current(keys, form)) {
-        buffer_text(ret_stored, form);
-        return true;
-    }
-    struct buffer text = {0};
-    bool ok = seal_open(keys, place, form, &text, ret_error);
-    if (ok) {
-        seal_text(keys, place, buffer_cstr(&text), ret_stored);
-    }
-    seal_wipe(&text);
-    *ret_changed |= ok;
-    return ok;
-}
-
 struct rekeying {
     struct seal_keys keys;
     bool dry_run;
     int64_t sealed, current; // subscriptions
 };
 
-static bool reseal_array(const struct seal_keys *keys, struct seal_place place, json_object *secrets,
-                         json_object *ret_after, bool *ret_changed, struct error *ret_error) {
-    for (size_t i = 0; i < json_object_array_length(secrets); i++) {
-        struct buffer after = {0};
-        bool ok = reseal(keys, place, json_object_get_string(json_object_array_get_idx(secrets, i)), &after,
-                         ret_changed, ret_error);
-        if (ok) {
-            json_object_array_add(ret_after, json_object_new_string(buffer_cstr(&after)));
-        }
-        buffer_free(&after);
-        if (!ok) {
-            return false;
-        }
-    }
-    return true;
-}
-
 // Rekeys one subscription in its own transaction. A row that changed in the meantime is not updated.
 static bool rekey_one(struct cli *cli, struct rekeying *rekeying, const PGresult *rows, int row,
                       struct error *ret_error) {
     const char *id = PQgetvalue(rows, row, 0), *name = PQgetvalue(rows, row, 1);
-    const char *secrets_text = PQgetvalue(rows, row, 2);
-    const char *client_key = db_text(rows, row, 3);
-    json_object *secrets = result_json_parse(secrets_text, json_type_array, ret_error);
-    json_object *after = json_object_new_array();
-    struct secret_place place = {.secret = secret_of(PQgetvalue(rows, row, 5))};
-    snprintf(place.seal_id, sizeof place.seal_id, "%s", PQgetvalue(rows, row, 4));
-    struct buffer key_after = {0};
-    bool changed = false;
-    bool ok = secrets &&
-              reseal_array(&rekeying->keys, secret_place_main(&place), secrets, after, &changed, ret_error) &&
-              (!client_key || reseal(&rekeying->keys, (struct seal_place){place.seal_id, SEAL_CLIENT_KEY}, client_key,
-                                     &key_after, &changed, ret_error));
-    if (!ok) {
-        error_wrap(ret_error, "subscription %s", name);
+    const char *seal_id = PQgetvalue(rows, row, 2), *before = PQgetvalue(rows, row, 3),
+               *digest = PQgetvalue(rows, row, 4);
+    struct buffer after = {0};
+    if (!reseal_secrets(&rekeying->keys, RESEAL_ALL, seal_id, before, &after, ret_error)) {
+        return error_wrap(ret_error, "subscription %s", name);
     }
-    rekeying->current += ok && !changed;
-    rekeying->sealed += ok && changed;
-    if (ok && changed && !rekeying->dry_run) {
-        const char *values[] = {id, secrets_text, json_object_to_json_string_ext(after, JSON_C_TO_STRING_NOSLASHESCAPE),
-                                client_key, client_key ? key_after.bytes : NULL};
-        PGresult *result = NULL;
-        ok = cli_query(cli, &sql_secrets_store, 5, values, &result, ret_error);
-        if (ok && db_int(result, 0, 0) == 0) {
-            ok = error_set(ret_error, ERROR_SQL, "subscription %s was changed meanwhile: run it again", name);
-        }
-        PQclear(result);
+    rekeying->current += after.length == 0;
+    rekeying->sealed += after.length > 0;
+    bool ok = true;
+    if (after.length > 0 && !rekeying->dry_run) {
+        PGresult *stored = NULL;
+        ok = cli_query(cli, &sql_secrets_store, DB_VALUES(id, digest, after.bytes), &stored, ret_error) &&
+             (db_bool(stored, 0, 0) ||
+              error_set(ret_error, ERROR_SQL, "subscription %s was changed meanwhile: run it again", name));
+        PQclear(stored);
     }
-    json_object_put(secrets);
-    json_object_put(after);
-    buffer_free(&key_after);
+    buffer_free(&after);
     return ok;
 }
 

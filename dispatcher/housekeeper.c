@@ -11,6 +11,7 @@
 #include "common/db/db_conn.h"
 #include "common/db/db_row.h"
 #include "dispatcher/metrics.h"
+#include "dispatcher/sealer.h"
 #include "dispatcher/sql.h"
 #include "dispatcher/survey.h"
 #include <stdlib.h>
@@ -91,6 +92,7 @@ struct housekeeper {
     struct db_conn *conn;
     uv_timer_t timer;
     struct heartbeat heartbeat;
+    struct sealer sealer;
     struct chore_state {
         long age_ms; // the statement's first parameter; 0 if it takes no age
         uint64_t due_ms;
@@ -285,6 +287,7 @@ struct housekeeper *housekeeper_new(uv_loop_t *loop, const struct housekeeper_op
                                                     .on_up = came_up,
                                                     .on_down = went_down});
     heartbeat_start(&housekeeper->heartbeat, loop, housekeeper->conn, "rowbell-dispatcher");
+    sealer_start(&housekeeper->sealer, loop, housekeeper->conn, options->secret_key);
     survey_withdraw();
     return housekeeper;
 }
@@ -307,5 +310,6 @@ void housekeeper_close(struct housekeeper *housekeeper, void (*on_closed)(void *
     housekeeper->closing = closing_begin(housekeeper_free, housekeeper, on_closed, arg);
     closing_handle(housekeeper->closing, &housekeeper->timer);
     heartbeat_close(&housekeeper->heartbeat, housekeeper->closing);
+    sealer_close(&housekeeper->sealer, housekeeper->closing);
     db_conn_close(housekeeper->conn, closing_done, housekeeper->closing);
 }

@@ -14,6 +14,7 @@ struct housekeeper;
 struct housekeeper_options {
     const char *url, *direct_url; // copied; the second may be NULL
     long keep_events_ms, keep_attempts_ms, keep_stream_ms;
+    const char *secret_key; // for the sealer, which shares the session; may be NULL
 };
 
 // Does not report an unavailable database; the lanes do that.

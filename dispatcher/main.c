@@ -380,6 +380,8 @@ static void start(struct dispatcher *dispatcher) {
                                                   .keep_events_ms = config->keep_events_ms,
                                                   .keep_attempts_ms = config->keep_attempts_ms,
                                                   .keep_stream_ms = config->keep_stream_ms};
+        // The key of another lane's dispatcher may be one that those who send webhooks do not have.
+        housekeeper.secret_key = wanted[LANE_WEBHOOK] ? config->secret_key : NULL;
         dispatcher->housekeeper = housekeeper_new(loop, &housekeeper);
     }
     if (wanted[LANE_SSE]) {

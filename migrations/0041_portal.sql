@@ -5,6 +5,9 @@
 alter table rowbell.subscriptions add customer text, add description text;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
 
+alter table rowbell.subscriptions add awaits_sealing boolean not null default false;
+create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
+
 create table rowbell.portal_links (
   token_digest bytea primary key,
   id           uuid not null default gen_random_uuid(),

@@ -63,7 +63,8 @@ begin
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
                      (40, 'condition_alone', 'runs_supersede'),
-                     (41, 'prune_orphans', 'prune_portal')) as n (version, known, added)
+                     (41, 'prune_orphans', 'prune_portal'),
+                     (41, 'housekeeping_result', 'sealing_due'), (41, 'housekeeping_result', 'sealing_store')) as n (version, known, added)
         join pg_proc f on f.oid = ('rowbell.' || n.known)::regproc cross join aclexplode(f.proacl) a
        where a.grantee not in (0, f.proowner) and current_setting('rowbell.upgraded_from')::int < n.version loop
     execute format('grant execute on function rowbell.%I to %s', needed.added, needed.grantee);

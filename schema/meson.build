@@ -67,6 +67,7 @@ function_files = files(
   'subscriptions/value_delivery.sql',
   'subscriptions/seal.sql',
   'subscriptions/secrets.sql',
+  'subscriptions/reseal.sql',
 
   'jobs/attempt_storage.sql',
   'jobs/moves.sql',

@@ -141,8 +141,10 @@ create table rowbell.subscriptions (
   body_changed_at timestamptz,                          -- When an option that shapes its bodies last changed; NULL if none has.
   once_included   text[],                               -- The columns that it included before such changes. Answers may quote them.
   customer        text,                                 -- The customer who manages it in the portal; NULL for the application's own.
-  description     text                                  -- The customer's note.
+  description     text,                                 -- The customer's note.
+  awaits_sealing  boolean not null default false        -- Whether it is a customer's and has a plain secret, which dispatchers seal.
 );
+create index subscriptions_awaiting_sealing on rowbell.subscriptions (id) where awaits_sealing;
 create index subscriptions_customer on rowbell.subscriptions (customer, scope) where customer is not null;
 create index subscriptions_owner on rowbell.subscriptions (owner);
 

@@ -219,6 +219,10 @@ bool seal_open(const struct seal_keys *keys, struct seal_place place, const char
                      id);
 }
 
+bool seal_is_plain(const char *form) {
+    return starts_with(form, plain);
+}
+
 bool seal_is_current(const struct seal_keys *keys, const char *form) {
     return keys->count > 0 && starts_with(form, sealed) && starts_with(form + strlen(sealed), keys->keys[0].id) &&
            form[strlen(sealed) + SEAL_KEY_ID_BYTES - 1] == ':';

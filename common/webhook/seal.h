@@ -53,6 +53,7 @@ void seal_text(const struct seal_keys *keys, struct seal_place place, const char
 // was sealed for another place. Errors never contain the secret.
 bool seal_open(const struct seal_keys *keys, struct seal_place place, const char *form, struct buffer *ret_text,
                struct error *ret_error);
+bool seal_is_plain(const char *form);
 // True if the form is sealed:2 with the first key.
 bool seal_is_current(const struct seal_keys *keys, const char *form);
 // Overwrites a buffer that held a secret, and frees it.

@@ -72,6 +72,7 @@ grant execute on function rowbell.condition_verdicts, rowbell.condition_on_value
 grant execute on function rowbell.condition_lacks to rowbell_operator;
 grant execute on function rowbell.values_of_jobs, rowbell.values_sizes, rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
 grant execute on function rowbell.answers_keep to rowbell_dispatcher;
+grant execute on function rowbell.sealing_due, rowbell.sealing_store to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
 grant execute on function rowbell.notify(text, text) to rowbell_relay, rowbell_dispatcher;
 

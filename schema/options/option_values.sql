@@ -40,8 +40,9 @@ begin
   return given || (
     select coalesce(jsonb_object_agg(o.key, case
              when o.key = 'secret' then rowbell.secret_read(o.value)
-             when o.key = any (rowbell.secret_settings()) then rowbell.secret_read(
-               case when rowbell.trimmed(o.value) ~ '^(plain|sealed):' then '' else 'plain:' end || o.value)
+             when o.key = any (rowbell.secret_settings()) then case
+               when starts_with(o.value, 'sealed:') then o.value
+               else 'plain:' || rowbell.trimmed(regexp_replace(o.value, '^plain:', '')) end
              when o.key = any (rowbell.option_keys('word')) then lower(rowbell.trimmed(o.value) collate "C")
              else rowbell.trimmed(o.value) end collate "C"), '{}')
       from jsonb_each_text(given) o

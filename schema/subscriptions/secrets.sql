@@ -39,8 +39,8 @@ return sha256(uuid_send(gen_random_uuid()) || uuid_send(gen_random_uuid()) || uu
 -- Checks the form that a caller gives for one of rowbell.secret_settings. Returns NULL if it is valid, or is NULL.
 create or replace function rowbell.secret_setting_problem(key text, form text) returns text
 language sql immutable
-return coalesce(rowbell.given_form_problem(form), case when rowbell.secret_problem(form, 'authorization') is not null
-  then key || ' must be a text of 1 to 8192 bytes, or be sealed for the subscription' end);
+return case when rowbell.secret_problem(form, 'authorization') is null then rowbell.given_form_problem(form)
+            else key || ' must be a text of 1 to 8192 bytes, or be sealed for the subscription' end;
 
 -- Returns a new signing secret.
 create or replace function rowbell.new_secret() returns text

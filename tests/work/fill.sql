@@ -18,6 +18,7 @@ update rowbell.subscriptions set ordered = (name = 'ordered'), "coalesce" = fals
 update rowbell.subscriptions set state = 'paused', scope = '1' where name = 'paused';
 insert into rowbell.subscriptions (name, kind, types, scope)
   select 'tenant' || i, 'webhook', '{posts.*}', 'tenant' || i from generate_series(1, unit(1) / 10) i;
+update rowbell.subscriptions set customer = name, secrets = '{plain:secret}' where name = 'tenant1';
 insert into rowbell.subscription_state (subscription_id) select id from rowbell.subscriptions on conflict do nothing;
 -- 50 cancelled jobs keep the order mark below the dead jobs.
 insert into rowbell.jobs_waiting select 3, generate_series(unit(1) - 49, unit(1)), 'cancelled';

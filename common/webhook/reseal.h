@@ -1,0 +1,14 @@
+// reseal: seals the stored secrets of one subscription with the first key. No I/O; schema/subscriptions/reseal.sql
+// reads and stores them.
+#pragma once
+#include "common/webhook/seal.h"
+
+enum reseal_choice {
+    RESEAL_PLAIN, // leaves sealed secrets alone, whatever their key
+    RESEAL_ALL,   // also those of another key, or of an older format
+};
+
+// `before` is the JSON of rowbell.secrets_by_purpose. Appends that of the sealed secrets, which keep their expiry, or
+// nothing if no secret has changed. Needs at least one key. The errors are those of seal_open.
+bool reseal_secrets(const struct seal_keys *keys, enum reseal_choice choice, const char *seal_id, const char *before,
+                    struct buffer *ret_after, struct error *ret_error);
