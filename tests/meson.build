@@ -16,7 +16,7 @@ test_programs = {}
 test_scripts = {}
 foreach folder : ['apply', 'backfill', 'batches', 'broker', 'browser', 'capture', 'cli', 'client', 'common', 'console', 'contract',
                   'deliveries', 'deploys', 'dispatcher', 'docs', 'examples', 'frameworks', 'fuzz', 'gateway', 'guest',
-                  'hostile', 'index', 'markers', 'migrate', 'package', 'portal', 'reconcile', 'relay', 'restore', 'sim',
+                  'hostile', 'index', 'markers', 'migrate', 'oauth', 'package', 'portal', 'reconcile', 'relay', 'restore', 'sim',
                   'status', 'support', 'surface', 'timers', 'unit', 'upgrade', 'values', 'webhook', 'work', 'worker']
   subdir(folder)
 endforeach

@@ -9,6 +9,7 @@ fuzz_targets = [
   ['http_request', []],
   ['index_answer', [dispatcher_dependency]],
   ['jwt', [gateway]],
+  ['oauth_token', []],
   ['outcome', [dispatcher_dependency]],
   ['pem', [gateway]],
   ['portal', [portal]],
