@@ -268,6 +268,8 @@ static void end_batch(struct lane *lane, struct job *first, struct attempt_outco
         batcher_halve(&first->queue->batcher, count);
     }
     if (splits) {
+        first->was_split = true;
+        first->end.pause_ms = outcome.pause_endpoint ? outcome.after_ms : 0;
         queue_wake(first->queue, first->claim.event_seq);
         metric_add(METRIC_BATCHES_SPLIT, NULL, NULL, 1);
         log_info("batch_split", LOG_INT("subscription_id", first->queue->id), LOG_INT("events", count),

@@ -91,8 +91,9 @@ struct job_claim {
 struct job_round {
     const struct job_end *const *ends;
     const struct job_ref *returns, *renewals;
+    const struct job_end *const *splits; // of the returns, the first of each split batch; has ref and pause_ms
     const struct job_claim *claims;
-    size_t end_count, return_count, renewal_count, claim_count;
+    size_t end_count, return_count, renewal_count, split_count, claim_count;
     int64_t token;       // of the claims; odd if the job is sent with nothing else in flight
     int64_t known_token; // the lane has in memory each job with a token from this one to `token`
     bool batches;        // the claims are for brokers, and may take twice JOB_ROUND_BYTES

@@ -58,6 +58,16 @@ static size_t take_returns(struct lane *lane, struct job_ref *ret_refs) {
     return count;
 }
 
+static size_t list_splits(const struct lane *lane, const struct job_end **ret_ends) {
+    size_t count = 0;
+    for (const struct job *job = lane->jobs.first[JOB_RETURNING]; job; job = job->next) {
+        if (job->was_split) {
+            ret_ends[count++] = &job->end;
+        }
+    }
+    return count;
+}
+
 static size_t take_renewals(struct lane *lane, struct job_ref *ret_refs) {
     size_t count = 0;
     for (struct job *job = lane->jobs.first[JOB_SENDING]; job; job = job->next) {
@@ -114,16 +124,18 @@ static bool gathers(struct lane *lane, size_t others) {
 }
 
 void round_start(struct lane *lane) {
-    const struct job_end *ends[MOST_BATCHED_JOBS];
+    const struct job_end *ends[MOST_BATCHED_JOBS], *splits[MOST_BATCHED_JOBS];
     struct job_ref returns[MOST_BATCHED_JOBS], renewals[MOST_BATCHED_JOBS];
     struct job_round round = {.ends = ends,
                               .returns = returns,
                               .renewals = renewals,
+                              .splits = splits,
                               .claims = lane->round.claims,
                               .batches = lane->options.sink->batch > 0,
                               .lease_ms = lane->options.lease_ms,
                               .throttle_grace_ms = lane->options.throttle_grace_ms};
     round.return_count = take_returns(lane, returns);
+    round.split_count = list_splits(lane, splits);
     round.renewal_count = take_renewals(lane, renewals);
     round.claim_count = lane->round.claim_count = choose_claims(lane);
     size_t others = round.return_count + round.renewal_count + round.claim_count;

@@ -9,6 +9,7 @@
 // subscription marked as well.
 enum part {
     SCREEN_LEASES,
+    SPLIT,
     FINISH,
     FINISH_DELIVERED,
     KEEP_ANSWERS,
@@ -50,6 +51,7 @@ static const enum db_type attempt_types[ROUND_PG_COLUMNS] = {
     DB_TEXT,     // @error_codes
 };
 enum { UP_TO_SUBSCRIPTIONS = 1, UP_TO_TOKENS = 3, UP_TO_RESPONSE_HEADS = 13 };
+static const enum db_type split_types[] = {DB_INTEGER, DB_BIGINT, DB_BIGINT};
 static const enum db_type answer_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT, DB_TEXT};
 static const enum db_type subject_types[] = {DB_INTEGER, DB_TEXT};
 static const enum db_type poison_types[] = {DB_INTEGER, DB_BIGINT, DB_SMALLINT};
@@ -63,6 +65,7 @@ static const struct {
     int arrays;
 } part_table[PARTS] = {
     [SCREEN_LEASES] = {&sql_job_screen_leases, step_types, 6},
+    [SPLIT] = {&sql_job_split, split_types, 3},
     [FINISH] = {&sql_job_finish, attempt_types, ROUND_PG_COLUMNS},
     [FINISH_DELIVERED] = {&sql_job_finish_delivered, attempt_types, UP_TO_RESPONSE_HEADS},
     [KEEP_ANSWERS] = {&sql_job_keep_answers, answer_types, 4},
@@ -196,6 +199,11 @@ static void put_rows(struct round_pg *pg, enum part part, const struct job_round
         const struct job_ref *refs = part == RETURN ? round->returns : round->renewals;
         for (size_t i = 0; i < (part == RETURN ? round->return_count : round->renewal_count); i++) {
             PUT(pg->columns, refs[i].subscription_id, refs[i].event_seq, refs[i].token);
+        }
+    } else if (part == SPLIT) {
+        for (size_t i = 0; i < round->split_count; i++) {
+            const struct job_end *split = round->splits[i];
+            PUT(pg->columns, split->ref.subscription_id, split->ref.event_seq, (int64_t)split->pause_ms);
         }
     } else if (part >= CLAIM) {
         enum part ordered = claim_part(round, true), unordered = claim_part(round, false);

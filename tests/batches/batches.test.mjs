@@ -175,6 +175,14 @@ test('batches', async t => {
       assert.deepEqual(sizes(requests), [32, 16, 8, 4, 2, ...Array(40).fill(1)]);
     },
 
+    async 'a split is stored, so that the next dispatcher keeps the pause'() {
+      await add('busy', { batch_size: 10, retry: [] }, () => [503, { 'retry-after': '600' }]);
+      await record('busy', 2);
+      await until('the pause', async () => (await query(`select from rowbell.subscription_state
+        where last_error ~ 'smaller batches' and not_before = last_failure_at + interval '600 s'`)).length === 1);
+      assert.equal((await attempts('busy')).count, 0);
+    },
+
     async '410 disables the webhook and holds the batch'() {
       const requests = await add('gone', { batch_size: 10 }, () => [410]);
       await record('gone', 2);

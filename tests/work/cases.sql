@@ -66,6 +66,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_job_release', 200, 500, $$'{6}', '{100}', array[unit(2)]$$),
   ('dispatcher_job_renew', 40, 100, 'times(2), seqs(2), times(2), 1000'),
   ('dispatcher_job_return', 20, 100, 'times(2), seqs(2), times(2)'),
+  ('dispatcher_job_split', 1, 100, 'times(2), seqs(2), times(0)'),
   ('dispatcher_job_screen_claims', 1, 300, $$'{2}', '{20}', array[unit(2)], array[unit(11)], '{}'$$),
   ('dispatcher_job_screen_claims', 1, 1500, $$'{3}', '{20}', '{1}', array[unit(11)], '{}'$$),
   ('dispatcher_job_screen_leases', 40, 200, $$times(2), seqs(2), times(2), times('waiting'), times('timeout'), null$$),

@@ -1,5 +1,5 @@
--- The end of job_finish and job_finish_delivered. It updates the health of each subscription in `outcomes`, which has
--- columns of subscription_state, and returns the jobs in `done`.
+-- The end of job_finish, job_finish_delivered and job_split. It updates the health of each subscription in `outcomes`,
+-- which has columns of subscription_state, and returns the jobs in `done`.
 -- A success updates last_success_at at most once a second, because this row is hot and ON CONFLICT would lock it.
 -- Failures further apart than the longest retry are separate outages.
 -- A row that another transaction has locked is skipped.

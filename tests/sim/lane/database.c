@@ -195,6 +195,9 @@ static void run_round(const struct job_round *round, struct reply *reply) {
     for (size_t i = 0; i < round->end_count; i++) {
         unblock(round->ends[i]);
     }
+    for (size_t i = 0; i < round->split_count; i++) {
+        database.subscriptions[database_index(round->splits[i]->ref.subscription_id)].last_end_ms = sim_now();
+    }
     for (size_t i = 0; i < round->return_count; i++) {
         struct row *row = own_row(round->returns[i]);
         if (row) {

@@ -114,11 +114,12 @@ static void request_arrives(void *arg) {
 }
 
 static void copy_round(struct connection *connection, struct job_round *round) {
-    for (size_t i = 0; i < round->end_count; i++) {
-        connection->ends[i] = *round->ends[i];
+    for (size_t i = 0; i < round->end_count + round->split_count; i++) {
+        connection->ends[i] = i < round->end_count ? *round->ends[i] : *round->splits[i - round->end_count];
         connection->end_pointers[i] = &connection->ends[i];
     }
     round->ends = connection->end_pointers;
+    round->splits = connection->end_pointers + round->end_count;
     round->returns = memcpy(connection->returns, round->returns, round->return_count * sizeof *round->returns);
     round->renewals = memcpy(connection->renewals, round->renewals, round->renewal_count * sizeof *round->renewals);
     round->claims = memcpy(connection->claims, round->claims, round->claim_count * sizeof *round->claims);
