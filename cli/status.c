@@ -44,7 +44,8 @@ static bool print_status(struct cli *cli, bool clear_screen, struct error *ret_e
     PGresult *totals = NULL, *lists[SECTIONS] = {0};
     bool ok = cli_query(cli, &sql_status, 0, NULL, &totals, ret_error);
     for (int i = 0; ok && i < SECTIONS; i++) {
-        ok = cli_query(cli, sections[i].statement, 0, NULL, &lists[i], ret_error);
+        int filters = sections[i].statement == &sql_subscription_list; // its customer is NULL
+        ok = cli_query(cli, sections[i].statement, filters, (const char *[]){NULL}, &lists[i], ret_error);
     }
     if (ok && cli->json) {
         print_json(totals, lists);

@@ -43,8 +43,8 @@ export function subscriptionTable(rows, most) {
 
 export const subscriptionList = {
   title: () => "Subscriptions",
-  filters: [filter.search, { name: "health", label: "Health", choices: WORST_FIRST }],
-  load: (read) => read("subscription list"),
+  filters: [filter.search, { name: "customer", label: "Customer" }, { name: "health", label: "Health", choices: WORST_FIRST }],
+  load: (read, { customer }) => read("subscription list", [], customer ? { customer } : {}),
   tools: () => [addBroker(), addWebhook()],
   draw(rows, { search = "", health: only }) {
     const text = (it) => [it.name, it.kind, it.url, it.scope, it.types].join(" ").toLowerCase();
@@ -62,6 +62,7 @@ const delivery = (it) => record([
 
 const settings = (it) => record([
   ["Kind", words(it.kind)],
+  ["Customer", it.customer && link(it.customer, ["subscriptions"], { customer: it.customer })],
   ["Managed by", it.file && `the file named '${it.file}'`],
   ...chosenOptions(it.options),
   ["Types", it.options.length === 0 && it.types.join(", ")], // the stream has no options

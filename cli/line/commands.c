@@ -74,6 +74,11 @@ static const struct command_option published_set_options[] = {
     {0},
 };
 
+static const struct command_option subscription_list_options[] = {
+    FLAG("customer", "NAME", "only the webhooks that this customer manages in the portal"),
+    {0},
+};
+
 static const struct command_option worker_options[] = {
     FLAG("concurrency", "N", "commands that run at the same time, 1 to 256 (1)"),
     FLAG("deadline", "5m", "time limit of one command; it then gets SIGTERM, and SIGKILL 5 s later"),
@@ -422,7 +427,8 @@ const struct command commands[] = {
      run_subscription_add},
     {"subscription add redis", "NAME URL", 2, 2,
      "Send events to Redis streams: redis://host:port/0 or rediss:// with TLS", NULL, run_subscription_add},
-    {"subscription list", "", 0, 0, "List subscriptions with their open work", NULL, run_subscription_list},
+    {"subscription list", "", 0, 0, "List subscriptions with their open work", subscription_list_options,
+     run_subscription_list},
     {"subscription show", "NAME", 1, 1, "Show one subscription in full", NULL, run_subscription_show},
     {"subscription pause", "NAME", 1, 1, "Hold a subscription's jobs until it is resumed", NULL,
      run_subscription_pause},

@@ -18,7 +18,7 @@
 #include <unistd.h>
 
 bool run_subscription_list(struct cli *cli, struct error *ret_error) {
-    return list_rows(cli, &sql_subscription_list, 0, NULL, ret_error);
+    return list_rows(cli, &sql_subscription_list, DB_VALUES(option_value(cli, "customer")), ret_error);
 }
 
 static bool no_such_subscription(const struct cli *cli, struct error *ret_error) {

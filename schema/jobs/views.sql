@@ -37,7 +37,8 @@ create or replace view rowbell.subscription_health as
            || case when s.settings ? 'headers' then jsonb_build_object('headers',
                 (select jsonb_object_agg(k.name, '...') from jsonb_object_keys(s.settings -> 'headers') as k(name))) else '{}' end
            || (select coalesce(jsonb_object_agg(key, '...'::text), '{}')
-                 from unnest(rowbell.secret_settings()) key where s.settings ? key) as settings
+                 from unnest(rowbell.secret_settings()) key where s.settings ? key) as settings,
+         s.customer
     from rowbell.subscriptions s left join rowbell.subscription_state st on st.subscription_id = s.id;
 
 -- The settings of a subscription: complete if the caller may read the column, otherwise redacted as in the view. Runs with the caller's

@@ -422,6 +422,16 @@ test('a backfill is started, paused, resumed and cancelled, and the overview sho
     assert.equal(await button('Cancel backfill').count(), 0);
 });
 
+test('an endpoint names its customer, and leads to the list of that customer', async () => {
+    await psql(`select rowbell.add_webhook('theirs', 'https://a.example/', '{posts.*}', scope => 'quiet');
+                select rowbell.set_subscription_customer('theirs', '<b>Acme</b>')`);
+    await open('subscriptions/theirs');
+    await page.getByRole('link', { name: '<b>Acme</b>' }).click();
+    await has('#subscriptions', 'theirs');
+    assert.equal(await page.locator('#subscriptions tbody tr').count(), 1);
+    await psql(`select rowbell.remove_subscription('theirs')`);
+});
+
 test('a subscription has charts of its own', async () => {
     await psql(`update rowbell.subscriptions set created_at = now() - interval '1 day' where name in ('copier', 'mailer');
                 insert into rowbell.history values (now() - interval '3 hours', 0, 0, 0, 0, 0, 1, 1, 0, true);

@@ -262,9 +262,25 @@ START_TEST(remove_asks_on_a_terminal) {
 }
 END_TEST
 
+START_TEST(operators_find_a_customer) {
+    set_up();
+    sql_run(
+        conn,
+        "select rowbell.add_webhook(n, 'https://a.example/', '{*}', scope => 't1') from unnest('{a,b,own}'::text[]) n;"
+        "select rowbell.set_subscription_customer('a', 'Acme, Inc.'), rowbell.set_subscription_customer('b', 'Globex')");
+    expect_status(RUN("subscription", "list", "--customer", "Acme, Inc.", "--json"), 0);
+    expect_json("j -> 0 ->> 'name' = 'a' and j -> 1 is null");
+    expect_status(RUN("subscription", "list", "--customer", "", "--json"), 0); // an unset variable selects nothing
+    expect_json("j -> 0 is null");
+    expect_status(RUN("subscription", "show", "b", "--json"), 0);
+    expect_json("j ->> 'customer' = 'Globex'");
+}
+END_TEST
+
 void subscription_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "subscription", 60);
     tcase_add_test(tcase, test_subscription_life);
+    tcase_add_test(tcase, operators_find_a_customer);
     tcase_add_test(tcase, remove_asks_on_a_terminal);
     tcase_add_test(tcase, test_subscription_refusals);
     add_long_test(tcase, test_subscription_test);
