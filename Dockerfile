@@ -25,7 +25,7 @@ RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-ins
       librdkafka1 libnats3.10 \
     && rm -rf /var/lib/apt/lists/*
 # Mount points for docker-compose.yml. A new volume inherits its directory's owner. The postgres and redis images also use 999.
-RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway demo operator console rekey app; do \
+RUN cd / && for name in setup postgres roles redis migrate apply relay dispatcher gateway portal demo operator console rekey app; do \
       install -d -o 999 -g 999 -m 700 /secrets/$name; done
 COPY --from=build /out/usr/bin/ /usr/bin/
 COPY --from=build /build/packaging/docker-env /usr/bin/

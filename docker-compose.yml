@@ -1,5 +1,5 @@
 # A production setup: any number of each process, and one proxy. Only the proxy is published, on loopback.
-#   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2
+#   docker compose up --build --scale relay=2 --scale dispatcher=3 --scale gateway=2 --scale portal=2
 # Only PostgreSQL holds durable data. The service `setup` generates all passwords and keys at the first start
 # and gives each service only its own (docs/compose.md).
 x-hardened: &hardened
@@ -66,6 +66,7 @@ services:
       - secrets-relay:/secrets/relay
       - secrets-dispatcher:/secrets/dispatcher
       - secrets-gateway:/secrets/gateway
+      - secrets-portal:/secrets/portal
       - secrets-demo:/secrets/demo
       - secrets-operator:/secrets/operator
       - secrets-console:/secrets/console
@@ -208,6 +209,22 @@ services:
     networks: [front, database, redis]
     depends_on: *after-migrate
 
+  # The page and the API for customers, which the proxy serves below /portal/ (docs/portal.md). Its login is in no group.
+  portal:
+    <<: *rowbell
+    command: ["rowbell-portal"]
+    environment:
+      <<: *environment
+      ROWBELL_LISTEN: 0.0.0.0:8090
+      # The origins that may frame the page and call the API: https://app.example
+      ROWBELL_ALLOW_ORIGIN: ${ROWBELL_ALLOW_ORIGIN:-}
+    volumes:
+      - secrets-portal:/secrets:ro
+    networks: [front, database]
+    depends_on:
+      migrate:
+        condition: service_completed_successfully
+
   proxy:
     <<: *proxy
     # Set ROWBELL_BIND to publish beyond loopback. For TLS, uncomment the lines with 8443 and tls, and put cert.pem, key.pem (both
@@ -314,7 +331,7 @@ networks:
     internal: true
   demo:
     internal: true
-  # The proxy has a fixed address because gateways trust it. Gateways get addresses from the upper half of the range.
+  # The proxy has a fixed address because gateways trust it. Other services get addresses from the upper half of the range.
   front:
     internal: true
     ipam:
@@ -334,6 +351,7 @@ volumes:
   secrets-relay:
   secrets-dispatcher:
   secrets-gateway:
+  secrets-portal:
   secrets-demo:
   secrets-operator:
   secrets-console:

@@ -11,9 +11,12 @@ unit_values = {
 }
 configure_file(input: 'systemd/console.service.in', output: 'rowbell-console.service', configuration: unit_values,
   install_dir: unit_directory)
-foreach process : ['relay', 'dispatcher', 'gateway']
+inner_values = {'USER': 'rowbell', 'SHARED_FILE': 'EnvironmentFile=-' + config_directory / 'rowbell.env'}
+# The portal faces the internet. As another user, it cannot read the environment of a dispatcher.
+portal_values = {'USER': 'rowbell-portal', 'SHARED_FILE': '# rowbell.env is left out, because it may hold the sealing key.'}
+foreach process : ['relay', 'dispatcher', 'gateway', 'portal']
   configure_file(input: 'systemd/process.service.in', output: 'rowbell-' + process + '@.service',
-    configuration: unit_values + {'PROCESS': process},
+    configuration: unit_values + {'PROCESS': process} + (process == 'portal' ? portal_values : inner_values),
     install_dir: unit_directory)
 endforeach
 install_data('systemd/rowbell.target', install_dir: unit_directory)

@@ -16,7 +16,7 @@ import { Stack } from './stack.mjs';
 import * as upgrade from './upgrade.mjs';
 import { committed, declared, schema, write } from './writer.mjs';
 
-const SCALE = { relay: 2, dispatcher: 3, gateway: 2 };
+const SCALE = { relay: 2, dispatcher: 3, gateway: 2, portal: 2 };
 const DRAINED_MS = 90_000; // the lease of a crashed dispatcher (30 s), and the load of a busy machine
 const ARRIVAL_MS = 45_000; // of something that must come although a container has just gone
 const POISON_NOTE = 1_000_000_000;
@@ -73,7 +73,7 @@ after(async () => {
     if (!process.env.ROWBELL_TEST_KEEP) await stack.remove();
 });
 
-step('the fleet starts: two relays, three dispatchers, two gateways, one proxy', async () => {
+step('the fleet starts: two relays, three dispatchers, two gateways, two portals, one proxy', async () => {
     // The endpoint is on this machine, whose address in their network is known when the network is made.
     await stack.compose('up', '-d', '--no-build', 'setup');
     stack.environment.ROWBELL_ALLOW_EGRESS = `${await stack.hostAddress()}/32`;
@@ -112,6 +112,12 @@ step('the proxy clears what gateways believe of a proxy, and takes one request f
 step('the proxy serves TLS and HTTP/2 as docker-compose.yml says', () => hostile.proxyServesTls(stack));
 step('without a token nobody enters, and nothing but streams is there', () => hostile.onlyTokensOpen(proxyUrl));
 step('only the demo is anonymous, and runs only with its profile', () => hostile.onlyTheDemoIsAnonymous(stack, proxyUrl, demoUrl));
+
+step('the application makes a link, which opens the portal behind the proxy', async () => {
+    const link = await stack.psql(`set role app_login; select link from rowbell.portal_link('${proxyUrl}/portal', 'acme', '{notes.*}')`);
+    const headers = { authorization: `Bearer ${link.split('#token=')[1]}` };
+    assert.equal((await (await fetch(`${proxyUrl}/portal/api/v1/session`, { headers })).json()).customer, 'acme');
+});
 
 step('the console runs on request, on loopback, and needs its token', async () => {
     await stack.compose('up', '-d', '--no-deps', 'console');

@@ -7,6 +7,7 @@ const FLEET = {
     relay: { variables: ['DATABASE_URL'], login: 'relay_login' },
     dispatcher: { variables: ['DATABASE_URL', 'REDIS_URL', 'ROWBELL_SECRET_KEY'], login: 'dispatcher_login' },
     gateway: { variables: ['DATABASE_URL', 'REDIS_URL', 'ROWBELL_JWT_SECRET'], login: 'gateway_login' },
+    portal: { variables: ['DATABASE_URL'], login: 'portal_login' },
 };
 const TOOLS = {
     operator: ['DATABASE_URL', 'ROWBELL_SECRET_KEY'],
@@ -27,6 +28,7 @@ const NETWORKS = {
     relay: ['database'],
     dispatcher: ['database', 'egress', 'redis'],
     gateway: ['database', 'front', 'redis'],
+    portal: ['database', 'front'],
     proxy: ['front', 'public'],
     postgres: ['database'],
     redis: ['redis'],

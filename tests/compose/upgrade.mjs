@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { until } from '../reconcile/clock.mjs';
 
 const SOON_MS = 90_000;
-const SERVICES = ['relay', 'dispatcher', 'gateway'];
-const LOGINS = ['migrate', 'apply', 'relay', 'dispatcher', 'gateway', 'operator', 'app'].map((name) => `${name}_login`).join(', ');
+const SERVICES = ['relay', 'dispatcher', 'gateway', 'portal'];
+const LOGINS = ['migrate', 'apply', 'relay', 'dispatcher', 'gateway', 'portal', 'operator', 'app'].map((name) => `${name}_login`).join(', ');
 
 let note = 2_000_000_000;
 async function deliveryArrives(stack, channel) {

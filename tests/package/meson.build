@@ -5,6 +5,12 @@ test_scripts += {'package-e2e': {
   'needs': ['node'],
 }}
 
+test_scripts += {'portal_proxy-e2e': {
+  'sources': files('portal_proxy.test.mjs'),
+  'needs': ['browser', 'npm'],
+  'suites': ['portal', 'long'],
+}}
+
 test_scripts += {'package_release-e2e': {
   'sources': files('release/programs.test.mjs', 'release/release.test.mjs'),
   'needs': ['node'],

@@ -1,9 +1,10 @@
-// The ways to start the portal: `rowbell dev` and `rowbell portal`.
+// The ways to start the portal: `rowbell dev`, `rowbell portal` and its systemd unit.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { test } from 'node:test';
-import { server, world } from './world.mjs';
+import { bin, server, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
 const WITH_KEY = `env ROWBELL_SECRET_KEY=${Buffer.alloc(32).toString('base64')}`;
@@ -48,4 +49,12 @@ test('start: rowbell portal passes its flags on, but not the key', HANG, async t
   await assertLinkWorks(sql, `http://${address}`);
   portal.kill('SIGTERM');
   assert.equal(await portal.ended, 0);
+});
+
+test('start: the unit of the portal shares neither its user nor a file with the others', () => {
+  /** @param {string} name */
+  const settings = name => [...readFileSync(`${bin}/packaging/rowbell-${name}@.service`, 'utf8')
+    .matchAll(/^(?:User=|EnvironmentFile=-\/.*\/)(.*)/gm)].map(match => match[1]);
+  assert.deepEqual(settings('portal'), ['rowbell-portal', 'portal.env', 'portal-%i.env']);
+  assert.deepEqual(settings('dispatcher'), ['rowbell', 'rowbell.env', 'dispatcher.env', 'dispatcher-%i.env']);
 });

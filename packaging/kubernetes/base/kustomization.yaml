@@ -6,6 +6,7 @@ resources:
   - relay.yaml
   - dispatcher.yaml
   - gateway.yaml
+  - portal.yaml
   - admin.yaml
   - network.yaml
 configMapGenerator:

@@ -12,7 +12,7 @@ spec:
         - namespaceSelector:
             matchLabels: {kubernetes.io/metadata.name: monitoring}
       ports: [{port: admin}]
-    - ports: [{port: http}] # only gateways have this port
+    - ports: [{port: http}] # only gateways and portals have this port
   egress:
     - ports:
         - {port: 53, protocol: UDP}

@@ -1,4 +1,4 @@
-# The settings that all three Deployments share.
+# The settings that all Deployments share.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -12,7 +12,7 @@ spec:
       automountServiceAccountToken: false
       # Service links would add variables named ROWBELL_*.
       enableServiceLinks: false
-      # The gateway's preStop (5 s), --drain (25 s), and 5 s more.
+      # The preStop of gateways and portals (5 s), --drain (25 s), and 5 s more.
       terminationGracePeriodSeconds: 35
       securityContext:
         runAsNonRoot: true

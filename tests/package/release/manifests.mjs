@@ -16,7 +16,9 @@ for (const manifest of manifests) {
   }
 }
 const containers = manifests.flatMap(({ spec }) => spec?.template?.spec.containers ?? []);
-assert.deepEqual(containers.map(({ securityContext }) => securityContext.readOnlyRootFilesystem), [true, true, true, true]);
+assert.deepEqual(containers.map(({ securityContext }) => securityContext.readOnlyRootFilesystem), [true, true, true, true, true]);
+const portal = containers.find(({ command }) => command[0] === 'rowbell-portal');
+assert.deepEqual(portal.envFrom, [{ secretRef: { name: 'rowbell-portal' } }], 'the portal shares no Secret');
 const [file, job] = ['ConfigMap', 'Job'].map(wanted => manifests.find(({ kind }) => kind === wanted));
 assert.deepEqual(Object.keys(file.data), ['rowbell.yaml']);
 assert.equal(job.spec.template.spec.volumes[0].configMap.name, file.metadata.name);

@@ -30,7 +30,7 @@ time {
 }
 
 echo '== the services deliver to the same inbox'
-for name in relay dispatcher gateway; do wait_for grep -q "${name}_started" dev.log; done
+for name in relay dispatcher gateway portal; do wait_for grep -q "${name}_started" dev.log; done
 mapfile -t children < <(sed -n 's/.* runs as process //p' dev.log)
 kill -STOP "${children[@]}"
 psql -q $url -c "select pg_terminate_backend(pid) from pg_stat_activity where application_name like 'rowbell-%'" >/dev/null
@@ -47,7 +47,13 @@ if systemctl start rowbell-gateway@1 2>/dev/null; then false; fi
 wait_for bash -c 'journalctl -t rowbell | grep -m 1 -e --auth'
 echo ROWBELL_AUTH=none >/etc/rowbell/gateway-1.env
 systemctl restart rowbell-gateway@1
-units=(rowbell-{relay,dispatcher,gateway}@1)
+
+echo '== the portal has its own login, and nothing of rowbell.env'
+runuser -u postgres -- psql -q app -c "create role portal login password 'x'" -c 'grant usage on schema rowbell to portal'
+echo SHARED=1 >>/etc/rowbell/rowbell.env
+eval "$(commands installing.md 'The portal' | sed 's|PASSWORD@host|x@localhost|')"
+if grep -qz SHARED "/proc/$(systemctl show --property MainPID --value rowbell-portal@1)/environ"; then false; fi
+units=(rowbell-{relay,dispatcher,gateway,portal}@1)
 processes() { systemctl show --property MainPID --value "${units[@]}" | xargs; }
 
 echo '== the console is off until it has a token'
@@ -68,7 +74,7 @@ for unit in "${units[@]}" rowbell-console; do
     systemd-analyze security --threshold 15 "$unit" | tail -1
 done
 runuser -u rowbell -- test ! -r /etc/rowbell/rowbell.env
-ls /usr/share/man/man1/rowbell{,-relay,-dispatcher,-gateway}.1.gz >/dev/null
+ls /usr/share/man/man1/rowbell{,-relay,-dispatcher,-gateway,-portal}.1.gz >/dev/null
 
 echo '== an upgrade leaves the processes running; the target restarts them'
 before=$(processes)
@@ -82,6 +88,6 @@ systemctl start "${units[@]}"
 echo '== removal'
 eval "$(commands installing.md Uninstalling | sed 's/^apt /apt-get -qqy /')"
 is_true "select to_regnamespace('rowbell') is null and count(*) = 2 from posts"
-[ "$(processes)" = '0 0 0' ]
+[ "$(processes)" = '0 0 0 0' ]
 [ ! -e /usr/bin/rowbell ]
 touch passed
