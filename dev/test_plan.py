@@ -34,7 +34,7 @@ class Test:
 
 @functools.cache
 def cases_in(source: Path) -> list[str]:
-    found = re.findall(r"^(?:START_TEST\((\w+)|test\('((?:[^'\\]|\\.)+)')", source.read_text(), re.M)
+    found = re.findall(r"^(?:START_TEST\((\w+)|test(?:EachLogin)?\('((?:[^'\\]|\\.)+)')", source.read_text(), re.M)
     return [in_c or in_javascript for in_c, in_javascript in found]
 
 

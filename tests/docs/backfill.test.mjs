@@ -3,14 +3,14 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
-import { test } from 'node:test';
 import { promisify } from 'node:util';
+import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'paid', 6)`;
 
-test('docs/backfill.md: existing rows for a new subscriber', { timeout: 300_000 }, async t => {
-  const { sh, sql, env } = await world(t, ORDERS, [['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
+testEachLogin('docs/backfill.md: existing rows for a new subscriber', async (t, login) => {
+  const { sh, sql, env } = await world(t, ORDERS, [['rowbell-dispatcher', '--allow-egress', '127.0.0.1']], login);
   /** @type {{type: string, data: Record<string, unknown>}[]} */
   const events = [];
   const server = createServer(async (request, response) => {

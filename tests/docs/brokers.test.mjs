@@ -1,10 +1,10 @@
-// The five commands of docs/brokers.md, against the mock cluster that kcat starts.
+// The commands of docs/brokers.md, against the mock cluster that kcat starts.
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
-import { test } from 'node:test';
+import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
-test('docs/brokers.md: five commands lead from a table to a message in a topic', { timeout: 600_000 }, async t => {
+testEachLogin('docs/brokers.md: all orders reach one topic, and paid orders another', async (t, login) => {
   const kafka = spawn('kcat', ['-P', '-b', 'unused', '-t', 'rowbell.orders', '-X', 'test.mock.num.brokers=1'], { stdio: ['pipe', 'ignore', 'pipe'] });
   t.after(() => kafka.kill('SIGKILL'));
   let log = '';
@@ -13,10 +13,14 @@ test('docs/brokers.md: five commands lead from a table to a message in a topic',
   const [address] = log.match(/127\.0\.0\.1:\d+/);
 
   const { sh } = await world(t, 'create table orders (id int primary key, status text, total numeric)',
-    [['rowbell-relay'], ['rowbell-dispatcher', '--allow-egress', '127.0.0.1']]);
-  const [commands] = blocks('docs/brokers.md', 'sh');
-  assert.equal(commands.trim().split('\n').length, 5);
-  const [, key, value] = sh(commands.replaceAll('127.0.0.1:9092', address)).match(/^(\S+) (\{.*\})$/m);
+    [['rowbell', 'dev', '--listen', '127.0.0.1:0']], login);
+  const [commands, onlyPaid, ...others] = blocks('docs/brokers.md', 'sh').map(block => block.replaceAll('127.0.0.1:9092', address));
+  assert.equal(others.length, 0, 'each block is run here');
+  const [, key, value] = sh(commands).match(/^(\S+) (\{.*\})$/m);
   assert.equal(key, 'orders/7');
   assert.deepEqual(JSON.parse(value).data.new, { status: 'open', total: 5 });
+
+  sh(onlyPaid.replace(/^psql/m, `psql -c 'update orders set total = 6'\n$&`));
+  const first = sh(`kcat -b ${address} -t paid-orders -C -c 1 -X allow.auto.create.topics=true`);
+  assert.deepEqual(JSON.parse(first).data.new, { status: 'paid', total: 6 });
 });

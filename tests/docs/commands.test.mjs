@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { readFileSync, readdirSync } from 'node:fs';
 import { test } from 'node:test';
+import { needs, testEachLogin } from './logins.mjs';
 import { bin, blocks, freePort, path, psql, root, server, shellBlocks, until, world } from './world.mjs';
 
 test('docs/installing.md: the processes, started by hand', { timeout: 300_000 }, async t => {
@@ -72,20 +73,21 @@ test('every flag that a document gives to a program is one of its flags', () => 
   assert.ok(seen > 0);
 });
 
-test('docs/indexing.md: a table is searchable, an engine is added, an index is rebuilt', { timeout: 300_000 }, async t => {
+testEachLogin('docs/indexing.md: a table is searchable, an engine is added, an index is rebuilt', async (t, login) => {
   const { sh, sql } = await world(t, `create table posts (id int primary key, tenant text, title text, body text);
     insert into posts values (1, 'tenant-7', 'Animals', 'a quick fox'), (2, 'tenant-8', 'Others', 'a quick fox')`,
-    [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']]);
-  const [first, engines, films, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
+    [['rowbell-relay'], ['rowbell-dispatcher', '--lanes', 'index']], login);
+  const [first, change, verify, rebuild, ...others] = blocks('docs/indexing.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
-  const [search, prefix, ...grants] = blocks('docs/indexing.md', 'sql');
+  const [engines] = blocks('docs/search-engines.md', 'sh'), [films] = blocks('docs/joined-tables.md', 'sh');
+  const [search, prefix, ...statements] = blocks('docs/indexing.md', 'sql').filter(block => login.roles || !needs(block));
   sh(first);
   await until('what was there is found', () => sql(search) !== '');
   sql(`insert into posts values (3, 'tenant-7', 'The hare', 'runs')`);
   await until('what is new is found', () => sql(search).split('\n').length === 2);
   assert.match(sql(search), /^posts\|1\|.*<mark>quick<\/mark> <mark>fox<\/mark>/m);
   assert.match(sh('rowbell index status search'), /posts/);
-  for (const statement of grants) sql(statement);
+  for (const statement of statements) sql(statement);
   sh(`KEY=secret\n${engines}`);
   assert.equal(sql(`select string_agg(name || ' ' || (settings ->> 'target'), ',' order by name) from rowbell.subscriptions where kind = 'index'`),
     'es elasticsearch,ms meilisearch,search postgres');
@@ -94,26 +96,23 @@ test('docs/indexing.md: a table is searchable, an engine is added, an index is r
   assert.equal(sql(search).split('\n').length, 2);
   assert.match(sh(verify), /^posts: 3 rows, 3 documents, 0 missing/m);
   assert.match(sql(prefix), /^1\|<mark>quick<\/mark> <mark>fox<\/mark> … Animals$/);
-  sql(`create table films (id int primary key, title text); create table actors (id int primary key, name text);
-    create table film_actors (film_id int references films, actor_id int references actors, primary key (film_id, actor_id));
-    insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
-  assert.ok(films.trim().split('\n').length < 10);
   sh(films);
+  sql(`insert into films values (1, 'Alien'); insert into actors values (1, 'Sigourney Weaver'); insert into film_actors values (1, 1)`);
   const cast = name => sql(`select document from rowbell.search_documents('${name}')`);
   await until('a film is found by its actor', () => cast('weaver') !== '');
-  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/indexing.md', 'json')[0]));
+  assert.deepEqual(JSON.parse(cast('weaver')), JSON.parse(blocks('docs/joined-tables.md', 'json')[0]));
   sql(`update actors set name = 'Tom Skerritt'`);
   await until('the film follows its actor', () => cast('skerritt') !== '');
   sh(change);
   await until('the body is no longer searched', () => sql(prefix) === '');
 });
 
-test('docs/receipts.md: from SQL, HTTP and the browser', { timeout: 300_000 }, async t => {
+testEachLogin('docs/receipts.md: from SQL, HTTP and the browser', async (t, login) => {
   const port = await freePort();
   const { sql, sh } = await world(t, `create table posts (id text primary key, title text); insert into posts values ('p1', 'old');
     select rowbell.publish('posts');
     select rowbell.add_index('search', '{posts.*}', null, '{"target": "postgres"}')`,
-    [['rowbell-relay'], ['rowbell-dispatcher'], ['rowbell-gateway', '--auth', 'none', '--listen', `127.0.0.1:${port}`]]);
+    [['rowbell-relay'], ['rowbell-dispatcher'], ['rowbell-gateway', '--auth', 'none', '--listen', `127.0.0.1:${port}`]], login);
   const [transaction, wait] = blocks('docs/receipts.md', 'sql');
   const [request] = blocks('docs/receipts.md', '').filter(block => block.startsWith('GET '));
   const [answer] = blocks('docs/receipts.md', 'json').map(JSON.parse);

@@ -5,7 +5,8 @@ import { once } from 'node:events';
 import { existsSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { blocks, freePort, psql, root, server, until, world } from './world.mjs';
+import { needs, testEachLogin } from './logins.mjs';
+import { blocks, freePort, psql, root, serverFor, until, world } from './world.mjs';
 
 const HANG = { timeout: 600_000 };
 
@@ -17,10 +18,10 @@ const OTHER_PAGES = {
   'backfill.md': 'tests/docs/backfill.test.mjs',
   'timers.md': 'tests/docs/timers.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
-  'event-types.md': 'tests/contract',
   'row-values.md': 'tests/docs/values.test.mjs',
   'several-databases.md': 'tests/docs/scaling.test.mjs',
   'indexing.md': 'tests/docs/commands.test.mjs',
+  'search-engines.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/worker/guide.test.mjs',
   'portal.md': 'tests/hostile/test_portal.c',
@@ -42,7 +43,7 @@ const REPLACEMENTS = [
   [/^rowbell console.*/gm, serveUntil('http://')],
   [/^rowbell doctor/m, '$& || [ $? = 5 ]'],
   [/^rowbell deliver/m, '{ $& || [ $? = 5 ]; } 2>&1 | grep partner'],
-  [/rowbell subscription test partner/, '{ $& || true; } 2>&1 | grep "no such name"'],
+  [/rowbell subscription test partner( --type \S+)?/, '{ $& || true; } 2>&1 | grep "no such name"'],
 ];
 
 const APPLICATION = `
@@ -52,29 +53,39 @@ const APPLICATION = `
   alter table rowbell.events alter seq restart with 1;
   insert into posts select i, 'tenant-1', 'title' from generate_series(1, 42) i`;
 
-test('docs: every example runs, as a login that is no superuser', HANG, async t => {
+// What a page says that its examples assume.
+const ORDERS = `psql -c 'create table orders (id int primary key, status text)'; rowbell publish orders --include id,status`;
+const ASSUMED = {
+  'event-types.md': `${ORDERS}; rowbell subscription set partner --type 'orders.*'; echo '{"type": "object"}' >sent.json`,
+  'webhooks.md': ORDERS,
+};
+
+testEachLogin('docs: every example runs', async (t, login) => {
   for (const other of Object.values({ ...OTHER_PAGES, ...OTHER_BLOCKS })) assert.ok(existsSync(root + other), other);
-  for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${server}/postgres`, `create role ${role}`);
+  const { reader, superuser } = await serverFor(login);
+  for (const role of ['app', 'app_owner', 'alice', 'gateway_login']) psql(`${login.roles ? reader : superuser}/postgres`, `create role ${role}`);
 
   const failures = [];
   for (const page of readdirSync(`${root}docs`).filter(file => file.endsWith('.md') && !OTHER_PAGES[file])) {
     const text = readFileSync(`${root}docs/${page}`, 'utf8');
     const examples = [...text.matchAll(/^```(sh|sql)\n(.*?)^```/gms)]
-      .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)));
+      .filter(([block]) => !Object.keys(OTHER_BLOCKS).some(words => block.includes(words)))
+      .filter(([, , printed]) => login.roles || !needs(printed));
     if (examples.length === 0) continue;
 
-    const { sh, url, superuserUrl } = await world(t, APPLICATION);
+    const { sh, url, superuserUrl } = await world(t, APPLICATION, [], login);
     if (!text.includes('add webhook partner')) sh(`rowbell subscription add webhook partner https://partner.example/ --type 'posts.*'`);
     sh('rowbell-relay --once');
     const folder = mkdtempSync(`${tmpdir()}/rowbell-docs-`);
     t.after(() => rmSync(folder, { recursive: true }));
     writeFileSync(`${folder}/rowbell.yaml`, blocks(`docs/${page}`, 'yaml')[0] ?? '');
+    if (ASSUMED[page]) sh(`cd ${folder}\n${ASSUMED[page]}`);
     for (const [, language, printed] of examples) {
       const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
-      const login = input.includes('follow_ddl(') ? superuserUrl : url; // the documented exception
+      const database = needs(printed) === 'a superuser' ? superuserUrl : url;
       try {
-        if (language === 'sh') sh(`cd ${folder}\n${input}`);
-        else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', login], { input, stdio: 'pipe' });
+        if (language === 'sh') sh(`cd ${folder}; DATABASE_URL=${database}\n${input}`);
+        else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', database], { input, stdio: 'pipe' });
       } catch (error) {
         failures.push(`docs/${page}:\n${printed}${error.stdout}${error.stderr}`);
       }
@@ -86,7 +97,7 @@ test('docs: every example runs, as a login that is no superuser', HANG, async t 
 test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
   const terminals = [];
   t.after(() => Promise.all(terminals.map(close => close())));
-  const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false });
+  const { sh, sql, env, url } = await world(t, 'select', [], { migrated: false, roles: false });
   const terminal = command => {
     const child = spawn('bash', ['-c', `exec ${command}`], { env: { ...env, no_proxy: '*' }, stdio: ['ignore', 'pipe', 'pipe'] });
     const ended = once(child, 'exit');
@@ -108,5 +119,6 @@ test('docs/start.md: the tutorial shows what it promises', HANG, async t => {
   sh(update);
   await curlPrints('data: {"table":"notes","key":"1","op":"update"}');
   assert.match(sh(search), /bell <mark>rings<\/mark>/);
-  assert.equal(sql('show is_superuser'), 'off');
+  assert.equal(sql('select rolsuper, rolcreaterole from pg_roles where rolname = current_user'), 'f|f');
+  assert.equal(sql(`select count(*) from pg_roles where rolname like 'rowbell%'`), '0');
 });

@@ -9,6 +9,7 @@ test_scripts += {'docs-e2e': {
     'links.test.mjs',
     'reference.test.mjs',
     'schema.test.mjs',
+    'wording.test.mjs',
   ),
   'needs': ['npm'],
 }}

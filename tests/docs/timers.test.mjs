@@ -1,11 +1,11 @@
 // The examples of docs/timers.md.
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
-import { HANG, project, summary } from '../apply/project.mjs';
+import { TABLES, project, summary } from '../apply/project.mjs';
+import { testEachLogin } from './logins.mjs';
 import { blocks } from './world.mjs';
 
-test('docs/timers.md: a timer, a schedule, its file, and the commands', HANG, async t => {
-  const p = await project(t);
+testEachLogin('docs/timers.md: a timer, a schedule, its file, and the commands', async (t, login) => {
+  const p = await project(t, TABLES, login);
   const [later, ...otherSql] = blocks('docs/timers.md', 'sql');
   const [add, operate, ...otherShell] = blocks('docs/timers.md', 'sh');
   assert.deepEqual([...otherSql, ...otherShell], [], 'each block is run here');

@@ -1,10 +1,13 @@
-// The commands of docs/row-values.md and of the formats in docs/webhooks.md, with a real receiver.
+// The commands of docs/row-values.md, docs/schema-changes.md and the formats in docs/webhooks.md, with a real receiver.
 import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
+import { promisify } from 'node:util';
 import { HTTP } from 'cloudevents';
 import { Webhook } from 'standardwebhooks';
+import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
 const ORDERS = `create table orders (id int primary key, status text, total numeric); insert into orders values (7, 'open', 5), (8, 'open', 6)`;
@@ -31,8 +34,8 @@ async function receiver(t) {
   return { requests, here: (/** @type {string} */ script) => script.replace(/https:\/\/[a-z.]+(\/\w+)/g, `http://127.0.0.1:${port}$1 --allow-http`) };
 }
 
-test('docs/row-values.md: a webhook only when an order becomes paid, and who did it', { timeout: 300_000 }, async t => {
-  const { sh, sql } = await world(t, ORDERS, PROGRAMS);
+testEachLogin('docs/row-values.md: a webhook only when an order becomes paid, and who did it', async (t, login) => {
+  const { sh, sql } = await world(t, ORDERS, PROGRAMS, login);
   const { requests, here } = await receiver(t);
   const [wish, context, ...others] = blocks('docs/row-values.md', 'sh');
   assert.equal(others.length, 0, 'each block is run here');
@@ -50,6 +53,27 @@ test('docs/row-values.md: a webhook only when an order becomes paid, and who did
   assert.deepEqual(data, { ...printed, version: data.version });
   assert.deepEqual(JSON.parse(traced.body).data.context, { actor: 'ann' });
   assert.equal(traced.headers.traceparent, TRACE);
+});
+
+test('docs/schema-changes.md: what a receiver gets after each migration', { timeout: 300_000 }, async t => {
+  const { sh, sql, env } = await world(t, 'select', [], { roles: false });
+  const { requests, here } = await receiver(t);
+  const [rename, keepName, newName, add, drop, retype, ...others] = blocks('docs/schema-changes.md', 'sh');
+  assert.equal(others.length, 0, 'each block is run here');
+  const delivered = async () => {
+    await promisify(execFile)('rowbell', ['deliver'], { env });
+    return requests.splice(0).map(request => JSON.parse(request.body).data);
+  };
+
+  sh(here(rename));
+  assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', total: 5 }]);
+  for (const [commands, values] of [[keepName, { total: 6 }], [newName, { amount: 7 }], [add, { amount: 8, note: null }], [drop, { amount: 9 }]]) {
+    sh(commands);
+    sql('update invoices set amount = amount + 1');
+    assert.deepEqual((await delivered()).map(data => data.new), [{ status: 'open', ...values }], commands);
+  }
+  sh(retype);
+  assert.deepEqual((await delivered()).map(data => [data.key, data.op]), [['', 'update']]);
 });
 
 test('docs/webhooks.md: the SDK of CloudEvents reads that format', { timeout: 300_000 }, async t => {

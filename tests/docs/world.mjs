@@ -1,5 +1,6 @@
 // The reader's situation: a PostgreSQL server with a login that can create databases and roles, but is no superuser.
-// The server is private, because the examples create roles.
+// The server is private, because the examples create roles. With `roles: false`, the login is that of the README, which only
+// owns its database. It has a second server, on which Rowbell's groups do not exist.
 import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -34,33 +35,45 @@ const [nameServerPort] = await once(nameServer, 'message');
 nameServer.unref();
 process.env.ROWBELL_DNS_SERVERS = `127.0.0.1:${nameServerPort}`;
 
-// The server stops when the script's input closes, so it also stops if this process is killed.
-const cluster = spawn('bash', ['-euc', `. dev/lib.sh
-  run=$(mktemp -d)
-  trap 'pg_stop "$run" immediate; pg_remove "$run"; rm -rf "$run"' EXIT
-  pg_make "$run" "$ROWBELL_TEST_PLACE" </dev/null
-  pg_start "$run" fsync=off autovacuum=off </dev/null
-  echo "$pg_url"
-  cat`], { cwd: root, detached: true, stdio: ['pipe', 'pipe', 'inherit'] });
-const stopped = once(cluster, 'exit');
-after(async () => {
-  cluster.stdin.end();
-  await stopped;
-});
-const [superuser] = await Promise.race([once(createInterface(cluster.stdout), 'line'), stopped]);
-assert.equal(cluster.exitCode, null, 'PostgreSQL has started');
+const stops = [];
+after(() => Promise.all(stops.map(stop => stop())));
 
-export const server = superuser.replace('//postgres:', '//you:');
-psql(`${superuser}/postgres`, `create role you login createdb createrole password '${new URL(server).password}'`);
-psql(`${server}/postgres`, 'create database migrated');
-execFileSync(`${bin}/cli/rowbell`, ['migrate', '--database-url', `${server}/migrated`], { stdio: 'pipe' });
+async function startServer({ roles }) {
+  // The server stops when the script's input closes, so it also stops if this process is killed.
+  const cluster = spawn('bash', ['-euc', `. dev/lib.sh
+    run=$(mktemp -d)
+    trap 'pg_stop "$run" immediate; pg_remove "$run"; rm -rf "$run"' EXIT
+    pg_make "$run" "$ROWBELL_TEST_PLACE" </dev/null
+    pg_start "$run" fsync=off autovacuum=off </dev/null
+    echo "$pg_url"
+    cat`], { cwd: root, detached: true, stdio: ['pipe', 'pipe', 'inherit'] });
+  const stopped = once(cluster, 'exit');
+  stops.push(async () => {
+    cluster.stdin.end();
+    await stopped;
+  });
+  const [superuser] = await Promise.race([once(createInterface(cluster.stdout), 'line'), stopped]);
+  assert.equal(cluster.exitCode, null, 'PostgreSQL has started');
+
+  const reader = superuser.replace('//postgres:', '//you:');
+  psql(`${superuser}/postgres`, `create role you login ${roles ? 'createdb createrole' : ''} password '${new URL(reader).password}'`);
+  psql(`${superuser}/postgres`, 'create database migrated owner you');
+  execFileSync(`${bin}/cli/rowbell`, ['migrate', ...roles ? [] : ['--no-roles'], '--database-url', `${reader}/migrated`], { stdio: 'pipe' });
+  return { superuser, reader };
+}
+
+const withRoles = await startServer({ roles: true });
+let withoutRoles;
+export const server = withRoles.reader;
+export const serverFor = async ({ roles }) => roles ? withRoles : withoutRoles ??= startServer({ roles });
 
 // A database of its own with programs on it; what a document prints is run with these in the environment, as a person
 // has them.
-export async function world(t, schema, programs = [], { migrated = true } = {}) {
+export async function world(t, schema, programs = [], { migrated = true, roles = true } = {}) {
+  const { superuser, reader } = await serverFor({ roles });
   const name = `test_docs_${process.pid}_${Math.floor(Math.random() * 1e9)}`;
-  const url = `${server}/${name}`;
-  psql(`${server}/postgres`, `create database ${name} template ${migrated ? 'migrated' : 'template1'}`);
+  const url = `${reader}/${name}`;
+  psql(`${superuser}/postgres`, `create database ${name} owner you template ${migrated ? 'migrated' : 'template1'}`);
   const { hostname, port, username, password } = new URL(url);
   const env = { ...process.env, PATH: path, DATABASE_URL: url, PGHOST: hostname, PGPORT: port, PGUSER: username,
     PGPASSWORD: decodeURIComponent(password), PGDATABASE: name };

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
+import { testEachLogin } from '../docs/logins.mjs';
 import { blocks, root, until } from '../docs/world.mjs';
 import { ATTEMPTS, ERRORS, HANG, numbers, queue } from './queue.mjs';
 
@@ -21,8 +22,8 @@ function replaced(text, pattern, replacement) {
   return text.replace(pattern, replacement);
 }
 
-test('documented_workers: each example works, and survives a closed connection and a NUL in an error', HANG, async t => {
-  const q = await queue(t), cwd = application(q);
+testEachLogin('documented_workers: each example works, and survives a closed connection and a NUL in an error', async (t, login) => {
+  const q = await queue(t, {}, login), cwd = application(q);
   const [setUp, runner] = examples('sh'), [node, exactlyOnce] = examples('js'), [python] = examples('python');
   const signUp = (...data) => {
     q.sql(`select rowbell.record('user.signed_up', 'users/2', data) from unnest(array['${data.join(`', '`)}']::jsonb[]) data`);

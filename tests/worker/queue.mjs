@@ -20,11 +20,11 @@ export function cleanups(t) {
   return step => steps.push(step);
 }
 
-export async function queue(t, options = {}) {
+export async function queue(t, options = {}, login = {}) {
   const atEnd = cleanups(t);
   const database = await world(t, `create table greetings (email text not null);
     select rowbell.declare_type('mail'), rowbell.declare_type('other');
-    select rowbell.add_worker('w', '{mail,other}', 't', '${JSON.stringify(options)}')`);
+    select rowbell.add_worker('w', '{mail,other}', 't', '${JSON.stringify(options)}')`, [], login);
   // Not psql: while the test waits for a program, a worker in this process stands still.
   const observer = new pg.Pool({ connectionString: database.url, max: 1, application_name: 'test' }).on('error', () => {});
   atEnd(() => observer.end());

@@ -1,0 +1,41 @@
+// The manual teaches one spelling of each command, and its guides use only the terms that a user knows.
+import assert from 'node:assert/strict';
+import { readFileSync, readdirSync } from 'node:fs';
+import { test } from 'node:test';
+
+process.chdir(new URL('../../', import.meta.url).pathname);
+const PAGES = ['README.md', ...readdirSync('docs').filter(file => file.endsWith('.md')).map(file => `docs/${file}`)];
+const FOR_CONTRIBUTORS = ['architecture', 'developing', 'stream-source', 'testing'].map(name => `docs/${name}.md`);
+
+// From docs/developing.md, "Internal terms". Pass, scan, shard and window are not checked, because they are also ordinary words.
+const INTERNAL_TERMS = /\b((the|its|a) base(?! (type|backup|image|URL))|parked|stored start|duty|low-water mark|housekeeper|appender|sweeps?|walk(s|ed)?)\b/gi;
+
+/** @type {[RegExp, string][]} */
+const OLD_SPELLINGS = [
+  [/(rowbell |`)requeue (jobs|events)/g, 'job requeue, event requeue'],
+  [/(rowbell |`)published (list|set)/g, 'table list, table set'],
+  [/rowbell unpublish/g, 'table unpublish'],
+  [/rowbell replay|`replay -/g, 'subscription replay'],
+  [/(rowbell |`)backfill (?!start|status|pause|resume|cancel)/g, 'backfill start, status, pause, resume, cancel'],
+  [/--uninstall|migrate --status/g, 'schema uninstall, schema status'],
+  [/rowbell\.publish\(/g, 'rowbell.publish_table'],
+];
+
+/** @param {string} page A phrase can span a line break, so the lines are joined. */
+const read = page => readFileSync(page, 'utf8').replace(/\s+/g, ' ');
+/** @param {string} text Flags, quoted messages and the targets of links keep their names. */
+const withoutCode = text => text.replace(/```.*?```|`.*?`|\]\(.*?\)/g, '_');
+/** @type {(text: string, pattern: RegExp) => string[]} */
+const excerpts = (text, pattern) => [...text.matchAll(pattern)].map(({ index }) => text.slice(index, index + 50));
+
+test('guides use no internal terms', () => {
+  const found = PAGES.filter(page => !FOR_CONTRIBUTORS.includes(page))
+    .flatMap(page => excerpts(withoutCode(read(page)), INTERNAL_TERMS).map(excerpt => `${page}: ${excerpt}`));
+  assert.deepEqual(found, []);
+});
+
+test('only the notes on upgrading use old spellings of commands', () => {
+  const found = PAGES.filter(page => page !== 'docs/upgrading.md').flatMap(page => OLD_SPELLINGS
+    .flatMap(([pattern, regular]) => excerpts(read(page), pattern).map(excerpt => `${page}: ${excerpt} (write: ${regular})`)));
+  assert.deepEqual(found, []);
+});
