@@ -16,6 +16,7 @@ const OTHER_PAGES = {
   'frameworks.md': 'tests/frameworks',
   'saas.md': 'tests/examples',
   'backfill.md': 'tests/docs/backfill.test.mjs',
+  'batches.md': 'tests/batches',
   'timers.md': 'tests/docs/timers.test.mjs',
   'brokers.md': 'tests/docs/brokers.test.mjs',
   'row-values.md': 'tests/docs/values.test.mjs',
@@ -79,12 +80,13 @@ testEachLogin('docs: every example runs', async (t, login) => {
     const folder = mkdtempSync(`${tmpdir()}/rowbell-docs-`);
     t.after(() => rmSync(folder, { recursive: true }));
     writeFileSync(`${folder}/rowbell.yaml`, blocks(`docs/${page}`, 'yaml')[0] ?? '');
+    writeFileSync(`${folder}/exported`, ''); // a reader stays in one shell, so variables last until the end of the page
     if (ASSUMED[page]) sh(`cd ${folder}\n${ASSUMED[page]}`);
     for (const [, language, printed] of examples) {
       const input = REPLACEMENTS.reduce((script, pair) => script.replace(...pair), printed);
       const database = needs(printed) === 'a superuser' ? superuserUrl : url;
       try {
-        if (language === 'sh') sh(`cd ${folder}; DATABASE_URL=${database}\n${input}`);
+        if (language === 'sh') sh(`cd ${folder}; . ./exported; trap 'export -p >exported' EXIT; DATABASE_URL=${database}\n${input}`);
         else execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', database], { input, stdio: 'pipe' });
       } catch (error) {
         failures.push(`docs/${page}:\n${printed}${error.stdout}${error.stderr}`);
