@@ -36,9 +36,9 @@ export const routes = {
     return rows;
   },
 
-  async 'POST /endpoints'(client, { url }) {
-    const { rows: [endpoint] } = await client.query('select name, secret from add_endpoint($1)', [url]);
-    return endpoint;
+  async 'POST /portal'(client) {
+    const { rows: [portal] } = await client.query('select webhook_portal() as link');
+    return portal;
   },
 
   // The gateway asks this, with the browser's cookie, before it opens a stream.

@@ -11,3 +11,6 @@ create role saas_app login password :'app_password' in role rowbell_app;
 -- Rowbell's processes. The dispatcher indexes the rows of all tenants, so it is a member of the tables' owner.
 create role saas_delivery login password :'delivery_password' in role rowbell_relay, rowbell_dispatcher, saas_deploy;
 create role saas_gateway login password :'gateway_password' in role rowbell_gateway;
+
+-- The portal faces the internet. It is in no group: a customer's token decides what a request may do.
+create role saas_portal login password :'portal_password';

@@ -20,6 +20,12 @@ async function refresh() {
   if (request === latestRequest) document.querySelector('ul')?.replaceChildren(...tasks.map(taskItem));
 }
 
+// A link expires, so each click asks for a new one.
+document.querySelector('button')?.addEventListener('click', async () => {
+  const { link } = await (await fetch('/portal', { method: 'POST' })).json();
+  location.assign(link);
+});
+
 connect('http://127.0.0.1:8080/events', {
   withCredentials: true,
   share: token,

@@ -1,4 +1,4 @@
-# saas_deploy applies this at every deploy. Customers' webhooks are not here: add_endpoint in schema.sql adds them.
+# saas_deploy applies this at every deploy. Customers' webhooks are not here: customers add them in the portal.
 tables:
   tasks:
     scope: tenant

@@ -32,14 +32,6 @@ create table comments (
 );
 create index on comments (tenant, task_id);
 
--- Which webhook belongs to which tenant. Each can have ten.
-create table endpoints (
-  name   text primary key default gen_random_uuid(),
-  tenant text not null default current_tenant() references tenants,
-  nth    int not null constraint ten_endpoints_at_most check (nth <= 10),
-  unique (tenant, nth)
-);
-
 alter table tasks enable row level security;
 alter table comments enable row level security;
 create policy own_rows on tasks to saas_app using (tenant = current_tenant());
@@ -50,19 +42,11 @@ grant select on tenants to saas_app;
 -- Values and search documents do not pass through policies, so Rowbell gives saas_app neither. The functions below
 -- run as saas_deploy, and confine their caller to the current tenant.
 
--- Adds a webhook with values. Plain HTTP is only for trying it on this machine.
-create function add_endpoint(url text) returns table (name text, secret text)
+-- Makes a link to the portal, where the tenant manages its webhooks. Plain HTTP is only for trying it on this machine.
+create function webhook_portal() returns text
 language sql security definer set search_path = pg_catalog, pg_temp as $$
-  with endpoint as (
-    insert into public.endpoints (nth)
-    select min(n) from generate_series(1, 11) n
-     where n not in (select nth from public.endpoints where tenant = public.current_tenant())
-    returning *)
-  select e.name, w.secret
-    from endpoint e,
-         rowbell.add_webhook(e.name, url, '{tasks.*,comments.*}', scope => e.tenant, options => jsonb_build_object(
-           'include', array['title', 'done', 'task_id', 'body'],
-           'allow_http', url ~ '^http://127[.]0[.]0[.]1:[0-9]+/')) w
+  select link from rowbell.portal_link('http://127.0.0.1:8090', public.current_tenant(), '{tasks.*,comments.*}',
+    include => '{title,done,task_id,body}', options => '{"max_endpoints": 10, "allow_http": true}')
 $$;
 
 -- Finds tasks by the words of their titles and comments.
@@ -71,5 +55,5 @@ language sql security definer set search_path = pg_catalog, pg_temp as $$
   select key::bigint, document ->> 'title' from rowbell.search_prefix(words, scope => public.current_tenant())
 $$;
 
-revoke execute on function add_endpoint, search_tasks from public;
-grant execute on function add_endpoint, search_tasks to saas_app;
+revoke execute on function webhook_portal, search_tasks from public;
+grant execute on function webhook_portal, search_tasks to saas_app;

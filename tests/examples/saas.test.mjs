@@ -9,9 +9,9 @@ import { chromiumStart } from '../browser/chromium.mjs';
 import { blocks, freePort, path, psql, root, server, until, world } from '../docs/world.mjs';
 
 const HANG = { timeout: 900_000 };
-const ports = { 3000: await freePort(), 4000: await freePort(), 8080: await freePort() };
-const withPorts = text => text.replace(/\b(3000|4000|8080)\b/g, port => ports[port]);
-const [LOGIN, CREATE, DEPLOY, START, TENANTS, WRITE, SEARCH, REMOVE, ...OTHERS] =
+const ports = { 3000: await freePort(), 4000: await freePort(), 8080: await freePort(), 8090: await freePort() };
+const withPorts = text => text.replace(/\b(3000|4000|8080|8090)\b/g, port => ports[port]);
+const [LOGIN, CREATE, DEPLOY, START, TENANTS, ENDPOINT, WRITE, SEARCH, REMOVE, ...OTHERS] =
   blocks('docs/saas.md', 'sh').map(withPorts);
 const IDLE = `select not exists (select from rowbell.job_states)
                  and not exists (select from rowbell.events where fanned_out_at is null)`;
@@ -77,6 +77,19 @@ async function livePage(browser, url) {
   return { changes, shows };
 }
 
+// Goes from Acme's page to the portal, and adds its endpoint there.
+async function addInPortal(browser, url) {
+  const page = await browser.newPage();
+  await page.goto(url);
+  await page.getByRole('button', { name: 'Manage webhooks' }).click();
+  await page.getByRole('link', { name: 'Add endpoint' }).click();
+  await page.getByLabel('Endpoint URL').fill(withPorts('http://127.0.0.1:4000/acme'));
+  for (const value of ['comments.*', 'tasks.*', 'title', 'body']) await page.locator(`input[value="${value}"]`).check();
+  await page.getByRole('button', { name: 'Add endpoint' }).click();
+  await page.getByText('whsec_').waitFor();
+  await page.close();
+}
+
 // The distinct webhooks that customer.js has printed for a tenant, with their values.
 function webhooks(output, tenant) {
   const events = [...output.matchAll(new RegExp(`^webhook /${tenant} (.*)\n`, 'gm'))].map(line => JSON.parse(line[1]));
@@ -90,12 +103,13 @@ test('docs/saas.md: a tenant gets only its own webhooks, results and changes, an
   const sql = statement => psql(`${server}/saas`, statement);
   const settled = () => until('all is delivered', () => sql(IDLE) === 't', 3);
   await run(LOGIN.replace('5432', port).replace('...', password) + CREATE + DEPLOY + START);
-  await until('all listen', () => ['application is at', 'customers are at', 'gateway_started']
+  await until('all listen', () => ['application is at', 'customers are at', 'gateway_started', 'portal_started']
     .every(words => (shell.output + shell.errors).includes(words)), 3);
   const urls = (await run(TENANTS)).match(/(?<=^open ).*/gm);
-  await run('rowbell apply --prune; rowbell plan');
   const browser = await chromiumStart();
   t.after(() => browser.close());
+  await addInPortal(browser, urls[0]);
+  await run(`${ENDPOINT}\nrowbell apply --prune; rowbell plan`);
   const acme = await livePage(browser, urls[0]), globex = await livePage(browser, urls[1]);
 
   await run(WRITE);
@@ -109,7 +123,8 @@ test('docs/saas.md: a tenant gets only its own webhooks, results and changes, an
   const asApplication = statement => `psql "postgres://saas_app:$app@/saas" -c "${statement}"`;
   await refuses('api "$globex" /done -d task_id=1', /error: 404/);
   await refuses('api "$globex" /comments -d task_id=1 -d body=x', /error: 400/);
-  await refuses('api "$globex" /endpoints -d url=nonsense', /error: 400/);
+  await refuses('api nobody /portal -X POST', /error: 401/);
+  await refuses(asApplication('select webhook_portal()'), /no tenant is set/);
   await refuses('api nobody /stream-access', /error: 401/);
   await refuses(asApplication("select search_tasks('order')"), /no tenant is set/);
   await refuses(asApplication(`select rowbell.add_webhook('w', 'https://127.0.0.1:${ports[4000]}/', '{tasks.*}', 'acme',

@@ -1,4 +1,4 @@
-// G7: with the statements of docs/portal.md, run as they are printed, a customer reaches only its own endpoints.
+// G7: with the statements of own_page.sql, a customer reaches only its own endpoints.
 #include "tests/support/fixture.h"
 #include <signal.h>
 #include <stdarg.h>
@@ -7,19 +7,13 @@
 
 static PGconn *app;
 
-static void run_document(void) {
+static void prepare_statements(void) {
     static char text[16384];
-    FILE *file = fopen(SOURCE_ROOT "/docs/portal.md", "r");
+    FILE *file = fopen(SOURCE_ROOT "/tests/hostile/own_page.sql", "r");
     ck_assert_ptr_nonnull(file);
     text[fread(text, 1, sizeof text - 1, file)] = '\0';
     fclose(file);
-    for (char *block = text; (block = strstr(block, "```sql\n"));) {
-        char *end = strstr(block, "\n```");
-        ck_assert_ptr_nonnull(end);
-        *end = '\0';
-        sql_run(app, block + strlen("```sql\n"));
-        block = end + 1;
-    }
+    sql_run(app, text);
 }
 
 __attribute__((format(printf, 1, 2))) static const char *ask(const char *format, ...) {
@@ -40,7 +34,7 @@ START_TEST(a_customer_reaches_only_its_own_endpoints) {
     sql_run(admin, "grant create on schema public to public; create table posts (id int primary key);"
                    "select rowbell.publish('posts')");
     app = PQconnectdb(fixture_login("rowbell_app"));
-    run_document();
+    prepare_statements();
     const char *anns = ask("execute add_endpoint('ann', 'https://127.0.0.2:1/')");
     const char *eves = ask("execute add_endpoint('eve', 'https://127.0.0.3:1/')");
     ck_assert_str_eq(sql_error(app, "execute add_endpoint('*', 'https://127.0.0.3:1/')"), "22023");
