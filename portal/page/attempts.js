@@ -50,7 +50,7 @@ async function openAttempt(path, mayRetry) {
 
 /** @param {string} path of the endpoint @param {Record<string, string>} query */
 function filters(path, { failed = "", event }) {
-  const choices = [["", "All"], ["true", "Failed"]].map(([value, label]) =>
+  const choices = [["", "All"], ["false", "Succeeded"], ["true", "Failed"]].map(([value, label]) =>
     link(withQuery(path, { failed: value, event }), label, { "aria-current": value === failed, data: { key: label } }));
   const label = "Find an event ID";
   const search = input("event", event, { type: "search", placeholder: label, "aria-label": label, data: { key: label, failed, event } });

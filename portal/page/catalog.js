@@ -21,13 +21,13 @@ function kindOf(schema) {
 
 /** @param {EventType} type */
 const definition = ({ schema, example }) => div("pair",
-  div("field", make("h2", {}, "Fields"),
+  div("field", make("h2", {}, "Fields of the data"),
     table(undefined, propertiesOf(schema), [
       ["Name", (it) => code(it.path)],
       ["Type", (it) => [kindOf(it.schema), small(it.schema.description)]],
     ], "The fields of this type are not described."),
     schema && make("details", {}, make("summary", {}, "JSON Schema"), jsonSnippet(JSON.stringify(schema)))),
-  example !== null && div("field", make("h2", {}, "Example"), jsonSnippet(JSON.stringify(example))));
+  example !== null && div("field", make("h2", {}, "Example data"), jsonSnippet(JSON.stringify(example))));
 
 /** @type {View} */
 export async function catalogView() {

@@ -32,7 +32,7 @@ function columnChoices(session, chosen = []) {
   const boxes = [...new Set([...session.columns, ...chosen])].map((value) =>
     checkbox(code(value), { name: "include", value, checked: chosen.includes(value) }));
   return boxes.length > 0 &&
-    group("Fields", "An event about a changed record has its key. It can also have the values of these fields.", div("actions", boxes));
+    group("Columns", "An event about a changed record has its key. It can also have the values of these columns.", div("actions", boxes));
 }
 
 /** The API never returns the values of headers, so they are kept or replaced as a whole. @param {string[]} names */
@@ -50,7 +50,7 @@ const advancedFields = (it) => folded("Advanced", it.condition || it.header_name
     "A JSON path on the event's data. An event is sent only if the result is true."),
   headerFields(it.header_names),
   field("Batch size", input("batch_size", it.batch_size, { type: "number", min: 1 }),
-    "The most events in one request. If it is empty, each event has its own request."),
+    "The most events in one request, whose body is then a JSON array. If it is empty, each event has its own request."),
   checkbox("Deliver in order", { name: "ordered", checked: it.ordered },
     "An event waits until the earlier events of its subject, such as one record, are delivered."));
 

@@ -57,7 +57,7 @@ const settings = (it) => record([
   ["Status", health(it)],
   ["Last delivery", time(it.last_success_at)],
   ["Events", chips(it.types)],
-  ["Fields", chips(it.include)],
+  ["Columns", chips(it.include)],
   ["Condition", code(it.condition)],
   ["Headers", chips(it.header_names)],
   ["Order", it.ordered && "In order for each subject"],

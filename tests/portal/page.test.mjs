@@ -1,0 +1,344 @@
+// The customer's page in Chromium, with a real portal, relay and dispatcher.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { after, afterEach, beforeEach, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import axe from 'axe-core';
+import { Webhook } from 'standardwebhooks';
+import { chromiumStart } from '../browser/chromium.mjs';
+import { psqlWait } from '../browser/harness.mjs';
+import { fixtureStart } from './fixture.mjs';
+
+const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
+
+// An application that can frame the page. It counts the page's requests for a token.
+async function applicationStart() {
+  const server = createServer((request, response) => response.setHeader('content-type', 'text/html').end(`
+    <textarea></textarea><iframe name="portal" width="1100" height="650"></iframe><iframe name="sibling" srcdoc=""></iframe>
+    <script>asked = 0; onmessage = event => asked += event.data.type === 'rowbell:token-needed'</script>`));
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return `http://127.0.0.1:${server.address().port}`;
+}
+
+const allowed = await applicationStart(), stranger = await applicationStart();
+const logo = fileURLToPath(new URL('logo.svg', import.meta.url));
+// White text cannot be read on this yellow, nor this yellow on white.
+const { sql, link, portal, receiver, stop } =
+  await fixtureStart({ flags: ['--allow-origin', allowed, '--name', 'Shop <b>', '--colour', '#ffdd00', '--logo', logo] });
+const browser = await chromiumStart();
+let page, view, errors; // view: the page, or the portal's frame in it
+
+beforeEach(async () => {
+  view = page = await browser.newPage();
+  errors = [];
+  page.on('pageerror', error => errors.push(error.stack));
+  receiver.answer = () => [200, 'thanks'];
+});
+afterEach(async () => {
+  await page.close();
+  assert.deepEqual(errors, []);
+});
+after(async () => {
+  await browser.close();
+  await stop();
+});
+
+const control = name => view.getByRole('button', { name, exact: true }).or(view.getByRole('link', { name, exact: true }));
+const click = name => control(name).first().click();
+const confirm = name => view.getByRole('dialog').getByRole('button', { name }).click();
+const sees = text => view.getByText(text).first().waitFor();
+const fill = (label, text) => view.getByLabel(label, { exact: true }).fill(text);
+const tick = value => view.locator(`input[value="${value}"]`).check();
+const hasRows = count => view.waitForFunction(n => document.querySelectorAll('tbody tr').length === n, count);
+const received = path => receiver.requests.filter(request => request.path === path);
+const order = (tenant, count = 1) =>
+  sql('insert into orders (tenant, total) select $1, 12345678901234567890.10 from generate_series(1, $2)', [tenant, count]);
+const attempted = ({ id }, count) => psqlWait(`select count(*) >= ${count} from rowbell.attempt_log('${id}')`);
+const revoke = name => sql('select rowbell.revoke_portal_links($1)', [name]);
+
+// Returns the link of a customer who has one endpoint, with that endpoint's id and URL.
+async function customer(name, members = {}) {
+  const made = await link(name), url = `${receiver.url}/${name}`;
+  const { status, body } = await portal.request(made.token, 'POST', '/endpoints', { url, types: ['orders.*'], ...members });
+  assert.equal(status, 201, body.detail);
+  return { ...made, id: body.id, url: body.url };
+}
+
+async function openEndpoint({ link, url }) {
+  await page.goto(link);
+  await click(url);
+  await sees('Attempts');
+}
+
+async function openFramed(origin, address) {
+  await page.goto(origin);
+  await page.locator('[name=portal]').evaluate((frame, src) => new Promise(onload => Object.assign(frame, { onload, src })), address);
+  view = page.frame('portal');
+}
+
+const postToken = (sender, token) =>
+  sender.evaluate(([token, origin]) => top.frames[0].postMessage({ type: 'rowbell:token', token }, origin), [token, portal.url]);
+
+test('a customer goes from the link to a mended endpoint', async () => {
+  receiver.answer = ({ path }) => (path === '/right' ? [200, 'thanks'] : [404, MARKUP]);
+  await page.goto((await link('acme')).link);
+  await sees('No endpoints yet');
+  await click('Add endpoint');
+  await fill('Endpoint URL', `${receiver.url}/wrong`);
+  await fill('Description', MARKUP);
+  await click('Add endpoint');
+  await sees('Choose at least one event type.');
+  await tick('orders.create');
+  await tick('total');
+  await click('Add endpoint');
+  const secret = await page.getByText('whsec_').textContent();
+  await click('Done');
+  await page.getByText('whsec_').waitFor({ state: 'detached' });
+
+  await order('acme', 3);
+  await hasRows(3);
+  await click('orders.create');
+  await sees('Request body');
+  const [body, answer] = await page.locator('dialog pre').allTextContents();
+  assert.ok(received('/wrong').some(sent => sent.body.replace(/\s/g, '') === body.replace(/\s/g, '')), body);
+  assert.equal(answer, MARKUP);
+  assert.equal(await page.locator('.heading p').textContent(), MARKUP);
+  assert.equal(await page.locator('b, img[src=x]').count(), 0);
+  assert.match(await page.getByRole('dialog').innerText(), /Your server answered 404\.\s+No more automatic tries/);
+  await click('Close');
+
+  await click('Edit');
+  await fill('Endpoint URL', `${receiver.url}/right`);
+  await click('Save');
+  await click('Send test');
+  await sees('The test arrived. Your server answered 200.');
+  await click('orders.create');
+  await confirm('Retry');
+  await sees('Delivered by another attempt.');
+  await click('Replay');
+  await confirm('Replay');
+  await sees('2 events will be sent.');
+  await hasRows(7);
+  assert.deepEqual(received('/right').map(({ body, headers }) => new Webhook(secret).verify(body, headers).type),
+    ['rowbell.test', 'orders.create', 'orders.create', 'orders.create']);
+  await click('All endpoints');
+  await page.locator('#endpoints').getByText('Healthy').waitFor();
+  assert.deepEqual(await page.context().cookies(), []);
+});
+
+test('attempts are paged and filtered, and a failure tells of its next try', async () => {
+  const busy = await customer('busy');
+  await sql(`select rowbell.set_webhook($1, '{"retry": [3600000]}')`, [busy.id]);
+  await order('busy', 22);
+  await attempted(busy, 22);
+  receiver.answer = () => [503, 'down'];
+  await order('busy');
+  await attempted(busy, 23);
+  await openEndpoint(busy);
+  await hasRows(20);
+  await click('Older');
+  await hasRows(3);
+  await click('Failed');
+  await hasRows(1);
+  assert.match(await page.locator('tbody').innerText(), /Your server answered 503\.\s+Next try: .*\d:\d\d/);
+  await click('All');
+  await hasRows(20);
+  const { id, subject } = JSON.parse(received('/busy')[0].body);
+  for (const [text, result] of [['nonsense', 'must be the id of an event'], [id, subject]]) {
+    await fill('Find an event ID', text);
+    await page.keyboard.press('Enter');
+    await sees(result);
+  }
+  await hasRows(1);
+});
+
+test('the form sets each option, points at a mistake, and keeps the values that it cannot show', async () => {
+  const expert = await customer('expert');
+  async function save() {
+    await click('Save');
+    await sees('Attempts');
+    return (await sql('select ordered, condition, settings from rowbell.subscriptions where name = $1', [expert.id]))[0];
+  }
+  await openEndpoint(expert);
+  await click('Edit');
+  for (const name of ['Advanced', 'OAuth2']) await page.locator('summary', { hasText: name }).click();
+  const texts = { Condition: '$.new.cost > 1', Headers: 'x-key: a:b', 'Batch size': '10', 'Token URL': `${receiver.url}/token`,
+    'Client ID': 'me', 'Client secret': 'hush', Scope: 'write', Audience: 'hooks' };
+  for (const [label, text] of Object.entries(texts)) await fill(label, text);
+  await page.getByLabel('Send the credentials').selectOption('body');
+  await page.getByLabel('Deliver in order').check();
+  await click('Save');
+  await sees('The column "cost" is not on offer.');
+  assert.equal(await page.locator(':focus').getAttribute('name'), 'condition');
+  await fill('Condition', '$.new.total > 1');
+  const saved = await save();
+  assert.deepEqual(saved, { ordered: true, condition: '($."new"."total" > 1)', settings: { ...saved.settings,
+    headers: { 'x-key': 'a:b' }, batch_size: 10, oauth_client_id: 'me', oauth_client_secret: 'plain:hush',
+    oauth_scope: 'write', oauth_audience: 'hooks', oauth_credentials: 'body' } });
+
+  await click('Edit');
+  await fill('Description', 'only this changes');
+  assert.deepEqual(await save(), saved);
+
+  await click('Edit');
+  for (const label of ['Token URL', 'Batch size']) await fill(label, '');
+  await page.getByLabel('Remove the present headers').check();
+  assert.deepEqual(Object.keys((await save()).settings).filter(key => /oauth|headers|batch/.test(key)), []);
+});
+
+test('a POST whose answer was lost acts once when the customer tries again', async () => {
+  await page.goto((await link('unlucky')).link);
+  await click('Add endpoint');
+  await fill('Endpoint URL', receiver.url);
+  await tick('orders.*');
+  await page.route('**/endpoints', route => route.fetch().then(() => route.abort()), { times: 1 });
+  await click('Add endpoint');
+  await sees('The service did not answer.');
+  await click('Add endpoint');
+  await sees('Rotate the secret to get a new one.');
+  assert.equal((await sql("select from rowbell.subscriptions where customer = 'unlucky'")).length, 1);
+});
+
+test('the token leaves the address, survives a reload, and gives way to the next link', async () => {
+  const first = await customer('first'), second = await customer('second');
+  await page.goto(portal.url);
+  await sees('This page needs a link');
+  await page.goto(`${first.link}&theme=dark`);
+  await sees(first.url);
+  assert.equal(page.url(), `${portal.url}/#/`);
+  await page.reload();
+  await click(first.url);
+  assert.equal(await page.evaluate(() => getComputedStyle(document.body).colorScheme), 'dark');
+  await click('Rotate secret');
+  await confirm('Rotate');
+  await sees('whsec_');
+
+  const held = Promise.withResolvers();
+  await page.route('**/session', held.resolve, { times: 1 });
+  await page.goto(second.link);
+  const session = await held.promise;
+  assert.doesNotMatch(await page.content(), /first|whsec_/, 'even before the next customer is known');
+  await session.continue();
+  await sees(second.url);
+  await page.goBack();
+  await sees('There is no such endpoint.');
+
+  await revoke('second');
+  await click('Endpoints');
+  await sees('This link has expired');
+  assert.doesNotMatch(await page.content(), /second/);
+});
+
+test('a link for viewing offers no change', async () => {
+  const viewer = await customer('viewer');
+  await order('viewer');
+  await attempted(viewer, 1);
+  await page.goto((await link('viewer', { rights: 'view', options: { bodies: false } })).link);
+  await sees(viewer.url);
+  assert.equal(await control('Add endpoint').count(), 0);
+  await click(viewer.url);
+  await click('orders.create');
+  await sees('This link does not show bodies');
+  assert.deepEqual(await page.locator('button, .button').allTextContents(), ['orders.create', 'Close']);
+});
+
+test('an allowed parent frames the page and renews its token, and no other window can', async () => {
+  const framed = await link('framed'), other = await customer('other');
+  await openFramed(stranger, framed.link);
+  assert.match(await view.evaluate(() => location.href), /^chrome-error:/);
+
+  await page.clock.install();
+  await openFramed(allowed, framed.link);
+  await click('Add endpoint');
+  await fill('Endpoint URL', `${receiver.url}/framed`);
+  await tick('orders.*');
+  assert.equal(await page.evaluate('asked'), 0);
+  await page.clock.fastForward('55:00');
+  await page.waitForFunction(() => window.asked === 1);
+
+  await revoke('framed');
+  const renewed = await link('framed', { expires_in: '1 day' }), used = new Set();
+  page.on('request', request => used.add(request.headers().authorization));
+  await postToken(page.frame('sibling'), other.token);
+  await postToken(page, renewed.token);
+  await view.waitForFunction(token => Object.values(sessionStorage).join().includes(token), renewed.token);
+  await click('Add endpoint'); // the form is still filled in
+  const secret = await view.getByText('whsec_').textContent();
+  assert.deepEqual([...used], [`Bearer ${renewed.token}`]);
+
+  // This frame has no permission for the clipboard.
+  await click('Copy');
+  await sees('Copied');
+  await page.locator('textarea').click();
+  await page.keyboard.press('Control+V');
+  assert.equal(await page.locator('textarea').inputValue(), secret);
+
+  await postToken(page, other.token);
+  await sees(other.url);
+  assert.doesNotMatch(await view.content(), /framed|whsec_/);
+});
+
+test('the keyboard alone adds, pauses, resumes and removes an endpoint', async () => {
+  const isFocused = target => target.evaluate(element => element === document.activeElement);
+  async function press(target, key = 'Enter') {
+    for (let tabs = 0; !await isFocused(target); tabs++) {
+      assert.ok(tabs < 20, `Tab does not reach ${target}`);
+      await page.keyboard.press('Tab');
+    }
+    await page.keyboard.press(key);
+  }
+  await page.goto((await link('typist')).link);
+  await press(control('Add endpoint'));
+  assert.ok(await isFocused(page.getByRole('heading', { name: 'New endpoint' })));
+  await page.keyboard.press('Tab');
+  await page.keyboard.insertText(receiver.url);
+  await press(page.getByLabel('orders.*'), 'Space');
+  await page.keyboard.press('Enter');
+  await press(control('Done'));
+  await press(control('Pause'));
+  assert.ok(await isFocused(control('Resume')), 'a redraw keeps the focus');
+  await page.keyboard.press('Enter');
+  await sees('Send test');
+  await press(control('Remove'));
+  await page.keyboard.press('Escape');
+  assert.ok(await isFocused(control('Remove')), 'a dialog returns the focus');
+  await page.keyboard.press('Enter');
+  await press(page.getByRole('dialog').getByRole('button', { name: 'Remove' }));
+  await sees('No endpoints yet');
+});
+
+test('with a pale brand colour, axe finds no violation, and nothing is wider than a phone', async () => {
+  const wordy = await customer('wordy', { url: `${receiver.url}/${'long'.repeat(30)}`, description: 'word'.repeat(40) });
+  await order('wordy');
+  await attempted(wordy, 1);
+  async function check(text) {
+    await sees(text);
+    const { violations } = await page.evaluate(() => window.axe.run({ resultTypes: ['violations'], preload: false }));
+    assert.deepEqual(violations.map(({ id, nodes: [node] }) => `${id}: ${node.html} ${node.failureSummary}`), [], text);
+    const wide = await page.locator('html, section, dialog').evaluateAll(all => all.filter(it => it.scrollWidth > it.clientWidth).length);
+    assert.equal(wide, 0, text);
+  }
+  await page.goto(wordy.link);
+  await page.evaluate(axe.source);
+  await page.locator('#brand img').evaluate(image => image.decode());
+  assert.equal(await page.locator('#brand').textContent(), 'Shop <b>');
+  assert.equal(await control('Add endpoint').evaluate(it => getComputedStyle(it).backgroundColor), 'rgb(255, 221, 0)');
+  for (const [colorScheme, width] of [['dark', 360], ['light', 1280]]) {
+    await page.emulateMedia({ colorScheme });
+    await page.setViewportSize({ width, height: 800 });
+    await click('Endpoints');
+    await check('Healthy');
+    await click(wordy.url);
+    await check('Attempts');
+    await click('orders.create');
+    await check('Request body');
+    await click('Close');
+    await click('Edit');
+    for (const name of ['Advanced', 'OAuth2']) await page.locator('summary', { hasText: name }).click();
+    await check('Token URL');
+    await click('Event types');
+    await page.locator('summary', { hasText: 'orders.update' }).click();
+    await check('new.total');
+  }
+});
