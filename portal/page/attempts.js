@@ -42,9 +42,9 @@ async function openAttempt(path, mayRetry) {
       ["Attempt", attempt.number],
       ["Duration", attempt.duration_ms !== null && `${Math.round(attempt.duration_ms)} ms`],
     ]),
-    div("field", make("h3", {}, "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
     div("field", make("h3", {}, "Your server's answer"), answer && snippet(answer),
       small(answer_note ?? (!answer && "No text was recorded."))),
+    div("field", make("h3", {}, "Request body"), body && jsonSnippet(body), body_note && small(body_note)),
   ], { className: "drawer", closeLabel: "Close", submit: mayRetry && attempt.event_id !== null && { label: "Retry", action } });
 }
 
@@ -71,7 +71,7 @@ export async function attemptList(id, query, mayRetry) {
       return { data: [] };
     });
   /** @param {Attempt} it */
-  const opener = (it) => button(it.type ?? "Expired event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
+  const opener = (it) => button(it.type ?? "Unavailable event", () => openAttempt(`${path}/attempts/${it.id}`, mayRetry),
     { className: "opener", key: `${it.id} ${mayRetry}` });
   return section(null,
     div("toolbar", make("h2", {}, "Attempts"), filters(path, query)),

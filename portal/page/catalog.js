@@ -5,26 +5,34 @@ import { code, heading, jsonSnippet, searchBox } from "./parts.js";
 
 /** @import { EventType, List, Schema, View } from "./types.js" */
 
-/**
- * Lists the properties at every depth, with paths such as new.title.
- * @param {?Schema} schema @returns {{ path: string, schema: Schema }[]}
- */
-const propertiesOf = (schema, prefix = "") => Object.entries(schema?.properties ?? {}).flatMap(([name, inner]) =>
-  [{ path: prefix + name, schema: inner ?? {} }, ...propertiesOf(inner, `${prefix}${name}.`)]);
+/** Returns the forms that a value can have. @param {Schema} schema @returns {Schema[]} */
+const formsOf = (schema) => [schema, ...(schema.anyOf ?? schema.oneOf ?? []).flatMap(formsOf)];
 
-/** @param {Schema} schema */
-function kindOf(schema) {
-  const values = schema.const === undefined ? schema.enum : [schema.const];
-  const kinds = Array.isArray(values) ? values.map((value) => JSON.stringify(value)) : [schema.type ?? "see the schema"].flat();
-  return kinds.join(" or ") + (schema.format ? ` (${schema.format})` : "");
+/**
+ * Lists the properties of all forms at every depth, with paths such as new.title.
+ * @param {Schema[]} outer @returns {{ path: string, forms: Schema[] }[]}
+ */
+function propertiesOf(outer, prefix = "") {
+  const names = new Set(outer.flatMap((form) => Object.keys(form.properties ?? {})));
+  return [...names].flatMap((name) => {
+    const forms = outer.flatMap((form) => formsOf(form.properties?.[name] ?? {}));
+    return [{ path: prefix + name, forms }, ...propertiesOf(forms, `${prefix}${name}.`)];
+  });
+}
+
+/** Returns words such as "string or null". @param {Schema[]} forms */
+function kindOf(forms) {
+  const kinds = forms.flatMap((form) =>
+    (form.const === undefined ? form.enum : [form.const])?.map((value) => JSON.stringify(value)) ?? form.type ?? []);
+  return [...new Set(kinds)].join(" or ") || "see the schema";
 }
 
 /** @param {EventType} type */
 const definition = ({ schema, example }) => div("pair",
   div("field", make("h2", {}, "Fields of the data"),
-    table(undefined, propertiesOf(schema), [
+    table(undefined, propertiesOf(formsOf(schema ?? {})), [
       ["Name", (it) => code(it.path)],
-      ["Type", (it) => [kindOf(it.schema), small(it.schema.description)]],
+      ["Type", (it) => [kindOf(it.forms), small(it.forms.find((form) => form.description)?.description)]],
     ], "The fields of this type are not described."),
     schema && make("details", {}, make("summary", {}, "JSON Schema"), jsonSnippet(JSON.stringify(schema)))),
   example !== null && div("field", make("h2", {}, "Example data"), jsonSnippet(JSON.stringify(example))));

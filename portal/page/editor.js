@@ -103,10 +103,8 @@ function membersOf(values) {
 function changesOf(initial, values) {
   if (!values.has("types")) throw new Problem("Choose at least one event type.", { field: "types" });
   const before = membersOf(initial);
-  const changes = Object.fromEntries(Object.entries(membersOf(values))
+  return Object.fromEntries(Object.entries(membersOf(values))
     .filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(before[name])));
-  if (changes.oauth_token_url === null) for (const name of [...OAUTH_MEMBERS, "oauth_client_secret"]) changes[name] = null;
-  return changes;
 }
 
 /** Adds an endpoint if the address has no id. @type {View} */

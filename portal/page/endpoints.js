@@ -4,7 +4,7 @@ import { endpointPath, request } from "./api.js";
 import { attemptList, testResult } from "./attempts.js";
 import { button } from "./controls.js";
 import { div, make, record, section, small, table } from "./dom.js";
-import { badge, chips, code, heading, link, notice, paragraph, time } from "./parts.js";
+import { badge, chips, code, heading, link, notice, paragraph, time, wrapping } from "./parts.js";
 
 /** @import { Endpoint, List, View } from "./types.js" */
 
@@ -15,7 +15,7 @@ function health({ state, failing_since, last_success_at }) {
   if (state === "disabled") return badge("bad", "Disabled");
   if (state === "paused") return badge("warn", "Paused");
   if (failing_since) return badge("bad", "Failing");
-  return last_success_at ? badge("good", "Healthy") : badge("plain", "Nothing delivered");
+  return last_success_at ? badge("good", "Healthy") : badge("plain", "Ready");
 }
 
 /** @param {Endpoint} endpoint */
@@ -45,7 +45,7 @@ export async function endpointsView({ rights, limits }) {
       div("actions", add, link("/types", "Browse event types", { className: "button" }))))];
   }
   return [top, section(null, table("endpoints", data, [
-    ["Endpoint", (it) => [link(endpointPath(it.id), it.url, { className: "opener" }), small(it.description)], "name"],
+    ["Endpoint", (it) => [link(endpointPath(it.id), wrapping(it.url), { className: "opener", "aria-label": it.url }), small(it.description)], "name"],
     ["Status", health, "status"],
     ["Events", firstTypes],
     ["Last delivery", (it) => time(it.last_success_at), "when"],
@@ -76,7 +76,7 @@ export async function endpointView({ rights }, id, query) {
   const attempts = await attemptList(id, query, mayManage && isActive);
   return [
     link("/", "All endpoints", { className: "back" }),
-    heading(endpoint.url, endpoint.description, mayManage && [
+    heading(wrapping(endpoint.url), endpoint.description, mayManage && [
       link(`${endpointPath(id)}/edit`, "Edit", { className: "button" }),
       isActive ? [
         button("Pause", () => setState(endpoint, "paused"), { key: "state" }),

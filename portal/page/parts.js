@@ -23,7 +23,10 @@ export const chips = (names) => names.length > 0 && div("chips", names.map(code)
 export const link = (path, content, properties) =>
   make("a", { href: `#${path}`, data: { key: path }, ...properties }, content);
 
-/** @param {string} title @param {Content} [subtitle] @param {Content[]} buttons */
+/** A URL that wraps after its slashes. @param {string} url */
+export const wrapping = (url) => url.split(/(?<=\w\/)/).map((part) => [part, make("wbr")]);
+
+/** @param {Content} title @param {Content} [subtitle] @param {Content[]} buttons */
 export const heading = (title, subtitle, ...buttons) =>
   div("heading", div("", make("h1", { tabIndex: -1 }, title), subtitle && paragraph(subtitle)), div("actions", buttons));
 

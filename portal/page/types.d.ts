@@ -12,10 +12,11 @@ export interface Session {
 
 export interface Schema {
   type?: string | string[];
-  format?: string;
   const?: unknown;
   enum?: unknown[];
   description?: string;
+  anyOf?: Schema[];
+  oneOf?: Schema[];
   properties?: Record<string, Schema>;
 }
 

@@ -1,6 +1,7 @@
 // The customer's page in Chromium, with a real portal, relay and dispatcher.
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { after, afterEach, beforeEach, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -98,9 +99,10 @@ test('a customer goes from the link to a mended endpoint', async () => {
 
   await order('acme', 3);
   await hasRows(3);
+  await sees('Deliveries have been failing');
   await click('orders.create');
   await sees('Request body');
-  const [body, answer] = await page.locator('dialog pre').allTextContents();
+  const [answer, body] = await page.locator('dialog pre').allTextContents();
   assert.ok(received('/wrong').some(sent => sent.body.replace(/\s/g, '') === body.replace(/\s/g, '')), body);
   assert.equal(answer, MARKUP);
   assert.equal(await page.locator('.heading p').textContent(), MARKUP);
@@ -277,6 +279,18 @@ test('an allowed parent frames the page and renews its token, and no other windo
   await postToken(page, other.token);
   await sees(other.url);
   assert.doesNotMatch(await view.content(), /framed|whsec_/);
+});
+
+test('the frame of docs/portal.md gets its first token from its parent, and another when that is refused', async () => {
+  const { url } = await customer('guided');
+  const [, html] = readFileSync(new URL('../../docs/portal.md', import.meta.url), 'utf8').match(/```html\n(.*?)```/s);
+  await page.route('**/portal-token', async route => route.fulfill({ json: await link('guided') }));
+  await page.goto(allowed);
+  await page.setContent(html.replaceAll('https://hooks.example.com', portal.url));
+  view = page.frameLocator('iframe');
+  await sees(url);
+  await Promise.all([page.waitForRequest('**/portal-token'), revoke('guided')]);
+  await sees(url);
 });
 
 test('the keyboard alone adds, pauses, resumes and removes an endpoint', async () => {

@@ -1,0 +1,68 @@
+// The commands of docs/portal.md, in order, with the README's login. Only ports and the database's address are replaced.
+// page.test.mjs runs the example of the frame.
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { blocks, freePort, psql, until, world } from '../docs/world.mjs';
+
+const ports = { 3000: await freePort(), 8090: await freePort() };
+const withPorts = text => text.replace(/\b(3000|8090)\b/g, port => ports[port]);
+const [FIVE, API, LIST, REMOVE, SERVE, ...OTHER_SHELL] = blocks('docs/portal.md', 'sh').map(withPorts);
+const [WRITE, VIEW, GIVE, REVOKE, LOGIN, ...OTHER_SQL] = blocks('docs/portal.md', 'sql');
+
+// Reads the endpoints, or adds one, with the token in a command's output.
+const endpoints = (output, added) => fetch(withPorts('http://127.0.0.1:8090/api/v1/endpoints'),
+  { method: added ? 'POST' : 'GET', headers: { authorization: `Bearer ${output.match(/rbp_\w+/)}`, connection: 'close' },
+    body: JSON.stringify(added) });
+
+// Runs a script that leaves a server running, until its output matches each pattern.
+async function serve(t, env, script, ...patterns) {
+  const bash = spawn('bash', ['-ec', `trap 'kill $(jobs -p); wait' EXIT; exec 2>&1\n${script}\ncat`], { env });
+  const closed = once(bash, 'close'), stop = () => (bash.stdin.end(), closed);
+  t.after(stop);
+  let output = '';
+  bash.stdout.on('data', chunk => output += chunk);
+  await until(script, () => bash.exitCode !== null || patterns.every(pattern => pattern.test(output)), 3);
+  assert.equal(bash.exitCode, null, output);
+  return { output, stop };
+}
+
+test('docs/portal.md leads from an empty database to a link, and on to production', { timeout: 600_000 }, async t => {
+  assert.deepEqual([...OTHER_SHELL, ...OTHER_SQL], [], 'each block is run here');
+  assert.equal(FIVE.match(/^\S/gm).length, 5);
+  const { env, sh, sql, url, superuserUrl } = await world(t, 'select', [], { migrated: false, roles: false });
+  const received = [];
+  createServer(async (request, response) => {
+    received.push((await json(request)).data.new);
+    response.end();
+  }).listen(ports[3000], '127.0.0.1').unref();
+
+  const dev = await serve(t, env, FIVE.replace('rowbell dev', '$& --listen 127.0.0.1:0'), /#token=/, /customer portal: http/);
+  const [link] = dev.output.match(/http\S+#token=\w+/);
+  assert.match(await (await fetch(link)).text(), /portal\.js/);
+  const hooks = { url: withPorts('http://127.0.0.1:3000/hooks'), types: ['orders.*'], include: ['total'] };
+  assert.equal((await endpoints(link, hooks)).status, 201);
+  sql(WRITE);
+  await until('all is delivered', () => received.length > 0 && sql('select count(*) from rowbell.job_states') === '0');
+  assert.deepEqual(received, [{ total: 25 }]);
+  assert.equal((await endpoints(sql(VIEW), hooks)).status, 403);
+
+  const added = JSON.parse(sh(API));
+  assert.match(added.secret, /^whsec_/);
+  assert.deepEqual(JSON.parse(sh(API)), { ...added, secret: null });
+  sql(GIVE);
+  assert.match(sh(LIST), /acme-erp/);
+  sql(REVOKE);
+  assert.equal((await endpoints(link)).status, 401);
+  sh(REMOVE);
+  await dev.stop();
+
+  psql(superuserUrl, LOGIN);
+  const portal = await serve(t, env, `${SERVE.replace('host/app', url.split('@')[1]).trim()} &`, /portal_started/);
+  const { data } = await (await endpoints(sql(VIEW))).json();
+  assert.deepEqual(data.map(endpoint => endpoint.url), [hooks.url]);
+  await portal.stop();
+});
