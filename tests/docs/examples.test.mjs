@@ -25,7 +25,7 @@ const OTHER_PAGES = {
   'search-engines.md': 'tests/docs/commands.test.mjs',
   'receipts.md': 'tests/docs/commands.test.mjs',
   'workers.md': 'tests/worker/guide.test.mjs',
-  'portal.md': 'tests/hostile/test_portal.c',
+  'portal.md': 'tests/portal/guide.test.mjs',
   'runbook.md': 'tests/status/night',
 };
 const OTHER_BLOCKS = {

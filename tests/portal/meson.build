@@ -22,3 +22,14 @@ test_scripts += {'schemathesis-e2e': {
   'needs': ['npm'],
   'suites': ['named'],
 }}
+
+test_scripts += {'portal-browser': {
+  'sources': files('page.test.mjs'),
+  'needs': ['browser', 'npm'],
+}}
+
+test_scripts += {'portal_guide-e2e': {
+  'sources': files('guide.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['portal', 'docs'],
+}}
