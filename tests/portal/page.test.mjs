@@ -66,6 +66,13 @@ async function customer(name, members = {}) {
   return { ...made, id: body.id, url: body.url };
 }
 
+// A dispatcher reads all changed subscriptions together, so one that sends to a new endpoint knows each earlier change.
+async function dispatcherKnowsChanges() {
+  const witness = await customer('witness');
+  await order('witness');
+  await attempted(witness, 1);
+}
+
 async function openEndpoint({ link, url }) {
   await page.goto(link);
   await click(url);
@@ -113,6 +120,8 @@ test('a customer goes from the link to a mended endpoint', async () => {
   await click('Edit');
   await fill('Endpoint URL', `${receiver.url}/right`);
   await click('Save');
+  await sees('Your changes were saved.');
+  await dispatcherKnowsChanges();
   await click('Send test');
   await sees('The test arrived. Your server answered 200.');
   await click('orders.create');
