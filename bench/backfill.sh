@@ -124,7 +124,7 @@ if [ -n "$beside" ]; then
     kill "$relay"
     wait "$relay" || true
     pg_stop "$run" immediate
-    printf '\n%s\n' "$beside"
+    printf '\n%s\n' "${beside#"$root"/}"
     build_directory=$beside
     bench_server "$run/beside"
     smaller
