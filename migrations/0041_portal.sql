@@ -44,12 +44,6 @@ create table rowbell.endpoint_attempts (
   primary key (subscription_id, failed, started_at, event_seq, attempt)
 );
 
--- After a dump without data, seed.sql adds the type.
-insert into rowbell.event_types (type, description, webhook)
-  select 'rowbell.test', 'A test, for the endpoint whose customer asked for it', false
-   where exists (select from rowbell.installation)
-     and not exists (select from rowbell.event_types t where t.type = 'rowbell.test');
-
 -- Operators that were granted their rights by hand go on working.
 do $$
 declare

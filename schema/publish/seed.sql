@@ -23,18 +23,6 @@ begin
     select t.type, t.description, t.webhook, case when t.of_table then -1 end
       from jsonb_to_recordset(note -> 'types') as t (type text, description text, webhook boolean, of_table boolean)
     on conflict (type) do nothing;
-  insert into rowbell.event_types (type, description, webhook) values
-    -- generated from common/rules/event_types.def
-    ('rowbell.index.rebuild', 'An index is built anew from a whole table', false),
-    ('rowbell.event.poisoned', 'An event was given up by the relay and waits for a person', true),
-    ('rowbell.job.poisoned', 'Jobs were given up and wait for a person', true),
-    ('rowbell.subscription.disabled', 'A subscription was disabled: by its receiver, or after days without a success', true),
-    ('rowbell.backlog', 'Work waits for longer than it should', true),
-    ('rowbell.backfill.read', 'An existing row, for the subscription that asked for a backfill', false),
-    ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false),
-    ('rowbell.test', 'A test, for the endpoint whose customer asked for it', false)
-    -- end
-    on conflict (type) do nothing;
   perform setval('rowbell.event_types_id_seq', max(t.id)) from rowbell.event_types t;   -- each conflict took a number
   insert into rowbell.subscriptions (name, kind, types) values ('stream', 'sse', '{*}') returning id into stream;
   insert into rowbell.streams (id, name, subscription_id, timeline, system_identifier)
@@ -48,3 +36,19 @@ begin
                 'Tables are not captured until you publish them again: rowbell doctor prints the commands',
     case when note is null then 'all declared types' else 'the types of roles that may not publish' end;
 end $$;
+
+-- Rowbell's own types. A table migration cannot add one, because the trigger of event_types needs today's functions.
+insert into rowbell.event_types (type, description, webhook)
+  select own.* from (values
+    -- generated from common/rules/event_types.def
+    ('rowbell.index.rebuild', 'An index is built anew from a whole table', false),
+    ('rowbell.event.poisoned', 'An event was given up by the relay and waits for a person', true),
+    ('rowbell.job.poisoned', 'Jobs were given up and wait for a person', true),
+    ('rowbell.subscription.disabled', 'A subscription was disabled: by its receiver, or after days without a success', true),
+    ('rowbell.backlog', 'Work waits for longer than it should', true),
+    ('rowbell.backfill.read', 'An existing row, for the subscription that asked for a backfill', false),
+    ('rowbell.backfill.done', 'A backfill has delivered the rows of a table', false),
+    ('rowbell.test', 'A test, for the endpoint whose customer asked for it', false)
+    -- end
+  ) as own (type, description, webhook)
+   where not exists (select from rowbell.event_types t where t.type = own.type);
