@@ -8,4 +8,5 @@
 -- Rows: one. The reason is for the log, and never for the customer.
 -- Locks and indexes: those of the operation, in schema/portal/.
 select r.status, r.answer, r.retry_after, r.reason
-  from rowbell.portal_request(@token::text, @operation::text, @parameters::jsonb, @body::text, @idempotency_key::text) r;
+  from rowbell.portal_request(@token::text, @operation::text, @parameters::jsonb, @body::text,
+                              @idempotency_key::text) r;
