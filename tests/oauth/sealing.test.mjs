@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Webhook } from 'standardwebhooks';
 import { until } from '../docs/world.mjs';
-import { key, partner, sender } from './parties.mjs';
+import { CLIENT_SECRET, key, partner, sender } from './parties.mjs';
 
 const GIVE = `select rowbell.set_subscription_customer(name, name) from rowbell.subscriptions where name like 'customer%'`;
 
@@ -29,7 +29,11 @@ test('a dispatcher seals what customers have stored, and passes locked endpoints
   const foreign = 'sealed:2:0123456789abcdef:AAAA';
   await holder(`select rowbell.rotate_secret('customer-1', secret => $1)`, foreign);
   await holder('commit');
-  await until('the others are sealed', async () => !await isPlain('customer-1') && !await isPlain('customer-100'));
+  const { status } = await s.row(`select r.status
+    from rowbell.portal_link('https://127.0.0.1', 'customer', '{ping}', options => '{"allow_http": true}') l,
+         rowbell.portal_request(l.token, 'change_endpoint', '{"endpoint": "customer"}', $1, null) r`, { oauth_client_secret: CLIENT_SECRET });
+  assert.equal(status, 200);
+  for (const name of ['customer', 'customer-1', 'customer-100']) await until(`${name} is sealed`, async () => !await isPlain(name));
   assert.equal((await s.stored('customer-1')).secrets[0], foreign);
   assert.ok(await isPlain('own'));
   assert.equal(await s.row('select * from rowbell.sealing_due(0, 1)'), undefined);
