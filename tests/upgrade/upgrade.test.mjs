@@ -92,6 +92,14 @@ test('without roles, a login that read the values of one job may read those of a
     select rowbell.values_of_jobs(0, '{0}', '{1}'), rowbell.values_sizes('{0}'), rowbell.condition_verdicts(0, '{0}')`);
 });
 
+test(`without roles, a dispatcher's login may seal customers' secrets`, LONG, async t => {
+  const shop = await openShop(t, LAST, MODES['without roles']);
+  await shop.sql('postgres', `create role sealer; grant usage on schema rowbell to sealer;
+    grant execute on function rowbell.housekeeping_result to sealer`);
+  await shop.rowbell('admin', migrateLine(shop));
+  await shop.sql('postgres', `set role sealer; select rowbell.sealing_due(0, 1); select rowbell.sealing_store(0, '', '{}')`);
+});
+
 test('without roles, a group that a login only switches to keeps what it was granted by hand', LONG, async t => {
   const shop = await openShop(t, FIRST, MODES['without roles']);
   await shop.sql('postgres', `create role web; create role authenticator login noinherit in role web;
