@@ -1,7 +1,7 @@
 // Every route of the OpenAPI document, with each kind of token (G7).
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
-import { after, test } from 'node:test';
+import { after, before, test } from 'node:test';
 import { Validator } from '@seriousme/openapi-schema-validator';
 import { fixtureStart, madeUpToken, until } from './fixture.mjs';
 import { assertDocumented, assertProblem, document, operations } from './openapi.mjs';
@@ -37,14 +37,17 @@ const stateOf = customer => sql(`
          array(select j::text from rowbell.job_states j where j.subscription_id = s.id) as jobs
     from rowbell.subscriptions s where s.customer = $1`, [customer]);
 
-const [acme, globex] = await Promise.all(['acme', 'globex'].map(customerMake));
+let acme, globex;
+before(async () => {
+  [acme, globex] = await Promise.all(['acme', 'globex'].map(customerMake));
+});
 
 // Runs `check` for the operations at once. None may change anything of acme.
 async function checkEach(chosen, check) {
-  const before = await stateOf('acme');
-  assert.ok(chosen.length > 0 && before.length > 0);
+  const earlier = await stateOf('acme');
+  assert.ok(chosen.length > 0 && earlier.length > 0);
   await Promise.all(chosen.map(operation => check(operation).catch(cause => assert.fail(`${operation.name}: ${cause.message}`))));
-  assert.deepEqual(await stateOf('acme'), before);
+  assert.deepEqual(await stateOf('acme'), earlier);
 }
 
 const allRefuse = token => checkEach(operations, async operation => assertProblem(await call(operation, token, acme), 401, 'invalid_token'));
