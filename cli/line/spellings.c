@@ -1,17 +1,26 @@
 #include "cli/line/spellings.h"
-#include "cli/line/arguments.h"
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
 
+static bool has_flag(const struct cli *cli, const char *flag) {
+    for (int i = 0; i < cli->given_count; i++) {
+        if (strcmp(cli->given[i].option->flag, flag) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool check_migrate(const struct cli *cli, struct error *ret_error) {
-    if (option_given(cli, "print") + option_given(cli, "status") + option_given(cli, "dry-run") > 1) {
+    if (has_flag(cli, "print") + has_flag(cli, "status") + has_flag(cli, "dry-run") > 1) {
         return error_set(ret_error, ERROR_USAGE, "--print, --status and --dry-run exclude each other: give one");
     }
-    if (option_given(cli, "uninstall") && (option_given(cli, "print") || option_given(cli, "status"))) {
+    if (has_flag(cli, "uninstall") && (has_flag(cli, "print") || has_flag(cli, "status"))) {
         return error_set(ret_error, ERROR_USAGE, "--uninstall cannot be used with --print or --status");
     }
-    if (option_given(cli, "sql") && (option_given(cli, "print") || option_given(cli, "status") ||
-                                     option_given(cli, "dry-run") || option_given(cli, "uninstall"))) {
+    if (has_flag(cli, "sql") &&
+        (has_flag(cli, "print") || has_flag(cli, "status") || has_flag(cli, "dry-run") || has_flag(cli, "uninstall"))) {
         return error_set(ret_error, ERROR_USAGE,
                          "--sql cannot be used with --print, --status, --dry-run or --uninstall");
     }
@@ -22,9 +31,9 @@ static bool check_backfill(const struct cli *cli, struct error *ret_error) {
     static const char *const actions[] = {"status", "pause", "resume", "cancel"};
     static const char *const flags[] = {"status", "pause", "resume", "cancel", "rate", "no-wait", "table"};
     for (size_t i = 0; i < sizeof actions / sizeof *actions; i++) {
-        for (size_t k = i + 1; option_given(cli, actions[i]) && k < sizeof flags / sizeof *flags; k++) {
+        for (size_t k = i + 1; has_flag(cli, actions[i]) && k < sizeof flags / sizeof *flags; k++) {
             bool fits = strcmp(actions[i], "cancel") == 0 && strcmp(flags[k], "table") == 0;
-            if (!fits && option_given(cli, flags[k])) {
+            if (!fits && has_flag(cli, flags[k])) {
                 return error_set(ret_error, ERROR_USAGE, "--%s and --%s exclude each other", actions[i], flags[k]);
             }
         }
@@ -73,7 +82,7 @@ static bool run_spelling(struct cli *cli, struct error *ret_error) {
     }
     const char *path = first->path;
     for (const struct spelling *row = first + 1; row->flag; row++) {
-        path = option_given(cli, row->flag) ? row->path : path;
+        path = has_flag(cli, row->flag) ? row->path : path;
     }
     bool ok = (!first->check || first->check(cli, ret_error)) && command_find(path)->run(cli, ret_error);
     if (!ok) {
