@@ -59,7 +59,7 @@ begin atomic
     ('batch_size', '{webhook}',
      '{"type": "integer", "traits": ["recent"], "min": 1, "max": 1000}'),
     ('batch_bytes', '{webhook}',
-     '{"type": "integer", "traits": ["tuning"], "min": 1024, "max": 1048576,
+     '{"type": "integer", "traits": ["tuning"], "part_of": "batch_size", "min": 1024, "max": 1048576,
        "default": 262144}'),
     ('headers', '{webhook}',
      '{"type": "headers", "traits": ["hidden"]}'),

@@ -149,8 +149,6 @@ return case
     then format('%s is not https: allow it with the option allow_http', rowbell.url_shown(settings ->> 'url'))
   when (settings ? 'client_certificate') <> (settings ? 'client_key')
     then 'client_certificate and client_key need each other'
-  when settings ? 'batch_bytes' and not settings ? 'batch_size'
-    then 'batch_bytes needs batch_size: set both, or unset both'
   when settings ->> 'format' in ('supabase', 'hasura') and not settings ? 'include'
     then format('the format %s carries row values: name their columns with include', settings ->> 'format')
   else (select min(format('%s needs %s', p.key, p.value)) from jsonb_each_text(rowbell.option_parts()) p

@@ -101,7 +101,10 @@ static void expect_number(PGconn *conn, const char *kind, const struct option_ru
     char value[100], json[200];
     // With decimal places: 500.000000 is a whole number.
     snprintf(value, sizeof value, rule->type == VALUE_DELAYS ? "[%f]" : "%f", number);
-    expect_option(conn, kind, rule->key, value, valid);
+    if (rule->part_of) { // it needs that option beside it
+        snprintf(json, sizeof json, "%s, \"%s\": %f", value, rule->part_of, option_rule_find(rule->part_of)->least);
+    }
+    expect_option(conn, kind, rule->key, rule->part_of ? json : value, valid);
     bool of_another_kind = number > rule->most && number <= option_rule_find(rule->key)->most;
     struct settings settings;
     struct error error = {0};
