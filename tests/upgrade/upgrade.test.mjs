@@ -92,7 +92,7 @@ test('without roles, a login that read the values of one job may read those of a
     select rowbell.values_of_jobs(0, '{0}', '{1}'), rowbell.values_sizes('{0}'), rowbell.condition_verdicts(0, '{0}')`);
 });
 
-test(`without roles, a dispatcher's login may seal customers' secrets`, LONG, async t => {
+test('without roles, the login of a dispatcher may seal secrets', LONG, async t => {
   const shop = await openShop(t, LAST, MODES['without roles']);
   await shop.sql('postgres', `create role sealer; grant usage on schema rowbell to sealer;
     grant execute on function rowbell.housekeeping_result to sealer`);
