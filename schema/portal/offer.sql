@@ -98,8 +98,12 @@ language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   link.columns := array(select c.name from rowbell.offer_columns(link) c group by c.name having count(c.denied) = 0);
   return jsonb_build_object('data', array(
-    select jsonb_build_object('type', t.type, 'description', nullif(t.description, ''), 'schema', t.schema,
-                              'example', t.example, 'columns', coalesce(c.names, '{}'))
+    select jsonb_build_object(
+             'type', t.type, 'schema', t.schema, 'example', t.example, 'columns', coalesce(c.names, '{}'),
+             -- The stored description of a table's type has the table's real name.
+             'description', case when t.is_row
+                                 then regexp_replace(t.type, '^(.*)[.](.*)$', E'A record of \\1 was \\2d.')
+                                 else nullif(t.description, '') end)
       from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
       left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o
                   group by o.type) c on c.type = t.type

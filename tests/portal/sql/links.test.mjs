@@ -84,7 +84,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
   const { link } = await shop(t);
   const acme = await link('acme', { options: { allow_http: false } }), usual = { url: 'https://acme.example', types: ['orders.update'] };
   const at = await acme.add({ ...usual, condition: '$.new.total > 5', headers: { 'x-key': 'hunter2' } });
-  assert.doesNotMatch(JSON.stringify([await acme.ok('list_types'), await acme.ok('get_endpoint', at)]), /margin|audit|hunter2/);
+  assert.doesNotMatch(JSON.stringify([await acme.ok('list_types'), await acme.ok('get_endpoint', at)]), /margin|audit|hunter2|public/);
   for (const [code, field, ...values] of [
     ['not_offered', 'types', ['*'], ['*.update'], ['audit.seen'], ['orders.upsert'], ['rowbell.test']],
     ['not_offered', 'include', ['margin']],
@@ -137,7 +137,7 @@ test('limits and keys hold across links and sessions', HANG, async t => {
   assert.equal((await admin('select from rowbell.portal_requests')).length, 1);
 });
 
-test("export and prune leave customers' endpoints alone, with one login", HANG, async t => {
+test('export and prune leave the endpoints of customers alone, with one login', HANG, async t => {
   const { admin, link } = await shop(t);
   const acme = await link('acme', { by: admin }), at = await acme.add();
   const file = { subscriptions: { filed: { kind: 'webhook', url: 'https://acme.example', types: ['orders.*'], scope: 'acme' } } };
