@@ -61,7 +61,7 @@ START_TEST(show_lists_every_lasting_option_of_the_kind) {
                     "array(select key from rowbell.option_table()"
                     " where rowbell.option_kind(j ->> 'kind', j #>> '{settings,url}') = any (kinds)"
                     " and not rule -> 'traits' ?| '{derived,transient,set_only}'"
-                    " and rule ->> 'type' <> 'secret' and key <> 'all_scopes' order by 1)");
+                    " and not rule -> 'traits' ?& '{secret,no_setting}' and key <> 'all_scopes' order by 1)");
     }
 }
 END_TEST
