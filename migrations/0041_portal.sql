@@ -27,7 +27,8 @@ create table rowbell.portal_requests (
   customer_key    text not null,
   idempotency_key text not null,
   made_at         timestamptz not null default clock_timestamp(),
-  quota           text not null,
+  quota           text,
+  open_cursor     text,
   request_digest  bytea not null,
   answer          jsonb,
   primary key (customer_key, idempotency_key)

@@ -622,7 +622,8 @@ create table rowbell.portal_requests (
   idempotency_key text not null,                        -- The request's Idempotency-Key, or a random one.
   made_at         timestamptz not null default clock_timestamp(),
                                                         -- When it was carried out.
-  quota           text not null,                        -- The limit that it counts against.
+  quota           text,                                 -- The limit that it counts against; NULL if it continues a replay.
+  open_cursor     text,                                 -- The cursor that a replay has returned, until it is used.
   request_digest  bytea not null,                       -- The SHA-256 of its operation, parameters and body.
   answer          jsonb,                                -- Its answer, without secrets.
   primary key (customer_key, idempotency_key)

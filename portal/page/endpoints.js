@@ -56,6 +56,7 @@ export async function endpointsView({ rights, limits }) {
 const settings = (it) => record([
   ["Status", health(it)],
   ["Last delivery", time(it.last_success_at)],
+  ["Given up", it.failed_events > 0 && `At least ${it.failed_events}. A replay sends them again.`],
   ["Events", chips(it.types)],
   ["Columns", chips(it.include)],
   ["Condition", code(it.condition)],

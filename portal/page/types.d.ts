@@ -47,6 +47,7 @@ export interface Endpoint {
   created_at: string;
   last_success_at: string | null;
   failing_since: string | null;
+  failed_events: number;
 }
 
 export interface Attempt {

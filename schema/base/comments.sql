@@ -177,7 +177,8 @@ begin
       ('portal_requests', 'customer_key', 'See rowbell.customer_key.'),
       ('portal_requests', 'idempotency_key', 'The request''s Idempotency-Key, or a random one.'),
       ('portal_requests', 'made_at', 'When it was carried out.'),
-      ('portal_requests', 'quota', 'The limit that it counts against.'),
+      ('portal_requests', 'quota', 'The limit that it counts against; NULL if it continues a replay.'),
+      ('portal_requests', 'open_cursor', 'The cursor that a replay has returned, until it is used.'),
       ('portal_requests', 'request_digest', 'The SHA-256 of its operation, parameters and body.'),
       ('portal_requests', 'answer', 'Its answer, without secrets.'),
 

@@ -156,7 +156,8 @@ begin
   note := case when got.is_private and link.options -> 'private_answers' <> 'true'
                  then 'Answers from this address are not shown.'
                when got.hidden is not null then 'The answer is not available.'
-               when got.answer is not null and not endpoint.once_included <@ link.columns then excess end;
+               when got.answer is not null and not endpoint.once_included <@ link.columns
+                and entry.started_at < endpoint.body_changed_at + interval '1 minute' then excess end;
   return summary || jsonb_build_object(
     'body', sent.body,
     'body_note', case when sent.body is null then 'The body is no longer available.'

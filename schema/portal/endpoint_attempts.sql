@@ -39,8 +39,8 @@ create or replace trigger endpoint_attempts_add after insert on rowbell.attempts
 create or replace trigger endpoint_attempts_remove after delete on rowbell.attempts_stored
   referencing old table as changed for each statement execute function rowbell.endpoint_attempts_remove();
 
--- Starts the list of an endpoint whose customer has changed; `was` is its previous row. One customer inherits nothing
--- from another. From the application, it inherits the attempts of the last 1,000 jobs that have not succeeded.
+-- Starts the list of an endpoint whose customer has changed; `was` is its previous row. The list begins empty, or, if
+-- the endpoint was the application's, with the attempts of its last 1,000 jobs that have not succeeded.
 create or replace function rowbell.endpoint_attempts_restart(was rowbell.subscriptions) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin

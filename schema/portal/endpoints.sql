@@ -29,6 +29,10 @@ begin
                 'id', s.name, 'description', s.description, 'state', s.state, 'types', s.types, 'ordered', s.ordered,
                 'include', coalesce(s.settings -> 'include', '[]'), 'condition', s.condition::text,
                 'header_names', array(select jsonb_object_keys(s.settings -> 'headers') order by 1),
+                -- A job whose condition has no result fails without an attempt, so only this number tells of it.
+                'failed_events', (select count(*) filter (where job.state = 'poisoned')
+                                    from (select w.state from rowbell.jobs_waiting w where w.subscription_id = s.id
+                                           order by w.event_seq limit 1000) job),
                 'created_at', s.created_at, 'last_success_at', h.last_success_at, 'failing_since', h.failing_since)
       from rowbell.subscriptions s left join rowbell.subscription_state h on h.subscription_id = s.id
      where s.id = endpoint_id);
@@ -82,11 +86,13 @@ begin
     changes := changes || '{"allow_http": true}';
   end loop;
   if was.id is null then
-    changes := changes || jsonb_build_object('scope', link.scope, 'keep_answers', link.options -> 'bodies');
+    changes := changes || jsonb_build_object('scope', link.scope, 'keep_answers', true);
   end if;
+  perform rowbell.refuse('rowbell', rowbell.subscription_release_problem(was.settings, jsonb_strip_nulls(changes)));
   wanted := rowbell.endpoint_changed(was, changes);
   perform rowbell.offer_check(link, wanted);
   perform rowbell.offer_check_known(link, was, wanted);
+  perform rowbell.offer_check_backlog(link, was) where was.id is not null and changes ?| '{url,types}';
   return changes;
 end $$;
 
@@ -105,7 +111,9 @@ begin
                                   format('The limit of endpoints is %s. Remove one first.', most));
   end if;
   added := rowbell.subscription_add_as('webhook', name, options, ticket => rowbell.ticket_of(link.owner));
-  update rowbell.subscriptions s set customer = link.customer, description = nullif(given ->> 'description', '')
+  -- The link has the stored form of its scope. If that is a digest, it has just been digested again.
+  update rowbell.subscriptions s
+     set customer = link.customer, scope = link.scope, description = nullif(given ->> 'description', '')
    where s.id = added.id;
   return rowbell.endpoint_json(added.id) || jsonb_build_object('secret', added.secret);
 end $$;
@@ -119,6 +127,9 @@ declare
   new_state constant text := lower(rowbell.input_text(given, 'state', 'active|paused', 'active or paused') collate "C");
   changes   constant jsonb := rowbell.endpoint_changes(link, endpoint, given);
 begin
+  if endpoint.condition_aside and new_state = 'active' and (changes ? 'condition') is not true then
+    perform rowbell.portal_refuse('conflict', 'The condition was too slow. Change it first.', 'condition');
+  end if;
   perform rowbell.subscription_set_as('webhook', endpoint.name, changes, ticket) where changes is not null;
   perform rowbell.set_subscription_state_as(endpoint.name, new_state, ticket) where new_state <> endpoint.state;
   update rowbell.subscriptions s set description = nullif(given ->> 'description', '')

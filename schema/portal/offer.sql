@@ -59,6 +59,24 @@ begin
      from unnest(rowbell.values_columns(endpoint)) as wanted where wanted <> all (link.columns);
 end $$;
 
+-- Ends the request if an endpoint still has to send events that the link does not offer: a new URL would get them. If
+-- the endpoint's types are on offer, such events are from before a change, so its oldest jobs tell.
+create or replace function rowbell.offer_check_backlog(link rowbell.portal_links, endpoint rowbell.subscriptions)
+returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
+declare
+  most constant int :=
+    (select 10000 from unnest(endpoint.types) as wanted having bool_and(rowbell.offer_covers(link, wanted)));
+begin
+  perform rowbell.portal_refuse('not_offered', 'The endpoint has undelivered events that this link does not offer. '
+                                               'Add a new endpoint, or ask our support.')
+     from ((select j.event_seq from rowbell.jobs j where j.subscription_id = endpoint.id order by 1 limit most)
+           union all
+           (select w.event_seq from rowbell.jobs_waiting w
+             where w.subscription_id = endpoint.id and w.state <> 'cancelled' order by 1 limit most)) job
+    where not exists (select from rowbell.offer_event(link, job.event_seq));
+end $$;
+
 -- Ends the request if a change adds a type or a column that no event has. The application would get a warning for
 -- that, which a customer cannot see.
 create or replace function rowbell.offer_check_known(
@@ -76,9 +94,13 @@ begin
   perform rowbell.portal_refuse('not_offered', 'A condition must name each column, as in $.new.total.', 'condition')
      from rowbell.condition_reads(wanted.condition) r
     where r.name is null and wanted.condition::text is distinct from was.condition::text;
+  perform rowbell.portal_refuse('invalid', 'A condition must be a comparison, such as $.new.total > 100.', 'condition')
+    where wanted.condition::text <> coalesce(was.condition::text, '')
+      and coalesce(jsonb_path_query_first('{}', wanted.condition, silent => true), '{}') = '{}';
 
   link.types := wanted.types;
-  known := rowbell.values_columns(was) || array(select c.name from rowbell.offer_columns(link) c);
+  known := case when wanted.types @> was.types then rowbell.values_columns(was) end
+           || array(select c.name from rowbell.offer_columns(link) c);
   perform rowbell.portal_refuse('invalid', format('None of the chosen event types has the column %s.', to_json(added)),
                                 case when wanted.settings -> 'include' ? added then 'include' else 'condition' end)
      from unnest(rowbell.values_columns(wanted)) as added where added <> all (known);

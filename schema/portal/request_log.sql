@@ -22,24 +22,24 @@ begin
 end $$;
 
 -- Returns the limit that a request counts against, or ends the request if that is used up. A long replay counts as
--- one: a call with the cursor that the call before it has returned counts as a retry.
+-- one: each cursor that was returned is good for one call that counts against nothing.
 create or replace function rowbell.request_quota(link rowbell.portal_links, quota text, replay_cursor text) returns text
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_variable
 declare
   since constant timestamptz := clock_timestamp() - interval '1 hour';
-  most  int;
+  most  constant int := (link.options -> quota)::int;
   used  record;
 begin
-  if replay_cursor is not null and replay_cursor = (
-       select r.answer ->> 'next_cursor' from rowbell.portal_requests r
-        where r.customer_key = rowbell.customer_key(link) and r.quota in (quota, 'retries_per_hour')
-          and r.made_at > since and r.answer ? 'next_cursor' order by r.made_at desc limit 1) then
-    quota := 'retries_per_hour';
-  end if;
-  most := (link.options -> quota)::int;
   perform rowbell.portal_refuse('not_offered', format('This link allows no %s.', split_part(quota, '_', 1)))
     where most = 0;
+  update rowbell.portal_requests r set open_cursor = null
+   where replay_cursor is not null
+     and r.ctid = (select k.ctid from rowbell.portal_requests k
+                    where k.customer_key = rowbell.customer_key(link) and k.open_cursor = replay_cursor limit 1);
+  if found then
+    return null;
+  end if;
   select r.made_at into used from rowbell.portal_requests r
    where r.customer_key = rowbell.customer_key(link) and r.quota = quota and r.made_at > since
    order by r.made_at desc offset most - 1 limit 1;
@@ -55,6 +55,7 @@ create or replace function rowbell.request_close(request rowbell.portal_requests
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   request.made_at := clock_timestamp();
+  request.open_cursor := answer ->> 'next_cursor';
   request.answer := jsonb_set(answer, '{secret}', 'null', create_if_missing => false);
   insert into rowbell.portal_requests values (request.*);
 end $$;

@@ -110,7 +110,7 @@ create view cases (statement, work, reads, arguments) as values
   ('dispatcher_list_set_aside', 1, 8000, 'unit(2)'),
   ('dispatcher_prune_attempts', 1000, 6000, '86400000, 0'),
   ('dispatcher_prune_events', 1000, 6000, '86400000, 0'),
-  ('dispatcher_prune_portal', 2000, 4000, ''),
+  ('dispatcher_prune_portal', 2000, 6000, ''),
   ('dispatcher_prune_orphans', 1000, 2000 + 3 * subscriptions() + 6 * dead(), ''),
   ('dispatcher_prune_set_aside', 1, 2500, 'unit(8)'),
   ('dispatcher_prune_stream_log', 1000, 6000, '86400000'),

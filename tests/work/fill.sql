@@ -71,3 +71,9 @@ insert into rowbell.timers (planned_at, due_at, owner, scope, key, type, subject
   select at, at, current_user, case n when 1 then 'one' else 'tenant' || i end, i, 'due', i, '{}'
     from generate_series(1, 3) n, units(n, n) i,
          lateral (select case n when 3 then timestamptz '3000-01-01Z' + i * interval '1 s' else timestamptz '2000-01-01Z' + n * interval '1 s' end as at) a;
+-- The portal: a unit of links and of requests that have expired, and one of each that has not.
+insert into rowbell.portal_links (token_digest, owner, customer, scope, types, columns, rights, options, expires_at)
+  select int8send(i), current_user, i, i, '{*}', '{}', 'view', '{}', now() + n * interval '1 year' - interval '18 months'
+    from generate_series(1, 2) n, units(n, n) i;
+insert into rowbell.portal_requests (customer_key, idempotency_key, made_at, request_digest)
+  select customer, '', expires_at, '' from rowbell.portal_links;

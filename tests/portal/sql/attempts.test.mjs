@@ -71,7 +71,7 @@ test('a long replay counts once, and a made-up cursor counts again', HANG, async
   const { admin, link } = await shop(t);
   await admin("select rowbell.record('audit.seen', n::text, '{}', 'acme') from generate_series(1, 4100) n");
   await admin("update rowbell.events set fanned_out_at = now(), fanout = '{}'");
-  const acme = await link('acme', { types: ['*'], options: { replays_per_hour: 1 } }), at = await acme.add({ types: ['audit.*'] });
+  const acme = await link('acme', { types: ['*'], options: { replays_per_hour: 1, retries_per_hour: 0 } }), at = await acme.add({ types: ['audit.*'] });
   const steps = [await acme.ok('replay', at, EVER)];
   while (steps.at(-1).next_cursor) steps.push(await acme.ok('replay', at, { ...EVER, cursor: steps.at(-1).next_cursor }));
   assert.deepEqual(steps.map(({ queued }) => queued), [2000, 2000, 100]);
@@ -119,4 +119,30 @@ test('pages have each attempt once, read little, and follow retention', HANG, as
   await acme.ok('remove_endpoint', at);
   await admin('select rowbell.prune_attempts(0, 100000)');
   assert.deepEqual(await admin('select from rowbell.endpoint_attempts'), []);
+});
+
+test('a link cannot redirect waiting events that it does not show', HANG, async t => {
+  const { admin, app, link, settled } = await shop(t, { delivers: true });
+  const wide = await link('acme', { types: ['*'] }), narrow = await link('acme'), at = await wide.add({ types: ['*'] });
+  await narrow.ok('change_endpoint', at, { state: 'paused' });
+  await admin("select rowbell.record('audit.seen', 'a', '{}', 'acme')");
+  await settled();
+  assert.equal(await narrow.code('change_endpoint', at, { types: ['orders.*'] }), 'not_offered');
+  await wide.ok('change_endpoint', at, { types: ['orders.*'] });
+  const moved = { url: `${wide.usual.url}/moved` };
+  assert.equal(await narrow.code('change_endpoint', at, moved), 'not_offered');
+  await app(`select rowbell.set_webhook($1, '{"scope": "globex"}')`, at.endpoint);
+  assert.equal(await (await link('acme', { types: ['*'], scope: 'globex' })).code('change_endpoint', at, moved), 'not_offered');
+});
+
+test('an event whose condition has no result is counted, though it has no attempt', HANG, async t => {
+  const { admin, link, settled } = await shop(t, { delivers: true });
+  const acme = await link('acme'), at = await acme.add({ condition: '$.new.total > 5' });
+  await admin("revoke select on orders from shop; insert into orders values (1, 'acme', 9)");
+  await settled();
+  assert.equal((await acme.ok('get_endpoint', at)).failed_events, 1);
+  await admin('grant select on orders to shop');
+  await acme.ok('replay', at, EVER);
+  await acme.attempts(at, 1);
+  assert.equal((await acme.ok('get_endpoint', at)).failed_events, 0);
 });

@@ -89,7 +89,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
     ['not_offered', 'types', ['*'], ['*.update'], ['audit.seen'], ['orders.upsert'], ['rowbell.test']],
     ['not_offered', 'include', ['margin']],
     ['not_offered', 'condition', '$.new.margin > 5', '$.changed == "margin"', '$.new.* > 5', '$.*.margin > 5', 'exists($ ? (@.old.margin > 5))'],
-    ['invalid', 'condition', 'total >', '$.key like_regex "a"'],
+    ['invalid', 'condition', 'total >', '$.new.total', 'strict $.new.total', '$', '$.key like_regex "a"'],
     ['invalid', 'types', [], null, [1], [['a']], 'orders.*', ['a b']],
     ['invalid', 'url', null, ' HTTP://acme.example', 'https://u:p@acme.example', 'ftp://acme.example'],
     ['invalid', 'headers', { host: 'a' }, { a: 'b\r\nc: d' }, { a: null }],
@@ -148,4 +148,28 @@ test('export and prune leave the endpoints of customers alone, with one login', 
   assert.deepEqual(document.subscriptions, {});
   await admin('select rowbell.apply($1, prune => true)', document);
   assert.deepEqual(await acme.ids(), [at.endpoint, 'filed']);
+});
+
+test('a scope that is stored as a digest has its endpoints', HANG, async t => {
+  const { link } = await shop(t);
+  const acme = await link('acme', { scope: 'x'.repeat(300) }), at = await acme.add();
+  assert.deepEqual(await acme.ids(), [at.endpoint]);
+});
+
+test('a new owner gets the endpoints, and the links of the old one end', HANG, async t => {
+  const { admin, link } = await shop(t);
+  const acme = await link('acme'), at = await acme.add();
+  await admin("select rowbell.reassign_owned('shop', 'you')");
+  assert.equal(await acme.code('list_endpoints'), 'invalid_token');
+  assert.deepEqual(await (await link('acme', { by: admin })).ids(), [at.endpoint]);
+});
+
+test('a condition that has lost its column, or was too slow, must be changed', HANG, async t => {
+  const { admin, link } = await shop(t);
+  const acme = await link('acme', { types: ['*'] }), at = await acme.add({ condition: 'strict $.new.total > 5' });
+  assert.equal(await acme.code('change_endpoint', at, { types: ['audit.seen'] }), 'invalid');
+  await admin("update rowbell.subscriptions set state = 'disabled', condition_aside = true where customer = 'acme'");
+  assert.equal(await acme.code('change_endpoint', at, { state: 'active' }), 'conflict');
+  await acme.ok('change_endpoint', at, { condition: null });
+  assert.equal((await acme.ok('change_endpoint', at, { state: 'active' })).state, 'active');
 });
