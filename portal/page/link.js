@@ -7,15 +7,18 @@ const MAX_TIMER_MS = 2 ** 31 - 1;
 let link = new URLSearchParams();
 let renewal = 0;
 
+// A frame stores nothing: the next frame in this tab may be for another user of the application.
 function store() {
+  if (parent !== window) return;
   try {
     sessionStorage.setItem(STORAGE_KEY, `${link}`);
   } catch {
-    // A browser can deny storage to a frame. The token then lasts until a reload.
+    // A browser can deny storage. The token then lasts until a reload.
   }
 }
 
 function stored() {
+  if (parent !== window) return link;
   try {
     return new URLSearchParams(sessionStorage.getItem(STORAGE_KEY) ?? "");
   } catch {

@@ -273,7 +273,9 @@ test('an allowed parent frames the page and renews its token, and no other windo
   page.on('request', request => used.add(request.headers().authorization));
   await postToken(page.frame('sibling'), other.token);
   await postToken(page, renewed.token);
-  await view.waitForFunction(token => Object.values(sessionStorage).join().includes(token), renewed.token);
+  const source = await view.evaluateHandle(() => import('/link.js').then(module => module.takeLink));
+  await view.waitForFunction(([takeLink, token]) => takeLink().token === token, [source, renewed.token]);
+  assert.equal(await view.evaluate(() => sessionStorage.length), 0, 'the next frame must not find this token');
   await click('Add endpoint'); // the form is still filled in
   const secret = await view.getByText('whsec_').textContent();
   assert.deepEqual([...used], [`Bearer ${renewed.token}`]);
