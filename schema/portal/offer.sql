@@ -124,7 +124,7 @@ begin
              'type', t.type, 'schema', t.schema, 'example', t.example, 'columns', coalesce(c.names, '{}'),
              -- The stored description of a table's type has the table's real name.
              'description', case when t.is_row
-                                 then regexp_replace(t.type, '^(.*)[.](.*)$', E'A record of \\1 was \\2d.')
+                                 then format('A record of %s was %sd.', variadic regexp_match(t.type, '^(.*)[.](.*)$'))
                                  else nullif(t.description, '') end)
       from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
       left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o

@@ -62,7 +62,8 @@ end $$;
 
 -- Deletes at most `most` expired links and as many requests of more than a day ago. Returns their number.
 create or replace function rowbell.prune_portal(most int default 1000) returns bigint
-language sql security definer set search_path = pg_catalog, pg_temp set enable_seqscan = off set jit = off
+language sql security definer set search_path = pg_catalog, pg_temp
+set enable_seqscan = off set enable_sort = off set jit = off
 begin atomic
   with links as (
     delete from rowbell.portal_links l
