@@ -30,7 +30,7 @@ START_TEST(spellings_print_the_same) {
         {"unpublish missing", "table unpublish missing", 1},
         {"requeue events --all --dry-run", "event requeue --all --dry-run", 0},
         {"requeue jobs --sub b --dry", "job requeue --subscription b --dry-run", 0},
-        {"replay b --since 1h --dry-run", "subscription replay b --since 1h --dry-run", 0},
+        {"replay b --since 2020-01-01 --dry-run", "subscription replay b --since 2020-01-01 --dry-run", 0},
         {"backfill b --status --json", "backfill status b --json", 0},
         {"backfill b --cancel --table a --table b", "backfill cancel b --table a --table b", 2},
     };

@@ -32,7 +32,8 @@ export async function buildRelease({ commit }) {
       git --git-dir="$root/.git" archive "$1" | tar -x -C "$state/unpacking.$$"
       mv -T "$state/unpacking.$$" "$state/source"
     fi
-    root=$state/source build_targets=("\${programs[@]}")
+    root=$state/source build_targets=()
+    for program in "\${programs[@]}"; do [ ! -d "$root/\${program%/*}" ] || build_targets+=("$program"); done
     build build -Dtests=false -Doptimization=0 -Ddebug=false`;
   return (await promisify(execFile)('bash', withLibrary(script, commit))).stdout.trim();
 }

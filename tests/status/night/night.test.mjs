@@ -163,7 +163,7 @@ test('night: a condition has no result', async t => {
   assert.equal((await site.scrape())['rowbell_condition_jobs_poisoned_total{instance="relay"}'], 1);
   assert.deepEqual(finding.commands, [
     ['subscription', 'set', 'partner', '--condition', '$."vip" == true'],
-    ['requeue', 'jobs', '--subscription', 'partner', '--class', 'condition'],
+    ['job', 'requeue', '--subscription', 'partner', '--class', 'condition'],
   ]);
   await mend(finding);
   assert.ok(!site.partner.orders.has(unwanted));
