@@ -17,3 +17,5 @@ labels:
 patches:
   - path: process.yaml
     target: {kind: Deployment}
+replicas:
+  - {name: rowbell-portal, count: 0}

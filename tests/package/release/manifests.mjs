@@ -19,6 +19,8 @@ const containers = manifests.flatMap(({ spec }) => spec?.template?.spec.containe
 assert.deepEqual(containers.map(({ securityContext }) => securityContext.readOnlyRootFilesystem), [true, true, true, true, true]);
 const portal = containers.find(({ command }) => command[0] === 'rowbell-portal');
 assert.deepEqual(portal.envFrom, [{ secretRef: { name: 'rowbell-portal' } }], 'the portal shares no Secret');
+const deployed = manifests.find(({ kind, metadata }) => kind === 'Deployment' && metadata.name === 'rowbell-portal');
+assert.equal(deployed.spec.replicas, deployed.metadata.namespace ? 3 : 0, 'only an overlay starts the portal');
 const [file, job] = ['ConfigMap', 'Job'].map(wanted => manifests.find(({ kind }) => kind === wanted));
 assert.deepEqual(Object.keys(file.data), ['rowbell.yaml']);
 assert.equal(job.spec.template.spec.volumes[0].configMap.name, file.metadata.name);

@@ -5,4 +5,4 @@ components:
   - ../../../../packaging/kubernetes/autoscaling
 configMapGenerator:
   - {name: rowbell-file, behavior: replace, literals: ['rowbell.yaml=tables: {posts: }']}
-replicas: [{name: rowbell-portal, count: 0}]
+replicas: [{name: rowbell-portal, count: 3}]
