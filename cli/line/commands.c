@@ -380,7 +380,7 @@ static const struct command_option dev_options[] = {
         "addresses of receivers, brokers and search engines that may be reached, besides this machine's own; can be repeated"),
     FLAG("cors-origin", "ORIGIN", "web origin that may read the stream, and frame or call the portal; can be repeated"),
     FLAG("portal-listen", "ADDRESS:PORT",
-         "the loopback address of the customers' portal; a free port if the default is busy (127.0.0.1:8090)"),
+         "the loopback address of the customers' portal; without this flag, a free port"),
     {0},
 };
 

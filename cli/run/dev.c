@@ -5,7 +5,7 @@
 // killed, the children end too.
 //
 // Many applications do not use the portal, so it must never be in their way. It starts when the others have their ports
-// and connections, and unless --portal-listen asks for it, they go on if it cannot start.
+// and connections, and unless --portal-listen asks for it, it takes a free port and they go on without it.
 #include "cli/line/arguments.h"
 #include "cli/line/command.h"
 #include "cli/line/connect.h"
@@ -27,7 +27,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { GATEWAY_PORT = 8080, PORTAL_PORT = 8090 };
+enum { GATEWAY_PORT = 8080 };
 
 struct child {
     char **arguments;
@@ -46,7 +46,6 @@ struct watch {
     struct error *error;
     struct readiness readiness;
     const char *portal_listen; // may be NULL
-    bool portal_may_move;      // it tries its usual port, which another process can take first
     const char *next_step;
 };
 
@@ -170,12 +169,9 @@ static void print_ready(const struct watch *watch) {
     supervisor_notify("READY=1");
 }
 
-static void start_portal(struct watch *watch, bool on_usual_port) {
+static void start_portal(struct watch *watch) {
     struct child *portal = &watch->children[PROGRAM_PORTAL];
-    char listen[32];
-    snprintf(listen, sizeof listen, "127.0.0.1:%d", on_usual_port ? PORTAL_PORT : 0);
-    add_flag(&(struct repeated){portal, "--listen"}, watch->portal_listen ? watch->portal_listen : listen);
-    watch->portal_may_move = on_usual_port;
+    add_flag(&(struct repeated){portal, "--listen"}, watch->portal_listen ? watch->portal_listen : "127.0.0.1:0");
     struct error error;
     if (!program_find("portal", portal->path, &error) || !child_start(watch, PROGRAM_PORTAL, &error)) {
         fprintf(stderr, "rowbell: %s\n", error.text);
@@ -185,7 +181,7 @@ static void start_portal(struct watch *watch, bool on_usual_port) {
 
 // Handles the exit of a child. The first unexpected or failed exit becomes the command's error.
 static void on_child_exit(struct watch *watch, int program, int status) {
-    bool optional = program == PROGRAM_PORTAL && !watch->children[program].ready && !watch->portal_listen;
+    bool optional = program == PROGRAM_PORTAL && !watch->portal_listen;
     bool clean = WIFEXITED(status) && WEXITSTATUS(status) == 0;
     if ((watch->stopping && (clean || optional)) || !watch->ok) {
         return;
@@ -194,8 +190,8 @@ static void on_child_exit(struct watch *watch, int program, int status) {
         watch->ok = error_set(watch->error, ERROR_IO, "rowbell-%s ended with %s %d, so the others were stopped",
                               program_names[program], WIFEXITED(status) ? "status" : "signal",
                               WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status));
-    } else if (watch->portal_may_move && port_is_busy(PORTAL_PORT)) {
-        start_portal(watch, false);
+    } else if (watch->children[program].ready) {
+        fputs("rowbell: the portal has ended; the other processes go on\n", stderr);
     } else {
         print_ready(watch);
     }
@@ -233,7 +229,7 @@ static void on_readiness(uv_poll_t *poll, int status, int events) {
     if (ready == PROGRAMS) {
         print_ready(watch);
     } else if (ready == PROGRAMS - 1) {
-        start_portal(watch, !port_is_busy(PORTAL_PORT));
+        start_portal(watch);
     }
 }
 

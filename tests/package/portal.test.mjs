@@ -1,8 +1,6 @@
 // The ways to start the portal: `rowbell dev`, `rowbell portal` and its systemd unit.
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { test } from 'node:test';
 import { bin, server, world } from './world.mjs';
 
@@ -21,13 +19,13 @@ async function assertLinkWorks(sql, url) {
 test('start: dev runs the portal without the key, and the portal is never in its way', HANG, async t => {
   const { sql, run, start } = world(t);
   run(INSTALL);
-  const squatter = createServer().listen(8090, '127.0.0.1').unref();
-  await once(squatter, 'listening').catch(error => assert.equal(error.code, 'EADDRINUSE'));
   const dev = start(`${WITH_KEY} rowbell dev`);
   const { 1: url, input: log } = await dev.prints(/customer portal: (\S+) /);
-  squatter.close();
+  assert.notEqual(new URL(url).port, '8090', 'the application may need that port');
   assert.doesNotMatch(log, /ROWBELL_SECRET_KEY/, 'a portal that has the key warns of it');
   await assertLinkWorks(sql, url);
+  process.kill(Number(/rowbell-portal runs as process (\d+)/.exec(log)[1]), 'SIGKILL');
+  await dev.prints(/the other processes go on/);
   dev.kill('SIGINT');
   assert.equal(await dev.ended, 0);
 
