@@ -56,6 +56,13 @@ static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest
     }
 }
 
+static void on_requeue(void *arg, int subscription_id) {
+    struct lane_runner *runner = arg;
+    if (runner->lane) {
+        lane_on_requeue(runner->lane, subscription_id, clock_ms());
+    }
+}
+
 static void on_answer(void *arg, const struct store_answer *answer) {
     struct lane_runner *runner = arg;
     lane_on_answer(runner->lane, answer, clock_ms());
@@ -72,6 +79,7 @@ void lane_runner_start(struct lane_runner *runner, uv_loop_t *loop, struct job_s
     store.on_up = on_up;
     store.on_down = on_down;
     store.on_jobs = on_jobs;
+    store.on_requeue = on_requeue;
     store.on_answer = on_answer;
     store.duty = (struct duty){.kind = DUTY_APPENDER, .on_change = runner->on_stream_duty, .arg = runner->arg};
     runner->store = job_store_pg_new(loop, &store);

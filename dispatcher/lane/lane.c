@@ -121,12 +121,26 @@ void lane_on_down(struct lane *lane) {
     metric_set(METRIC_SHARDS_OWNED, lane->options.name, NULL, 0);
 }
 
+static void promote_now(struct lane *lane) {
+    queue_scan_recheck(&lane->retries);
+    lane_schedule(lane, STORE_PROMOTE, 0);
+}
+
+void lane_on_requeue(struct lane *lane, int subscription_id, uint64_t now_ms) {
+    begin_input(lane, now_ms);
+    promote_now(lane);
+    struct queue *queue = queue_find(&lane->queues, subscription_id);
+    if (queue) {
+        queue_wake(queue, 0);
+        health_probe_now(&queue->health, now_ms);
+    }
+}
+
 void lane_on_jobs(struct lane *lane, uint64_t shards, int64_t lowest, uint64_t now_ms) {
     begin_input(lane, now_ms);
     queue_table_wake(&lane->queues, shards, lowest);
     if (shards == ALL_SHARDS) { // the operator has requeued or retried jobs, and wants to see them tried
-        queue_scan_recheck(&lane->retries);
-        lane_schedule(lane, STORE_PROMOTE, 0);
+        promote_now(lane);
         QUEUE_FOREACH (&lane->queues, queue) {
             health_probe_now(&queue->health, now_ms);
         }

@@ -306,6 +306,7 @@ static struct job_claim next_claim(struct queue *queue, int slots, uint64_t now_
 // Lets the claims of webhooks with batches ask for a batch for each slot. A long round would delay every subscription,
 // so the busy ones share BATCH_ROUND_JOBS. The idle ones share as many, and ask for one batch: most will find nothing.
 static void widen_claims(const struct queue_table *table, struct job_claim *claims, size_t count) {
+    assert(count <= BATCH_ROUND_JOBS); // so that no share is 0
     int busy = 0, idle = 0;
     for (size_t i = 0; i < count; i++) {
         const struct queue *queue = queue_find(table, claims[i].subscription_id);

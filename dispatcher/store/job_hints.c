@@ -24,8 +24,11 @@ static bool follow_narrow(struct job_hints *hints, bool due) {
 }
 
 static bool follow_wide(struct job_hints *hints, bool due) {
-    bool any = hints->kept_wide;
-    if (any && due) {
+    bool any = hints->kept_wide || hints->requeued_count > 0;
+    while (due && hints->requeued_count > 0) {
+        hints->requeue(hints->arg, hints->requeued[--hints->requeued_count]);
+    }
+    if (due && hints->kept_wide) {
         hints->kept_wide = false;
         hints->follow(hints->arg, hints->kind, ALL_SHARDS, 0);
         hints->follow(hints->arg, lane_name(LANE_SSE), UINT64_MAX, 0);
@@ -67,12 +70,30 @@ static void keep(struct job_hints *hints, const char *name, int shard, int64_t l
     }
 }
 
-// The payload is "lane shard lowest_seq", repeated. An unreadable payload wakes everything.
+static bool keep_requeue(struct job_hints *hints, const char *payload) {
+    int id;
+    if (sscanf(payload, "requeue %d", &id) != 1) {
+        return false;
+    }
+    for (int i = 0; i < hints->requeued_count; i++) {
+        if (hints->requeued[i] == id) {
+            return true;
+        }
+    }
+    if (hints->requeued_count == JOB_HINTS_REQUEUED_MOST) {
+        return false;
+    }
+    hints->requeued[hints->requeued_count++] = id;
+    return true;
+}
+
+// The payload is "lane shard lowest_seq", repeated, or "requeue subscription_id". An unreadable payload wakes
+// everything.
 void job_hints_take(struct job_hints *hints, const char *payload) {
     char lane[KIND_NAME_MOST + 1];
     int shard, used;
     int64_t seq;
-    bool understood = false;
+    bool understood = keep_requeue(hints, payload);
     while (sscanf(payload, " %15s %d %" SCNd64 "%n", lane, &shard, &seq, &used) == 3) {
         bool in_range = shard >= 0 && shard < SHARD_COUNT;
         understood = true;
@@ -86,9 +107,11 @@ void job_hints_take(struct job_hints *hints, const char *payload) {
     on_timer(&hints->timer);
 }
 
-void job_hints_init(struct job_hints *hints, uv_loop_t *loop, const char *kind, job_hints_follow *follow, void *arg) {
+void job_hints_init(struct job_hints *hints, uv_loop_t *loop, const char *kind, job_hints_follow *follow,
+                    job_hints_requeue *requeue, void *arg) {
     *hints = (struct job_hints){.kind = kind,
                                 .follow = follow,
+                                .requeue = requeue,
                                 .arg = arg,
                                 .pace = {.every_ms = 10, .burst = 100},
                                 .wide_pace = {.every_ms = 1000, .burst = 10}};

@@ -284,7 +284,7 @@ struct job_store_pg *job_store_pg_new(uv_loop_t *loop, const struct job_store_pg
     store->options = *options;
     store->round.screening.lane = options->kind;
     store->owner = (int64_t)(random_unit() * (double)(INT64_MAX >> JOB_TOKEN_BITS));
-    job_hints_init(&store->hints, loop, options->kind, options->on_jobs, options->arg);
+    job_hints_init(&store->hints, loop, options->kind, options->on_jobs, options->on_requeue, options->arg);
     store->conn = db_conn_new(loop, &(struct db_conn_options){.url = options->url,
                                                               .direct_url = options->direct_url,
                                                               .session = true,

@@ -83,7 +83,7 @@ begin
     return 0;
   end if;
   perform rowbell.jobs_unblock(target.id, subjects);
-  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+  perform rowbell.jobs_announce_requeue(target.id);
   return cardinality(subjects);
 end $$;
 
@@ -115,7 +115,7 @@ begin
   insert into rowbell.jobs (subscription_id, event_seq) select s, seq from unnest(streams) as s;
   perform rowbell.jobs_unblock(s.id, array[rowbell.order_key(of_subject, of_scope, s.order_by_scope)])
      from rowbell.subscriptions s where s.ordered;
-  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+  perform rowbell.jobs_announce_requeue(null);
   perform rowbell.notify(:CHANNEL_FANNED, seq::text);
   return true;
 end $$;

@@ -149,7 +149,7 @@ begin
   if rate is null then
     perform rowbell.jobs_announce(target, seqs[1]);
   else
-    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+    perform rowbell.jobs_announce_requeue(target.id);
   end if;
   return queued;
 end $$;

@@ -96,7 +96,7 @@ begin
     end loop;
   end loop;
   if requeued > 0 and dry_run is not true then
-    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+    perform rowbell.jobs_announce_requeue(only_id);
   end if;
   return requeued;
 end $$;

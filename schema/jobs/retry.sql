@@ -34,7 +34,7 @@ begin
   elsif found then
     update rowbell.jobs_waiting w set state = 'waiting', run_at = now(), uncounted = w.attempts + 1
      where w.subscription_id = target.id and w.event_seq = seq;
-    perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+    perform rowbell.jobs_announce_requeue(target.id);
     return was.state;
   end if;
   if exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq) then
@@ -53,6 +53,6 @@ begin
      where not exists (select from rowbell.jobs j where j.subscription_id = target.id and j.event_seq = seq)
     on conflict do nothing;
   get diagnostics made = row_count;
-  perform rowbell.notify(:CHANNEL_JOBS, 'requeue');
+  perform rowbell.jobs_announce_requeue(target.id);
   return case when made > 0 then 'delivered' else 'open' end;
 end $$;

@@ -55,6 +55,9 @@ static void on_jobs(void *arg, const char *lane, uint64_t shards, int64_t lowest
     bench->hints += !wide;
 }
 
+static void on_requeue(void *arg, int subscription_id) {
+}
+
 static void on_tick(uv_timer_t *timer) {
 }
 
@@ -91,6 +94,7 @@ static struct bench *open_bench(void) {
                                                                               .on_up = on_up,
                                                                               .on_down = on_down,
                                                                               .on_jobs = on_jobs,
+                                                                              .on_requeue = on_requeue,
                                                                               .on_answer = on_answer});
     bench->store = job_store_pg_port(bench->pg);
     turn_until(bench, &bench->up);
@@ -681,7 +685,8 @@ START_TEST(a_session_that_only_listens_is_no_dispatcher) {
                                            .arg = &other,
                                            .on_up = on_up,
                                            .on_down = on_down,
-                                           .on_jobs = on_jobs};
+                                           .on_jobs = on_jobs,
+                                           .on_requeue = on_requeue};
     struct job_store_pg *listener = job_store_pg_new(&bench->loop, &options);
     turn_until(bench, &other.up);
     survey(bench);

@@ -33,7 +33,8 @@ test('bodies and answers are shown only as far as the link and its owner may', H
 });
 
 test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
-  const { admin, app, link, receiver, settled } = await shop(t, { delivers: true });
+  const { admin, app, link, receiver, hints, settled } = await shop(t, { delivers: true });
+  await admin('listen rowbell_jobs');
   const sent = async () => {
     await settled();
     return receiver.got.splice(0).map(({ path, subject, type }) => `${path} ${subject ?? type}`).sort();
@@ -62,6 +63,8 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   assert.deepEqual(await sent(), ['/acme orders/1', '/acme orders/4']);
   await acme.ok('replay', at, { ...EVER, again: true });
   assert.deepEqual(await sent(), ['/acme orders/1', '/acme orders/3', '/acme orders/4']);
+  const [{ id }] = await admin('select id from rowbell.subscriptions where name = $1', at.endpoint);
+  assert.deepEqual(new Set(hints.filter(hint => hint.startsWith('requeue'))), new Set([`requeue ${id}`]), 'others keep their back-off');
   for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00', null]) assert.equal(await acme.code('replay', at, { since }), 'invalid');
   await acme.ok('change_endpoint', at, { state: 'paused' });
   assert.equal(await acme.code('send_test', at), 'conflict');

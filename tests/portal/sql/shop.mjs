@@ -29,13 +29,13 @@ async function receiverFor(t) {
 }
 
 export async function shop(t, { delivers = false } = {}) {
-  const clients = [], warnings = [];
+  const clients = [], warnings = [], hints = [];
   t.after(() => Promise.all(clients.map(client => client.end())));
   const site = await world(t, SCHEMA, delivers ? PROGRAMS : []), receiver = await receiverFor(t);
   const as = async role => {
     const client = new pg.Client({ connectionString: site.superuserUrl, options: `-c role=${role}` });
     clients.push(client.on('notice', ({ message }) => warnings.push(message)));
-    await client.connect();
+    await client.on('notification', ({ payload }) => hints.push(payload)).connect();
     return async (text, ...values) => (await client.query(text, values)).rows;
   };
   const [admin, app, portal] = await Promise.all(['you', 'shop', 'portal'].map(as));
@@ -67,5 +67,5 @@ export async function shop(t, { delivers = false } = {}) {
   };
   const settled = () => until('all is sent', async () => (await admin(`select from rowbell.events where fanned_out_at is null union all
     select from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook'`)).length === 0);
-  return { ...site, as, admin, app, link, receiver, warnings, settled };
+  return { ...site, as, admin, app, link, receiver, warnings, hints, settled };
 }

@@ -466,7 +466,7 @@ START_TEST(retries_are_spread) { // what failed together is not tried again toge
 }
 END_TEST
 
-START_TEST(endpoints_are_probed_apart) { // nor are those that failed together
+static struct world *open_failing_world(void) {
     struct world *world = open_world();
     chance = 0;
     wait_round(world);
@@ -478,6 +478,24 @@ START_TEST(endpoints_are_probed_apart) { // nor are those that failed together
     }
     ck_assert_int_eq(world->slots, 0); // it is failing
     answer(world, 0, 0, 0);
+    return world;
+}
+
+START_TEST(a_requeue_probes_only_its_own_endpoint) {
+    struct world *world = open_failing_world();
+    lane_on_requeue(world->lane, 1 + SHARD_COUNT, now_ms);
+    settle(world);
+    ck_assert(!world->asked[STORE_ROUND]);
+    lane_on_requeue(world->lane, 1, now_ms);
+    settle(world);
+    ck_assert(world->asked[STORE_ROUND] && world->slots == 1);
+    answer(world, 0, 0, 0);
+    close_world(world);
+}
+END_TEST
+
+START_TEST(endpoints_are_probed_apart) { // nor are those that failed together
+    struct world *world = open_failing_world();
     now_ms += HEALTH_PROBE_FIRST_MS * 8 / 10;
     lane_on_jobs(world->lane, 1 << 1, 0, now_ms);
     settle(world);
@@ -652,6 +670,7 @@ void add_lane_tests(Suite *suite) {
     tcase_add_test(tcase, retries_are_spread);
     tcase_add_test(tcase, leases_that_cannot_be_counted_are_waited_out);
     tcase_add_test(tcase, a_slow_safety_net_runs_less_often);
+    tcase_add_test(tcase, a_requeue_probes_only_its_own_endpoint);
     tcase_add_test(tcase, endpoints_are_probed_apart);
     tcase_add_test(tcase, a_process_without_a_session_is_gone_after_a_while);
     tcase_add_test(tcase, no_slot_is_held_while_a_name_is_looked_up_again);

@@ -31,9 +31,14 @@ static void follow(void *arg, const char *lane, uint64_t shards, int64_t seq) {
     }
 }
 
+static int requeues[JOB_HINTS_REQUEUED_MOST + 1];
+static void requeue(void *arg, int subscription_id) {
+    requeues[subscription_id]++;
+}
+
 static void start(void) {
     ck_assert_int_eq(uv_loop_init(&loop), 0);
-    job_hints_init(&hints, &loop, "webhook", follow, NULL);
+    job_hints_init(&hints, &loop, "webhook", follow, requeue, NULL);
 }
 
 static void on_closed(void *arg) {
@@ -105,6 +110,24 @@ START_TEST(what_cannot_be_read_wakes_everything_now_and_then) {
 }
 END_TEST
 
+START_TEST(a_requeue_names_its_subscription) {
+    start();
+    storm("requeue 7", 1000);
+    storm("requeue 8", 1);
+    ck_assert(requeues[7] == 11 && requeues[8] == 0);
+    pass(1000);
+    ck_assert(requeues[7] == 12 && requeues[8] == 1 && wide == 0);
+    for (int id = 0; id <= JOB_HINTS_REQUEUED_MOST; id++) {
+        char payload[32];
+        snprintf(payload, sizeof payload, "requeue %d", id);
+        job_hints_take(&hints, payload);
+    }
+    pass(1000);
+    ck_assert_int_eq(wide, 1);
+    stop();
+}
+END_TEST
+
 START_TEST(nothing_is_followed_after_the_end) {
     start();
     storm("webhook 1 10", 1000);
@@ -119,5 +142,6 @@ void add_job_hints_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "job_hints", 20);
     tcase_add_test(tcase, hints_have_a_pace_and_the_lowest_of_them_counts);
     tcase_add_test(tcase, what_cannot_be_read_wakes_everything_now_and_then);
+    tcase_add_test(tcase, a_requeue_names_its_subscription);
     tcase_add_test(tcase, nothing_is_followed_after_the_end);
 }
