@@ -1,17 +1,28 @@
 // The tenant `a` as a customer of the portal. Its endpoint has the owner that applies the file, and must outlive each deploy.
 import assert from 'node:assert/strict';
 
-// Returns the endpoint's id, and a check that takes the bodies which the tenant's own webhook has got.
+// Returns the endpoint's id, a repair, and a check that takes the bodies which the tenant's own webhook has got.
 export async function addCustomer(site) {
   const [{ token }] = await site.deploy(`select token from rowbell.portal_link('https://hooks.example', 'a', '{*}',
-    include => '{status}', options => '{"allow_http": true}')`);
+    include => '{status}', options => '{"allow_http": true, "replays_per_hour": 10000, "retries_per_hour": 10000, "changes_per_hour": 10000}')`);
+  const since = new Date().toISOString();
   async function call(operation, parameters, body = {}) {
     const [{ status, answer }] = await site.partner(
       `select * from rowbell.portal_request('${token}', '${operation}', '${JSON.stringify(parameters)}', '${JSON.stringify(body)}', null)`);
-    assert.ok(status < 300, `${operation}: ${answer}`);
+    assert.ok(status < 300 || answer.includes('waits for an earlier one'), `${operation}: ${answer}`);
     return JSON.parse(answer);
   }
-  const { id: endpoint } = await call('add_endpoint', {}, { url: `${site.hooks}/customer`, types: ['*'], include: ['status'], ordered: true });
+  const { id: endpoint } = await call('add_endpoint', {}, { url: `${site.hooks}/customer`, types: ['*'], include: ['status'], ordered: true,
+    batch_size: 4, oauth_token_url: `${site.hooks}/token`, oauth_client_id: 'a', oauth_client_secret: 'of a' });
+
+  // Retries the latest failure and replays the others, if there are any.
+  async function repair() {
+    site.customer.rejects = false;
+    if ((await call('get_endpoint', { endpoint })).failed_events === 0) return;
+    const { data: [{ id: attempt }] } = await call('list_attempts', { endpoint, failed: 'true' });
+    await call('retry_attempt', { endpoint, attempt });
+    for (let cursor; cursor !== null;) cursor = (await call('replay', { endpoint }, { since, cursor })).next_cursor;
+  }
 
   async function check(expected) {
     const got = new Map(site.requests.filter(({ path }) => path === '/customer').map(({ body }) => [body.id, body]));
@@ -26,5 +37,5 @@ export async function addCustomer(site) {
     assert.deepEqual(listed, new Set(got.keys()));
     assert.doesNotMatch(JSON.stringify(await call('list_types', {})), /"(total|card)"/);
   }
-  return { endpoint, check };
+  return { endpoint, repair, check };
 }

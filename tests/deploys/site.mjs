@@ -23,10 +23,17 @@ const RELAY = ['rowbell-relay'], DISPATCHER = ['rowbell-dispatcher', '--allow-eg
 
 export async function openSite(t) {
   const clients = [], requests = [], folder = mkdtempSync(`${tmpdir()}/rowbell-deploys-`);
-  const receiver = createServer((request, response) => json(request).then(body => {
-    requests.push(...[body].flat().map(event => ({ path: request.url, body: event })));
-    response.end();
-  }, () => response.destroy())).listen(0, '127.0.0.1');
+  const customer = { token: 0, rejects: false }; // its server takes only the present token
+  const receiver = createServer((request, response) => {
+    const path = request.url;
+    if (path === '/token') return response.end(JSON.stringify({ access_token: `t${customer.token}`, token_type: 'Bearer', expires_in: 3600 }));
+    if (path === '/customer' && request.headers.authorization !== `Bearer t${customer.token}`) return response.writeHead(401).end();
+    json(request).then(body => {
+      const rejects = path === '/customer' && customer.rejects;
+      if (!rejects) requests.push(...[body].flat().map(event => ({ path, body: event })));
+      response.writeHead(rejects ? 422 : 200).end();
+    }, () => response.destroy());
+  }).listen(0, '127.0.0.1');
   await once(receiver, 'listening');
   t.after(async () => {
     await Promise.all(clients.map(client => client.end()));
@@ -52,7 +59,7 @@ export async function openSite(t) {
   const redis = async (...words) => (await run('redis-cli', ['--no-auth-warning', '-u', redisUrl, ...words], { maxBuffer: 1 << 26 })).stdout;
 
   return {
-    admin, deploy, partner, writers, requests, redisUrl, stream,
+    admin, deploy, partner, writers, requests, customer, redisUrl, stream,
     hasMerge: version >= 150000,
     hooks: `http://127.0.0.1:${receiver.address().port}`,
     writeFile: document => writeFileSync(`${folder}/rowbell.yaml`, JSON.stringify(document)),

@@ -2,7 +2,7 @@
 //   - no statement of the application has failed because of Rowbell;
 //   - each receiver's copy equals the table, or doctor names it and its remedy makes it so;
 //   - no receiver has got an event that its condition or scope excludes, or a value that its owner may not read;
-//   - a customer's endpoint has got its tenant's events, and the portal lists them;
+//   - a customer's endpoint has got its tenant's events, despite revoked OAuth2 tokens and rejected batches, and the portal lists them;
 //   - each tenant's topic has its own rows, and a worker that is down has only the latest run of a schedule.
 // A seed fixes the deploys. The timing of writers and processes differs from run to run.
 import assert from 'node:assert/strict';
@@ -18,7 +18,7 @@ const PATIENCE = 3; // minutes
 const IDLE = `select not exists (select from rowbell.events where fanned_out_at is null)
     and not exists (select from rowbell.timers where cron is null) and not exists (select from rowbell.backfills)
     and not exists (select from rowbell.job_states j join rowbell.subscriptions s on s.id = j.subscription_id
-                     where s.kind <> 'worker' and j.state not in ('poisoned', 'cancelled')) as idle`;
+                     where s.kind <> 'worker' and (j.state not in ('poisoned', 'cancelled') or s.customer is not null)) as idle`;
 const GIVE_UP = "select rowbell.cancel_jobs('paid', array(select event_seq from rowbell.jobs_waiting where state = 'poisoned'))";
 
 export class Story {
@@ -63,6 +63,7 @@ export class Story {
   async #deploy({ release, statements, poisons }) {
     const { site, dice } = this, gainsNote = release.columns.note && !this.#release.columns.note;
     poisons ||= release.name !== this.#release.name; // a name that returns is taken to have missed changes
+    Object.assign(site.customer, { token: site.customer.token + 1, rejects: dice.chance(0.5) });
     if (dice.chance(0.3)) statements.push("select rowbell.set_published('orders', '{}')");
     const ownWrite = `update orders set ${release.columns.total} = -1 where ${release.columns.id} = 1`;
     for (const sql of dice.chance(0.5) ? statements : [['lock orders, customers', ...statements, ownWrite].join('; ')]) {
@@ -147,8 +148,10 @@ export class Story {
   }
 
   async #settle() {
-    await until('all is delivered', async () =>
-      (await this.site.admin(`select rowbell.requeue_jobs(states => '{waiting}'); ${IDLE}`))[0].idle, PATIENCE);
+    await until('all is delivered', async () => {
+      await this.#customer.repair();
+      return (await this.site.admin(`select rowbell.requeue_jobs(states => '{waiting}'); ${IDLE}`))[0].idle;
+    }, PATIENCE);
   }
 
   #got(path) {
