@@ -92,6 +92,8 @@ begin
   wanted := rowbell.endpoint_changed(was, changes);
   perform rowbell.offer_check(link, wanted);
   perform rowbell.offer_check_known(link, was, wanted);
+  wanted.condition_aside := false;
+  perform rowbell.offer_check_condition(wanted) where wanted.condition is not null and changes ?| '{condition,types}';
   perform rowbell.offer_check_backlog(link, was) where was.id is not null and changes ?| '{url,types}';
   return changes;
 end $$;

@@ -12,6 +12,15 @@ language sql stable
 return left(encode(sha256(convert_to(array[(link).owner::text, (link).customer, (link).scope]::text, 'UTF8')), 'hex'),
             32);
 
+-- Answers get_session.
+create or replace function rowbell.portal_session(link rowbell.portal_links) returns jsonb
+language sql stable
+return jsonb_build_object(
+  'customer', (link).customer, 'rights', (link).rights, 'expires_at', (link).expires_at, 'types', (link).types,
+  'columns', (link).columns, 'bodies', (link).options -> 'bodies', 'allow_http', (link).options -> 'allow_http',
+  'customer_id', rowbell.customer_key(link),
+  'limits', (link).options - '{bodies,allow_http,private_answers}'::text[]);
+
 -- Returns what is wrong with the name of a customer, or NULL.
 create or replace function rowbell.customer_problem(customer text) returns text
 language sql immutable

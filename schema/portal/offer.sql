@@ -91,12 +91,6 @@ begin
      from unnest(wanted.types) as added
     where (added = any (was.types)) is not true
       and not exists (select from unnest(known) as type where rowbell.type_matches(added, type));
-  perform rowbell.portal_refuse('not_offered', 'A condition must name each column, as in $.new.total.', 'condition')
-     from rowbell.condition_reads(wanted.condition) r
-    where r.name is null and wanted.condition::text is distinct from was.condition::text;
-  perform rowbell.portal_refuse('invalid', 'A condition must be a comparison, such as $.new.total > 100.', 'condition')
-    where wanted.condition::text <> coalesce(was.condition::text, '')
-      and coalesce(jsonb_path_query_first('{}', wanted.condition, silent => true), '{}') = '{}';
 
   link.types := wanted.types;
   known := case when wanted.types @> was.types then rowbell.values_columns(was) end
@@ -106,13 +100,24 @@ begin
      from unnest(rowbell.values_columns(wanted)) as added where added <> all (known);
 end $$;
 
--- Answers get_session.
-create or replace function rowbell.portal_session(link rowbell.portal_links) returns jsonb
-language sql stable
-return jsonb_build_object(
-  'customer', (link).customer, 'rights', (link).rights, 'expires_at', (link).expires_at, 'types', (link).types,
-  'columns', (link).columns, 'bodies', (link).options -> 'bodies', 'allow_http', (link).options -> 'allow_http',
-  'limits', (link).options - '{bodies,allow_http,private_answers}'::text[]);
+-- Ends the request if a new condition could read more than is on offer, or could never be true.
+create or replace function rowbell.offer_check_condition(wanted rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.portal_refuse('not_offered', 'A condition must name each column, as in $.new.total.', 'condition')
+     from rowbell.condition_reads(wanted.condition) r where r.name is null;
+  perform rowbell.portal_refuse('invalid', 'A condition must be a comparison, such as $.new.total > 100.', 'condition')
+    where coalesce(jsonb_path_query_first('{}', wanted.condition, silent => true), '{}') = '{}';
+  perform rowbell.portal_refuse('invalid', coalesce(
+            'These events have no ' || u.unknown_member || '. A column is written as in $.new.total.',
+            'op is create, update or delete, and never ' || u.unknown_op || '.'), 'condition')
+     from rowbell.condition_unknowns(wanted) u;
+  -- The hint of a flaw has the column's real name and type, so the customer does not get it.
+  perform rowbell.portal_refuse('invalid', format(
+            'The endpoint would miss events: %s. See the examples of the event types.', f.detail), 'condition')
+     from rowbell.subscription_flaws(wanted, array(select p from rowbell.contract_tables(wanted) p)) f
+    where f.problem = 'condition cannot match';
+end $$;
 
 -- Answers list_types. It leaves out a column that the owner may no longer read.
 create or replace function rowbell.portal_types(link rowbell.portal_links) returns jsonb

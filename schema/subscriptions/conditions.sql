@@ -138,8 +138,10 @@ begin
   return path::text::jsonpath;   -- the form that was checked
 end $$;
 
--- Warns of a condition that looks for what no event of its subscription has. Only the data of row changes is known.
-create or replace function rowbell.condition_warn(s rowbell.subscriptions) returns void
+-- Returns a row if a condition looks for a member, or an op, that no event of its subscription has. Only the data of
+-- row changes is known.
+create or replace function rowbell.condition_unknowns(s rowbell.subscriptions)
+returns table (unknown_member text, unknown_op text)
 language plpgsql stable set search_path = pg_catalog, pg_temp set standard_conforming_strings = on as $$
 declare
   member  constant text := (select m[1] from regexp_matches(s.condition::text, '(\$\."(?:[^"\\]|\\.)*")|"(?:[^"\\]|\\.)*"', 'g') m
@@ -155,10 +157,22 @@ begin
   if coalesce(member, operation) is null
      or (select bool_and(t.published_id is not null) from rowbell.event_types t where rowbell.route_wanted(s, t)) is not true then
     return;
-  elsif member is not null then
+  end if;
+  return query select member, operation;
+end $$;
+
+-- Warns of such a condition.
+create or replace function rowbell.condition_warn(s rowbell.subscriptions) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  member    text;
+  operation text;
+begin
+  select * into member, operation from rowbell.condition_unknowns(s);
+  if member is not null then
     raise warning 'rowbell: the condition of % reads %, but the data of a row change has only table, key and op', s.name, member
       using hint = 'A table adds old, new and changed with --include. A subscription adds context with --context.';
-  else
+  elsif operation is not null then
     raise warning 'rowbell: in the condition of %, op is create, update or delete, and never %', s.name, operation;
   end if;
 end $$;

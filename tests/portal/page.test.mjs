@@ -290,6 +290,11 @@ test('an allowed parent frames the page and renews its token, and no other windo
   await postToken(page, other.token);
   await sees(other.url);
   assert.doesNotMatch(await view.content(), /framed|whsec_/);
+
+  await click('Add endpoint');
+  await fill('Endpoint URL', receiver.url);
+  await postToken(page, (await link('other', { scope: 'elsewhere' })).token);
+  await sees('No endpoints yet');
 });
 
 test('the frame of docs/portal.md gets its first token from its parent, and another when that is refused', async () => {

@@ -90,6 +90,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
     ['not_offered', 'include', ['margin']],
     ['not_offered', 'condition', '$.new.margin > 5', '$.changed == "margin"', '$.new.* > 5', '$.*.margin > 5', 'exists($ ? (@.old.margin > 5))'],
     ['invalid', 'condition', 'total >', '$.new.total', 'strict $.new.total', '$', '$.key like_regex "a"'],
+    ['invalid', 'condition', '$.new.total == "1"', '$.total > 5', '$.op == "insert"', '$.op == "create"', '$.key == 1'],
     ['invalid', 'types', [], null, [1], [['a']], 'orders.*', ['a b']],
     ['invalid', 'url', null, ' HTTP://acme.example', 'https://u:p@acme.example', 'ftp://acme.example'],
     ['invalid', 'headers', { host: 'a' }, { a: 'b\r\nc: d' }, { a: null }],
@@ -103,6 +104,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
       }
     }
   }
+  assert.match((await acme.call('change_endpoint', at, { types: ['orders.delete'] })).answer.detail, /true for no event of its types/);
   for (const body of ['{', '[]', '{"url": "\\u0000"}', '['.repeat(60_000)]) assert.equal(await acme.code('add_endpoint', {}, body), 'malformed');
   assert.match((await acme.call('change_endpoint', at, { url: 'https://other.example' })).answer.detail, /headers/);
 
