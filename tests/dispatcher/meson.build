@@ -1,7 +1,7 @@
 # The keys are explained in tests/meson.build.
 
 test_programs += {'dispatcher-integration': {
-  'sources': files('store/test_job_store.c'),
+  'sources': files('store/bench.c', 'store/test_job_store.c'),
   'links': [dispatcher_dependency],
   'logins': 'long',
 }}
