@@ -29,6 +29,25 @@ begin
       join unnest(link.columns) as c on c = any (rowbell.included_names(p));
 end $$;
 
+-- Returns the other names under which an endpoint gets columns on offer, as it does after a column was renamed.
+create or replace function rowbell.offer_other_names(link rowbell.portal_links, endpoint rowbell.subscriptions)
+returns text[]
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+declare
+  offer constant rowbell.subscriptions := rowbell.offer_webhook(link);
+begin
+  return array(
+    select other
+      from (select unnest(rowbell.values_columns(endpoint) || endpoint.once_included)
+            except select unnest(link.columns)) as o (other)
+     where (select bool_and(exists (
+                     select from unnest(link.columns) as offered
+                      where offered = any (rowbell.included_names(p))
+                        and rowbell.included_column(p, offered) = rowbell.included_column(p, other)))
+              from rowbell.contract_tables(offer) p
+             where other = any (rowbell.included_names(p)) and rowbell.subscribed_ops(offer, p) <> '{}'));
+end $$;
+
 -- True if a link offers this type, or every type that this pattern can ever match.
 create or replace function rowbell.offer_covers(link rowbell.portal_links, wanted text) returns boolean
 language sql immutable
@@ -129,7 +148,8 @@ begin
              'type', t.type, 'schema', t.schema, 'example', t.example, 'columns', coalesce(c.names, '{}'),
              -- The stored description of a table's type has the table's real name.
              'description', case when t.is_row
-                                 then format('A record of %s was %sd.', variadic regexp_match(t.type, '^(.*)[.](.*)$'))
+                                 then format('A record of %s was %sd.', substring(t.type, '^(.*)[.]'),
+                                             split_part(t.type, '.', -1))
                                  else nullif(t.description, '') end)
       from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
       left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o

@@ -55,6 +55,9 @@ create or replace function rowbell.portal_perform(
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
+  if operation in ('get_attempt', 'change_endpoint', 'replay') then
+    link.columns := link.columns || rowbell.offer_other_names(link, endpoint);
+  end if;
   case operation
   when 'get_session' then return rowbell.portal_session(link);
   when 'list_types' then return rowbell.portal_types(link);

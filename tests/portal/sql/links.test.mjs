@@ -175,3 +175,22 @@ test('a condition that has lost its column, or was too slow, must be changed', H
   await acme.ok('change_endpoint', at, { condition: null });
   assert.equal((await acme.ok('change_endpoint', at, { state: 'active' })).state, 'active');
 });
+
+test('an endpoint keeps the old name of a column that links offer under its new name', HANG, async t => {
+  const { admin, link } = await shop(t, { delivers: true });
+  const at = await (await link('acme')).add({ include: ['total'], condition: '$.new.total > 5' });
+  await admin("alter table orders rename total to amount; insert into orders values (1, 'acme', 7)");
+  await admin(`select rowbell.set_published('orders', '{"include": ["total=amount", "margin"]}')`);
+  const acme = await link('acme', { include: ['amount'] }), moved = path => ({ url: acme.usual.url + path });
+  const [{ id: attempt }] = await acme.attempts(at, 1);
+  assert.deepEqual(JSON.parse((await acme.ok('get_attempt', { ...at, attempt })).body).data.new, { total: 7 });
+  assert.deepEqual((await acme.ok('change_endpoint', at, moved('/a'))).include, ['total']);
+  await acme.ok('replay', at, { since: '2020-01-01T00:00:00Z' });
+  assert.equal((await acme.ok('list_types')).data[0].description, 'A record of orders was created.');
+
+  assert.equal(await (await link('acme', { include: ['margin'] })).code('change_endpoint', at, moved('/b')), 'not_offered');
+  await admin(`create table costs (id int primary key, tenant text, total int); grant select on costs to shop;
+    select rowbell.publish_table('costs', '{"scope": "tenant", "include": ["total"], "webhook": true}')`);
+  const wide = await link('acme', { types: ['*'], include: ['amount'] });
+  assert.equal(await wide.code('change_endpoint', at, { types: ['costs.*'] }), 'not_offered');
+});
