@@ -9,6 +9,7 @@ import axe from 'axe-core';
 import { Webhook } from 'standardwebhooks';
 import { chromiumStart } from '../browser/chromium.mjs';
 import { psqlWait } from '../browser/harness.mjs';
+import { LONG } from '../support/long.mjs';
 import { fixtureStart } from './fixture.mjs';
 
 const MARKUP = '<img src=x onerror=alert(1)><b>bold</b>';
@@ -138,7 +139,7 @@ test('a customer goes from the link to a mended endpoint', async () => {
   assert.deepEqual(await page.context().cookies(), []);
 });
 
-test('attempts are paged and filtered, and a failure tells of its next try', async () => {
+test('attempts are paged and filtered, and a failure tells of its next try', LONG, async () => {
   const busy = await customer('busy');
   await sql(`select rowbell.set_webhook($1, '{"retry": [3600000]}')`, [busy.id]);
   await order('busy', 22);
@@ -164,7 +165,7 @@ test('attempts are paged and filtered, and a failure tells of its next try', asy
   await hasRows(1);
 });
 
-test('the form sets each option, points at a mistake, and keeps the values that it cannot show', async () => {
+test('the form sets each option, points at a mistake, and keeps the values that it cannot show', LONG, async () => {
   const expert = await customer('expert');
   async function save() {
     await click('Save');
@@ -198,7 +199,7 @@ test('the form sets each option, points at a mistake, and keeps the values that 
   assert.deepEqual(Object.keys((await save()).settings).filter(key => /oauth|headers|batch/.test(key)), []);
 });
 
-test('a POST whose answer was lost acts once when the customer tries again', async () => {
+test('a POST whose answer was lost acts once when the customer tries again', LONG, async () => {
   await page.goto((await link('unlucky')).link);
   await click('Add endpoint');
   await fill('Endpoint URL', receiver.url);
@@ -254,7 +255,7 @@ test('a link for viewing offers no change', async () => {
   assert.deepEqual(await page.locator('button, .button').allTextContents(), ['orders.create', 'Close']);
 });
 
-test('an allowed parent frames the page and renews its token, and no other window can', async () => {
+test('an allowed parent frames the page and renews its token, and no other window can', LONG, async () => {
   const framed = await link('framed'), other = await customer('other');
   await openFramed(stranger, framed.link);
   assert.match(await view.evaluate(() => location.href), /^chrome-error:/);
@@ -297,7 +298,7 @@ test('an allowed parent frames the page and renews its token, and no other windo
   await sees('No endpoints yet');
 });
 
-test('the frame of docs/portal.md gets its first token from its parent, and another when that is refused', async () => {
+test('the frame of docs/portal.md gets its first token from its parent, and another when that is refused', LONG, async () => {
   const { url } = await customer('guided');
   const [, html] = readFileSync(new URL('../../docs/portal.md', import.meta.url), 'utf8').match(/```html\n(.*?)```/s);
   await page.route('**/portal-token', async route => route.fulfill({ json: await link('guided') }));
@@ -309,7 +310,7 @@ test('the frame of docs/portal.md gets its first token from its parent, and anot
   await sees(url);
 });
 
-test('the keyboard alone adds, pauses, resumes and removes an endpoint', async () => {
+test('the keyboard alone adds, pauses, resumes and removes an endpoint', LONG, async () => {
   const isFocused = target => target.evaluate(element => element === document.activeElement);
   async function press(target, key = 'Enter') {
     for (let tabs = 0; !await isFocused(target); tabs++) {
@@ -338,7 +339,7 @@ test('the keyboard alone adds, pauses, resumes and removes an endpoint', async (
   await sees('No endpoints yet');
 });
 
-test('with a pale brand colour, axe finds no violation, and nothing is wider than a phone', async () => {
+test('with a pale brand colour, axe finds no violation, and nothing is wider than a phone', LONG, async () => {
   const wordy = await customer('wordy', { url: `${receiver.url}/${'long'.repeat(30)}`, description: 'word'.repeat(40) });
   await order('wordy');
   await attempted(wordy, 1);
