@@ -4,6 +4,11 @@ import { spawn } from 'node:child_process';
 import { testEachLogin } from './logins.mjs';
 import { blocks, until, world } from './world.mjs';
 
+// Debian has no kafka-topics.sh. The mock cluster creates a topic when a client asks for its metadata.
+/** @param {string} commands */
+const createTopicsWithKcat = commands => commands.replace(/^kafka-topics\.sh --bootstrap-server (\S+) --create --topic (\S+)$/gm,
+  'kcat -L -b $1 -t $2 -X allow.auto.create.topics=true');
+
 testEachLogin('docs/brokers.md: all orders reach one topic, and paid orders another', async (t, login) => {
   const kafka = spawn('kcat', ['-P', '-b', 'unused', '-t', 'rowbell.orders', '-X', 'test.mock.num.brokers=1'], { stdio: ['pipe', 'ignore', 'pipe'] });
   t.after(() => kafka.kill('SIGKILL'));
@@ -14,13 +19,14 @@ testEachLogin('docs/brokers.md: all orders reach one topic, and paid orders anot
 
   const { sh } = await world(t, 'create table orders (id int primary key, status text, total numeric)',
     [['rowbell', 'dev', '--listen', '127.0.0.1:0']], login);
-  const [commands, onlyPaid, ...others] = blocks('docs/brokers.md', 'sh').map(block => block.replaceAll('127.0.0.1:9092', address));
+  const [commands, onlyPaid, ...others] = blocks('docs/brokers.md', 'sh').map(createTopicsWithKcat)
+    .map(block => block.replaceAll('127.0.0.1:9092', address));
   assert.equal(others.length, 0, 'each block is run here');
   const [, key, value] = sh(commands).match(/^(\S+) (\{.*\})$/m);
   assert.equal(key, 'orders/7');
   assert.deepEqual(JSON.parse(value).data.new, { status: 'open', total: 5 });
 
   sh(onlyPaid.replace(/^psql/m, `psql -c 'update orders set total = 6'\n$&`));
-  const first = sh(`kcat -b ${address} -t paid-orders -C -c 1 -X allow.auto.create.topics=true`);
+  const first = sh(`kcat -b ${address} -t paid-orders -C -c 1`);
   assert.deepEqual(JSON.parse(first).data.new, { status: 'paid', total: 6 });
 });
