@@ -153,7 +153,7 @@ static const struct command_option remove_options[] = {
         FLAG("class", "CLASS,...", "only these results", attempt_class_names),                                         \
         FLAG("code", "CODE", "only this error code, as in attempt errors: http_401, certificate_expired")
 #define PAGE_OPTIONS                                                                                                   \
-    FLAG("internal", NULL, "include rowbell.* events; any filter other than a time also does"),                        \
+    FLAG("internal", NULL, "include rowbell.* events and their successful attempts, as any filter but a time does"),   \
         FLAG("limit", "N", "maximum number of rows (50)"),                                                             \
         FLAG("after", "CURSOR", "continue where the last page ended"),                                                 \
         FLAG("page", NULL, "stop searching after 3 s; with --json, print {rows, next}, where next is the cursor")

@@ -30,6 +30,7 @@ found as materialized (
      and (f.until is null or d.at < f.until)
      and (f.subscription_id is null or f.subscription_id = any (e.fanout))
      and (f.search is null or strpos(lower(concat_ws(' ', e.subject, e.data, e.last_error)), f.search) > 0)
+     and (f.hidden_type_ids = '{}' or (e.type_id = any (f.hidden_type_ids)) is not true)
      and
 \ir filter_event.sql
    order by e.place desc limit @most
