@@ -15,7 +15,7 @@
 -- rows/table_open.sql.
 
 -- Returns a text of everything that a walk's position and its choice of rows depend on. If this text changes, the walk
--- starts again.
+-- starts again. A restored dump changes the OID. Its keys may sort differently, so continuing could skip rows.
 create or replace function rowbell.backfill_shape(target rowbell.subscriptions, publication rowbell.published)
 returns text
 language sql stable
@@ -152,7 +152,10 @@ begin
     -- The next step opens the walk. Its transaction is younger than every writer that has a lower version.
     update rowbell.index_walks o
        set version_mark = nextval('rowbell.events_seq_seq'), shape = rowbell.backfill_shape(target, publication),
-           rows_sent = 0
+           rows_sent = 0,
+           warning = case when o.rows_sent = 0 then o.warning else format(
+             'it started over after %s rows, which arrive again with new ids: '
+             'a dump was restored, or the table or the subscription was changed', o.rows_sent) end
      where o.subscription_id = target.id and o.name = walk.name;
     update rowbell.backfills o set due_at = now(), stepped_at = now(), waits_for = null, error = null
      where o.subscription_id = target.id;

@@ -253,12 +253,13 @@ begin
                 when w.name = first and b.error is not null then 'failing'
                 when w.version_mark is null then 'queued'
                 else 'running' end,
-           w.rows_sent, w.refused, w.rows_done, w.rows_expected,
-           case when w.phase = 'done' then w.refused_rows[1]
-                when w.name <> first or b.paused then null
-                when b.error is not null then b.error
-                when b.due_at < now() - interval '5 s' then 'it waits for a dispatcher'
-                else 'it waits for ' || b.waits_for end,
+           w.rows_sent, w.refused, w.rows_done,
+           case when w.phase = 'sweep' or w.covered_to > 0 then w.rows_done else w.rows_expected end,
+           nullif(concat_ws('; ', case when w.phase = 'done' then w.refused_rows[1]
+                                       when w.name <> first or b.paused then null
+                                       when b.error is not null then b.error
+                                       when b.due_at < now() - interval '5 s' then 'it waits for a dispatcher'
+                                       else 'it waits for ' || b.waits_for end, w.warning), ''),
            w.started_at, w.updated_at
       from rowbell.index_walks w left join rowbell.backfills b on b.subscription_id = w.subscription_id
      where w.subscription_id = subscription
@@ -268,10 +269,10 @@ end $$;
 -- PUBLIC
 -- Returns the last backfill of each table of a webhook, a broker or a worker.
 --   state          queued, running, paused, failing (it is tried again), done or cancelled
---   sent           rows that got a job
+--   sent           rows that got a job, whether or not it is delivered yet
 --   skipped        rows that could not be sent
 --   rows_read      rows of the table that were looked at, of about rows_expected
---   detail         the error, or what it waits for
+--   detail         the error or what it waits for, and whether it started over
 create or replace function rowbell.backfill_status(subscription text)
 returns table (table_name text, state text, sent bigint, skipped bigint, rows_read bigint, rows_expected bigint,
                detail text, started_at timestamptz, updated_at timestamptz)

@@ -6,10 +6,12 @@
 --   sweep    its user finishes: an index removes stale documents, and a backfill waits for its last jobs
 --   done
 
--- Returns the planner's estimate of the rows of a table and its descendants.
+-- Returns the planner's estimate of the rows of a table and its descendants. Before the first ANALYZE, the statistics'
+-- count of live rows stands in.
 create or replace function rowbell.table_rows_expected(relation regclass) returns bigint
 language sql stable
-return (select coalesce(sum(greatest(c.reltuples, 0)) filter (where c.relkind <> 'p'), 0)::bigint
+return (select coalesce(sum(case when c.reltuples > 0 then c.reltuples else pg_stat_get_live_tuples(c.oid) end)
+                          filter (where c.relkind <> 'p'), 0)::bigint
           from rowbell.table_tree(relation) as r join pg_class c on c.oid = r);
 
 -- True if all transactions of this database with a lower id have ended. A snapshot lists those of the whole server.

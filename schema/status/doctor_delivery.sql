@@ -150,7 +150,7 @@ begin atomic
   union all
   select 'index mapping', 'subscription ' || s.name, format('table %s: %s', w.name, w.warning), 'rowbell index rebuild ' || s.name
     from rowbell.index_walks w join rowbell.subscriptions s on s.id = w.subscription_id join rowbell.published p on p.name = w.name
-   where w.warning is not null
+   where s.kind = 'index' and w.warning is not null
      and exists (select from rowbell.event_types t join rowbell.routes r on r.type_id = t.id where t.published_id = p.id and r.subscription_id = s.id)
   union all
   (select distinct on (f.subscription, f.relation) 'index is not read', 'subscription ' || f.subscription, f.fault,

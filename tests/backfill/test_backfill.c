@@ -171,6 +171,7 @@ START_TEST(it_starts_again_with_another_key_and_ends_with_the_publication) {
     sql_run(admin, "alter table orders alter tenant set not null; create unique index on orders (tenant, id);"
                    "select rowbell.set_published('orders', '{\"key\": [\"tenant\", \"id\"]}')");
     BACKFILLED("w", "{op: read, key: 2}\n{op: read, key: a/2}\n{op: read, key: a/4}\n" DONE(2));
+    EXPECT(one, "t", "select starts_with(detail, 'it started over after 1 rows') from rowbell.backfill_status('w')");
     sql_run(admin, "select rowbell.backfill('w'), rowbell.unpublish('orders')");
     BACKFILLED("w", "");
     EXPECT(one, "cancelled", STATES);
@@ -263,6 +264,30 @@ START_TEST(wrong_requests_are_explained) {
     EXPECT_ERROR(one, "22023", "select rowbell.add_worker('x', '{*}', 'a', %s)", json("`backfill`: `yes`"));
 }
 
+START_TEST(progress_is_true_before_an_analyze_and_a_delivery) {
+    existing_orders("", 6);
+    sql_wait(admin, HANG_MS, "select pg_stat_get_live_tuples('orders'::regclass) = 6");
+    worker("w", "a", NOW);
+    EXPECT(one, "6", "select rows_expected from rowbell.backfill_status('w')");
+    sql_run(admin, "insert into orders values (7, 'b')");
+    step_until_detail("w", "it waits for the last rows to be delivered");
+    EXPECT(one, "7", "select rows_expected from rowbell.backfill_status('w')");
+    expect_cli(WITH("backfill", "status", "w"), 0, "enqueued  skipped");
+    expect_cli(WITH("subscription", "show", "w"), 0, "enqueued  skipped");
+    expect_cli(WITH("status"), 0, "enqueued  skipped");
+    expect_cli(WITH("backfill", "status", "w", "--json"), 0, "\"sent\":3");
+}
+
+START_TEST(lists_show_its_jobs_and_failures) {
+    existing_orders("", 2);
+    worker("w", "a", NOW);
+    step_until("select count(*) = 1 from rowbell.jobs");
+    expect_cli(WITH("job", "list"), 0, "rowbell.backfill.read");
+    sql_run(one, "select rowbell.worker_fail(token, 'no such topic') from rowbell.worker_fetch('w')");
+    expect_cli(WITH("job", "list"), 0, "no such topic");
+    expect_cli(WITH("attempt", "list"), 0, "no such topic");
+}
+
 void backfill_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "backfill", 120);
     tcase_add_test(tests, rows_of_the_scope_arrive_as_reads_and_then_the_end);
@@ -279,5 +304,7 @@ void backfill_tests(Suite *suite) {
     tcase_add_test(tests, odd_keys_partitions_and_tenant_schemas);
     tcase_add_test(tests, a_table_that_cannot_be_read_is_reported_and_delays_nobody);
     add_sampled_loop_test(tests, webhooks_get_reads_in_each_format, 0, 4);
+    tcase_add_test(tests, progress_is_true_before_an_analyze_and_a_delivery);
+    tcase_add_test(tests, lists_show_its_jobs_and_failures);
     tcase_add_test(tests, wrong_requests_are_explained);
 }
