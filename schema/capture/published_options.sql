@@ -78,23 +78,13 @@ declare
   present  constant rowbell.published := rowbell.published_to_read(publication);
   target   constant text := coalesce(publication.relation::text,
                                      format('%I.%I', publication.relation_schema, publication.relation_name));
+  options  jsonb := rowbell.published_options(publication);
 begin
-  if publication.tenant is not null or rowbell.capture_has_values(publication) then   -- publish has no such arguments
-    return format('select rowbell.publish_table(%L, %L)', target,
-                  rowbell.published_options(publication)
-                  || jsonb_build_object('name', publication.name, 'webhook', publication.webhook));
+  if options -> 'watch' = '[]' and publication.watch <> '{}' then   -- all watched columns were dropped
+    options := options - 'watch';
   end if;
-  return concat_ws(', ',
-    format('select rowbell.publish(%L', target),
-    'scope => ' || quote_literal(present.scope),
-    'subscope => ' || quote_literal(present.subscope),
-    'soft_delete => ' || quote_literal(settings ->> 'soft_delete'),
-    'watch => ' || quote_literal((select array_agg(c::name order by c::name)
-                                    from unnest(rowbell.call_texts(settings, 'watch')) c)),
-    case when settings -> 'key' <> '[]' or rowbell.primary_key(publication.relation) <> '{}'
-         then 'key => ' || quote_literal(rowbell.call_texts(settings, 'key')) end,
-    'name => ' || quote_literal(publication.name),
-    case when not (publication.webhook and rowbell.webhook_default()) then 'webhook => ' || publication.webhook end,
-    'capture => ' || quote_literal(nullif(publication.capture, 'rows')),
-    'lastval => ' || publication.lastval) || ')';
+  -- The command may run later or in another database, where name, webhook and key have other defaults.
+  return format('select rowbell.publish_table(%L, %L)', target, options || jsonb_strip_nulls(jsonb_build_object(
+    'name', publication.name, 'webhook', publication.webhook, 'key', nullif(settings -> 'key', '[]'),
+    'scope', present.scope, 'subscope', present.subscope)));
 end $$;

@@ -157,7 +157,8 @@ START_TEST(a_collection_of_any_table) {
     // What doctor says to run keeps the option.
     sql_run(conn, "alter table keyless disable trigger \"~rowbell_insert\"");
     ck_assert_str_eq(sql_text(fixture_admin(), "select remedy from rowbell.doctor() where subject = 'public.keyless'"),
-                     "select rowbell.publish('public.keyless', name => 'keyless', capture => 'collection')");
+                     "select rowbell.publish_table('public.keyless', "
+                     "'{\"name\": \"keyless\", \"capture\": \"collection\", \"webhook\": true}')");
 }
 END_TEST
 

@@ -306,7 +306,8 @@ START_TEST(tables_without_numbers_keep_it_where_it_is_asked_for) {
     // A number that comes later.
     sql_run(owner, "select rowbell.publish('a'); alter table a add n int generated always as identity");
     ck_assert_str_eq(sql_text(fixture_admin(), "select remedy from rowbell.doctor() where subject = 'public.a'"),
-                     "select rowbell.publish('public.a', key => '{id}', name => 'a')");
+                     "select rowbell.publish_table('public.a', "
+                     "'{\"key\": [\"id\"], \"name\": \"a\", \"webhook\": true}')");
 }
 END_TEST
 

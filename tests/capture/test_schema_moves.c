@@ -91,9 +91,11 @@ START_TEST(numbers_become_texts) {
             conn,
             "create table t (id int primary key, tenant int, v int); select rowbell.publish('t', scope => 'tenant');"
             "insert into t values (1, 7, 0); alter table t alter id type text, alter tenant type text");
-        ck_assert_str_eq(
-            remedies(conn),
-            way == 1 ? "none" : "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
+        ck_assert_str_eq(remedies(conn),
+                         way == 1
+                             ? "none"
+                             : "select rowbell.publish_table('public.t', "
+                               "'{\"key\": [\"id\"], \"name\": \"t\", \"scope\": \"tenant\", \"webhook\": true}')");
         if (way == 2) {
             sql_run(conn, remedies(conn));
         }
@@ -119,11 +121,12 @@ START_TEST(numbers_become_texts) {
 END_TEST
 
 #define COMMAND(table, scope, gone, watch, key)                                                                        \
-    "select rowbell.publish('" table "'" scope gone watch ", key => '{" key "}', name => 't')"
-#define SCOPE(name) ", scope => '" name "'"
-#define GONE(name) ", soft_delete => '" name "'"
-#define WATCH(names) ", watch => '{" names "}'"
-#define AS_BEFORE COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id")
+    "select rowbell.publish_table('" table "', '{\"key\": [\"" key "\"], \"name\": \"t\"" scope watch                  \
+    ", \"webhook\": true" gone "}')"
+#define SCOPE(name) ", \"scope\": \"" name "\""
+#define GONE(name) ", \"soft_delete\": \"" name "\""
+#define WATCH(...) ", \"watch\": [" #__VA_ARGS__ "]"
+#define AS_BEFORE COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v", "w"), "id")
 
 // t (id int, tenant text, gone timestamptz, v int, w int) has a row 1, acme. `write` gives `events`.
 // `remedy` is doctor's; none: nothing is wrong. followed: the
@@ -133,19 +136,19 @@ static const struct {
     const char *remedy, *followed;
 } moves[] = {
     {"alter table t rename tenant to org", "update t set org = 'b', v = 1", "delete acme 1, create b 1",
-     COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+     COMMAND("public.t", SCOPE("org"), GONE("gone"), WATCH("v", "w"), "id"), NULL},
     {"alter table t rename id to number", "update t set number = 2", "delete acme 1, create acme 2",
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "number"), NULL},
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("v", "w"), "number"), NULL},
     {"alter table t rename gone to removed", "update t set removed = now()", "delete acme 1",
-     COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v,w"), "id"), NULL},
+     COMMAND("public.t", SCOPE("tenant"), GONE("removed"), WATCH("v", "w"), "id"), NULL},
     {"alter table t rename v to u", "update t set u = 5", "update acme 1",
-     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u,w"), "id"), NULL},
+     COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("u", "w"), "id"), NULL},
     {"alter table t drop v", "update t set w = 5", "update acme 1",
      COMMAND("public.t", SCOPE("tenant"), GONE("gone"), WATCH("w"), "id"), NULL},
     {"alter table t drop v, drop w", "update t set other = 5", "",
      COMMAND("public.t", SCOPE("tenant"), GONE("gone"), "", "id"), NULL},
     {"alter table t drop gone", "update t set v = 5", "update acme -",
-     COMMAND("public.t", SCOPE("tenant"), "", WATCH("v,w"), "id"), "update acme 1"},
+     COMMAND("public.t", SCOPE("tenant"), "", WATCH("v", "w"), "id"), "update acme 1"},
     // Another column of the same name is what the application means by it.
     {"alter table t drop v; alter table t add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
     {"alter table t drop v, add v bigint", "update t set v = 5", "update acme 1", AS_BEFORE, NULL},
@@ -184,9 +187,9 @@ static const struct {
     {"alter table t drop tenant, add tenant text generated always as ('s' || v) stored", "update t set v = 5",
      "delete s0 1, create s5 1", AS_BEFORE, NULL},
     {"alter table t rename to things", "update things set v = 5", "update acme 1",
-     COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+     COMMAND("public.things", SCOPE("tenant"), GONE("gone"), WATCH("v", "w"), "id"), NULL},
     {"alter table t set schema app", "update app.t set v = 5", "update acme 1",
-     COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v,w"), "id"), NULL},
+     COMMAND("app.t", SCOPE("tenant"), GONE("gone"), WATCH("v", "w"), "id"), NULL},
     {"alter table t drop constraint t_pkey", "update t set v = 5", "update acme 1",
      "create unique index concurrently on public.t (id)", NULL},
     {"alter table t drop constraint t_pkey; alter table t add unique (id), alter id drop not null",
@@ -277,13 +280,15 @@ START_TEST(a_scope_that_is_gone_is_for_people_to_say) {
                      "tenant: no tenant gets its changes. Bring it back, or choose another scope; "
                      "without one, its addresses go to all subscribers of unscoped events");
     ck_assert_str_eq(remedies(conn),
-                     "select rowbell.publish('public.t', scope => 'tenant', key => '{id}', name => 't')");
+                     "select rowbell.publish_table('public.t', "
+                     "'{\"key\": [\"id\"], \"name\": \"t\", \"scope\": \"tenant\", \"webhook\": true}')");
     ck_assert_str_eq(sql_error(conn, remedies(conn)), "42703");
     sql_run(conn, "select rowbell.publish('t', scope => 'org')");
     sql_run(fixture_admin(), "select rowbell.follow_ddl()");
     sql_run(conn, "alter table t drop org; insert into t values (1)");
     ck_assert_str_eq(told(conn), "create \x1f 7, update * -, create \x1f 1");
-    ck_assert_str_eq(remedies(conn), "select rowbell.publish('public.t', scope => 'org', key => '{id}', name => 't')");
+    ck_assert_str_eq(remedies(conn), "select rowbell.publish_table('public.t', "
+                                     "'{\"key\": [\"id\"], \"name\": \"t\", \"scope\": \"org\", \"webhook\": true}')");
     ck_assert_str_eq(sql_error(conn, "select rowbell.publish('t')"), "42703");
     ck_assert_str_eq(sql_error(conn, "select rowbell.set_published('t', '{}')"), "42703");
     sql_run(conn, "select rowbell.set_published('t', '{\"scope\": null}'); insert into t values (2)");

@@ -395,9 +395,11 @@ START_TEST(a_drifted_table_is_named_with_the_command_that_mends_it) {
     static const char *const remedy =
         "select coalesce(string_agg(distinct remedy, '; '), 'none') from rowbell.doctor() where subject "
         "= 'public.posts'";
-    ck_assert_str_eq(sql_text(admin, remedy), "select rowbell.publish('public.posts', scope => 'tenant', soft_delete "
-                                              "=> 'gone', watch => '{v,w}', key => '{b,a}', "
-                                              "name => 'articles', webhook => false)");
+    ck_assert_str_eq(
+        sql_text(admin, remedy),
+        "select rowbell.publish_table('public.posts', "
+        "'{\"key\": [\"b\", \"a\"], \"name\": \"articles\", \"scope\": \"tenant\", \"watch\": [\"v\", \"w\"], "
+        "\"webhook\": false, \"soft_delete\": \"gone\"}')");
     sql_run(admin, sql_text(admin, remedy));
     ck_assert_str_eq(sql_text(admin, remedy), "none");
     sql_run(admin, "insert into posts values ('1', '/', 'acme')");

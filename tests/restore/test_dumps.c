@@ -71,8 +71,25 @@ START_TEST(a_dispatcher_follows_a_restore) {
     // Columns are followed by their new numbers.
     sql_run(conn, "alter table app.posts rename tenant to org; alter table app.posts rename body to text");
     ck_assert_str_eq(remedies(conn, "column was renamed"),
-                     "select rowbell.publish('app.posts', scope => 'org', soft_delete => 'gone', watch => '{text}', "
-                     "key => '{id}', name => 'posts')");
+                     "select rowbell.publish_table('app.posts', "
+                     "'{\"key\": [\"id\"], \"name\": \"posts\", \"scope\": \"org\", \"watch\": [\"text\"], "
+                     "\"webhook\": true, \"soft_delete\": \"gone\"}')");
+    unlink(dump);
+}
+END_TEST
+
+START_TEST(a_restored_backfill_says_that_it_started_over) {
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table t (id int primary key); insert into t values (1), (2);"
+                  "select rowbell.publish_table('t'), rowbell.add_worker('w', '{t.*}'), rowbell.backfill('w')");
+    sql_wait(conn, 60000, "select queued = 2 from rowbell.backfill_step()");
+    const char *dump = dump_file();
+    SHELL("pg_dump -Fc -f %s '%s'", dump, support_database_url());
+    SHELL("pg_restore -e -d '%s' %s", fixture_empty_database(), dump);
+    conn = fixture_connect();
+    sql_run(conn, "select rowbell.backfill_step()");
+    expect_text(sql_text(conn, "select detail from rowbell.backfill_status('w')"), "it started over after 2 rows");
     unlink(dump);
 }
 END_TEST
@@ -257,6 +274,7 @@ void add_dumps(Suite *suite) {
     tcase_add_test(tcase, tables_restored_into_another_installation);
     tcase_add_loop_test(tcase, data_of_the_application_alone, 0, 3);
     tcase_add_test(tcase, structure_and_data_apart);
+    tcase_add_test(tcase, a_restored_backfill_says_that_it_started_over);
     tcase_add_test(tcase, our_schema_alone);
     tcase_add_test(tcase, no_column_is_a_number_of_this_database);
 }

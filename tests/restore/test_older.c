@@ -117,7 +117,8 @@ START_TEST(an_older_version_migrated_in_place) {
                      "acme posts/1");
     sql_run(conn, "alter table app.posts rename tenant to org");
     ck_assert_str_eq(remedies(conn, "column was renamed"),
-                     "select rowbell.publish('app.posts', scope => 'org', key => '{id}', name => 'posts')");
+                     "select rowbell.publish_table('app.posts', "
+                     "'{\"key\": [\"id\"], \"name\": \"posts\", \"scope\": \"org\", \"webhook\": true}')");
 }
 END_TEST
 

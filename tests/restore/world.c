@@ -92,10 +92,13 @@ const char *const furniture =
     "insert into app.treasure values (1, 't1', null, 'gold', 'x'); reset search_path";
 
 const char *const publish_posts =
-    "select rowbell.publish('app.posts', scope => 'tenant', soft_delete => 'gone', watch => '{body}', key => '{id}', "
-    "name => 'posts')";
-const char *const publish_parted = "select rowbell.publish('app.parted', key => '{id}', name => 'parted')";
-const char *const publish_named = "select rowbell.publish('app.new_name', key => '{id}', name => 'named')";
+    "select rowbell.publish_table('app.posts', "
+    "'{\"key\": [\"id\"], \"name\": \"posts\", \"scope\": \"tenant\", \"watch\": [\"body\"], "
+    "\"webhook\": true, \"soft_delete\": \"gone\"}')";
+const char *const publish_parted = "select rowbell.publish_table('app.parted', "
+                                   "'{\"key\": [\"id\"], \"name\": \"parted\", \"webhook\": true}')";
+const char *const publish_named = "select rowbell.publish_table('app.new_name', "
+                                  "'{\"key\": [\"id\"], \"name\": \"named\", \"webhook\": true}')";
 
 PGconn *furnished(void) {
     fixture_database();

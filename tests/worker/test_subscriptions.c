@@ -102,7 +102,7 @@ START_TEST(an_installation_can_forbid_webhooks_by_default) {
     rowbell(2, WITH("publish", "posts", "--webhook", "--no-webhook"));
     rowbell(0, WITH("publish", "posts", "--webhook"));
     EXPECT(admin, "t",
-           "select rowbell.publish_command(p) like '%%webhook => true%%' from rowbell.published_tables() p");
+           "select rowbell.publish_command(p) like '%%\"webhook\": true%%' from rowbell.published_tables() p");
     sql_run(fixture_admin(), text("alter table posts owner to %s; select rowbell.publish('posts')", PQuser(one)));
     sql_run(one, "select rowbell.add_worker('x', '{posts.*}', 't')");
 }

@@ -148,9 +148,11 @@ START_TEST(structure_as_statements) {
     ck_assert_str_eq(sql, "select rowbell.set_webhook_default(false); "
                           "select rowbell.declare_type('order.noted', 'changed', webhook => false); "
                           "select rowbell.declare_type('order.paid', E'It''s \"paid\"\n\\\\ $$ é', webhook => true); "
-                          "select rowbell.publish('public.posts', scope => 'team', watch => '{team}', key => '{id}', "
-                          "name => 'posts', webhook => false); "
-                          "select rowbell.publish('public.tags', key => '{id}', name => 'tags', webhook => true)");
+                          "select rowbell.publish_table('public.posts', "
+                          "'{\"key\": [\"id\"], \"name\": \"posts\", \"scope\": \"team\", \"watch\": [\"team\"], "
+                          "\"webhook\": false}'); "
+                          "select rowbell.publish_table('public.tags', "
+                          "'{\"key\": [\"id\"], \"name\": \"tags\", \"webhook\": true}')");
     conn = installed();
     sql_run(conn, "create table posts (id serial primary key, team text); create table tags (id int primary key)");
     sql_run(conn, sql);
