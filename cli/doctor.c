@@ -5,6 +5,7 @@
 #include "cli/line/output.h"
 #include "cli/sql.h"
 #include "common/base/clock.h"
+#include "common/db/db_row.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -41,6 +42,19 @@ static void print_json(const PGresult *schema, const PGresult *problems) {
     output_json(rows);
 }
 
+// This is a hint and not a finding, because a new installation is healthy.
+static void hint_if_unused(struct cli *cli) {
+    struct error ignored = {0};
+    PGresult *row = NULL;
+    if (cli_query(cli, &sql_doctor_unused, 0, NULL, &row, &ignored) && db_bool(row, 0, 0)) {
+        fflush(stdout);
+        fputs("rowbell: no table is published and no type is declared, so your application makes no events: "
+              "see rowbell table publish and rowbell type declare\n",
+              stderr);
+    }
+    PQclear(row);
+}
+
 static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
     PGresult *schema = NULL, *problems = NULL;
     char now[24];
@@ -65,6 +79,7 @@ static bool examine(struct cli *cli, void *arg, struct error *ret_error) {
     if (!cli->json) {
         print_problems(schema);
         print_problems(problems);
+        hint_if_unused(cli);
     }
     PQclear(schema);
     PQclear(problems);

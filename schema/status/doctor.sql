@@ -81,7 +81,10 @@ begin atomic
     ('captured as it was', 'notice', null),
     ('triggers of a table that is not published', 'notice', null)
   )
-  select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'), m.advice
+  select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'),
+         case when starts_with(m.remedy, 'rowbell subscription test ') and (m.advice ~ 'ALLOW_EGRESS') is not true
+              then concat_ws(' ', m.advice, 'To test a private address, this shell needs the dispatchers'' ROWBELL_ALLOW_EGRESS.')
+              else m.advice end
     from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
     left join kinds k on k.problem = f.problem
    cross join rowbell.doctor_in_file(

@@ -2,10 +2,11 @@
 -- Applications choose the names of subscriptions, and operators paste remedies into a shell. A constraint limits those names to letters,
 -- digits and ._- so they need no quoting.
 
--- The command that sends jobs again. A webhook or broker is tested first, so the command changes nothing while the cause remains.
+-- The command that sends jobs again. A webhook is tested first, so the command changes nothing while the cause remains.
+-- A broker is not: its address is usually private, so the test would fail in a shell without the dispatchers' settings.
 create or replace function rowbell.requeue_command(name text, kind text, flags text) returns text
 language sql stable set search_path = pg_catalog, pg_temp
-return concat_ws(' ', case when kind in ('webhook', 'broker') then 'rowbell subscription test ' || name || ' &&' end,
+return concat_ws(' ', case when kind = 'webhook' then 'rowbell subscription test ' || name || ' &&' end,
                  'rowbell job requeue --subscription', name, flags);
 
 -- What to do about jobs that their condition poisoned. Without --matching, a requeue would send them although they may not match.

@@ -1,5 +1,5 @@
 -- The findings of rowbell.doctor about subscriptions. One migration or outage can hit hundreds of them alike, so equal
--- findings become one.
+-- findings become one. The subscriptions of each file stay apart, because their remedy may be a change of that file.
 
 -- Returns the flaws of all subscriptions. Of those that differ only in their tenant, one is examined, unless tenants
 -- have tables of their own whose columns matter.
@@ -46,8 +46,11 @@ begin atomic
       from findings f
      cross join regexp_match(f.subject, '^(subscription|jobs of|webhook|index) (.*)') as parts),
   numbered as (
-    select n.*, dense_rank() over (order by n.problem, n.noun, n.advice, n.shared_detail, n.shared_remedy) as likeness
-      from named n),
+    select n.*,
+           dense_rank() over (order by n.problem, n.noun, n.advice, n.shared_detail, n.shared_remedy, m.file) as likeness
+      from named n
+      left join rowbell.subscriptions s on s.name = n.name
+      left join rowbell.managed m on m.subscription_id = s.id),
   merged as (
     select min(n.problem) as problem, min(n.noun) as noun, min(n.subject) as subject, min(n.detail) as detail,
            min(n.advice) as advice, min(n.shared_remedy) as shared_remedy,

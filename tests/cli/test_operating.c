@@ -43,7 +43,8 @@ START_TEST(test_doctor) {
         {"select 1", "no process: rowbell-relay"},
         {"select rowbell.publish('posts', scope => 'tenant'); alter table posts rename tenant to org",
          "column was renamed: public.posts (tenant is now org)"},
-        {"select 1", "\n    select rowbell.publish('public.posts', scope => 'org', key => '{id}', name => 'posts')"},
+        {"select 1", "\n    select rowbell.publish_table('public.posts', "
+                     "'{\"key\": [\"id\"], \"name\": \"posts\", \"scope\": \"org\", \"webhook\": true}')"},
         {"select rowbell.publish('posts'); alter table posts disable trigger \"~rowbell_update\"",
          "not captured: public.posts"},
         {"alter table posts enable trigger \"~rowbell_update\"; create table q (id int primary key) partition by range "
@@ -77,6 +78,18 @@ START_TEST(test_doctor) {
     daemon_wait_log(daemon_start("rowbell-dispatcher", (const char *const[]){NULL}), "dispatcher_started", HANG_MS);
     expect_status(RUN("doctor"), 0);
     ck_assert_str_eq(out, "nothing is wrong\n");
+}
+END_TEST
+
+START_TEST(test_doctor_says_if_nothing_makes_events) {
+    set_up();
+    expect_status(RUN("doctor"), 5);
+    expect_text(err, "no table is published");
+    expect_status(RUN("doctor", "--json"), 5);
+    ck_assert_ptr_null(strstr(err, "no table is published"));
+    sql_run(conn, _i == 0 ? "select rowbell.publish_table('posts')" : "select rowbell.declare_type('a.b')");
+    expect_status(RUN("doctor"), 5);
+    ck_assert_ptr_null(strstr(err, "no table is published"));
 }
 END_TEST
 
@@ -266,6 +279,7 @@ void operating_tests(Suite *suite) {
     tcase_add_test(tcase, test_status);
     tcase_add_test(tcase, test_status_watch);
     add_long_test(tcase, test_doctor);
+    tcase_add_loop_test(tcase, test_doctor_says_if_nothing_makes_events, 0, 2);
     tcase_add_test(tcase, dev_passes_on_a_long_list);
     add_long_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
     tcase_add_test(tcase, a_long_command_shows_progress_only_on_a_terminal);

@@ -87,6 +87,38 @@ START_TEST(equal_findings_are_one_with_one_remedy) {
 }
 END_TEST
 
+START_TEST(a_remedy_needs_no_private_address_or_says_so) {
+    PGconn *conn = with_webhook();
+    sql_run(conn, "select rowbell.add_broker('b', 'kafka://127.0.0.1:9092', '{a.b}');"
+                  "insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class) "
+                  "values (3, 1, 'poisoned', 'tls'); update rowbell.subscriptions set state = 'disabled' where id = 2");
+    ck_assert_str_eq(finding(conn, "poisoned", "remedy"), "rowbell job requeue --subscription b --class tls");
+    ck_assert_ptr_nonnull(strstr(finding(conn, "disabled", "advice"), "ROWBELL_ALLOW_EGRESS"));
+}
+END_TEST
+
+START_TEST(a_remedy_publishes_with_all_options) {
+    static const char *const options[] = {
+        "{`scope`: `a`, `subscope`: [`b`], `soft_delete`: `c`, `key`: [`u`], `name`: `it''s`, `webhook`: false}",
+        "{`schema_scope`: true, `include`: [`x=a`], `context`: true, `watch`: [`b`, `a`], `lastval`: true}",
+        "{`key`: [], `capture`: `collection`, `lastval`: false}",
+    };
+    static const char stored[] = "select rowbell.published_settings(p) from rowbell.published_tables() p";
+    PGconn *conn = with_webhook();
+    char sql[300];
+    snprintf(sql, sizeof sql, "select rowbell.publish_table('t', replace('%s', '`', '\"')::jsonb)", options[_i]);
+    sql_run(conn, "create table t (id int primary key, u int not null unique, a text, b text, c date)");
+    sql_run(conn, sql);
+    const char *before = sql_text(conn, stored);
+    sql_run(conn, "alter table t disable trigger user");
+    const char *remedy = finding(conn, "not captured", "distinct remedy");
+    ck_assert_ptr_nonnull(strstr(remedy, "rowbell.publish_table("));
+    sql_run(conn, "select rowbell.unpublish('t')");
+    sql_run(conn, remedy);
+    ck_assert_str_eq(sql_text(conn, stored), before);
+}
+END_TEST
+
 START_TEST(a_gateway_cannot_pose_as_a_relay_or_fill_the_table) {
     PGconn *conn = with_webhook();
     PGconn *gateway = PQconnectdb(fixture_login("rowbell_gateway"));
@@ -192,6 +224,8 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
     tcase_add_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
     add_long_test(tcase, equal_findings_are_one_with_one_remedy);
+    tcase_add_test(tcase, a_remedy_needs_no_private_address_or_says_so);
+    tcase_add_loop_test(tcase, a_remedy_publishes_with_all_options, 0, 3);
     add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
     add_long_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
 }
