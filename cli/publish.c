@@ -87,12 +87,13 @@ static bool print_visibility(struct cli *cli, const struct relation *relation, s
     }
     if (PQntuples(access) == 1) {
         puts("\nEvents show the table's name, the row's key and the operation to:");
-        printf("  stream clients        %s\n",
+        printf("  stream clients              %s\n",
                db_bool(access, 0, 0) ? "whose grant covers the row's scope"
                                      : "all of them, if the gateway has --auth none or --unscoped deliver");
-        puts(db_bool(access, 0, 1)
-                 ? "  webhooks and workers  of any role that may subscribe; --no-webhook forbids this"
-                 : "  workers               that an operator or the table's owner sets up; never to webhooks");
+        puts(
+            db_bool(access, 0, 1)
+                ? "  webhooks, brokers, workers  of any role that may subscribe; --no-webhook forbids this"
+                : "  workers                     that an operator or the table's owner sets up; never to webhooks or brokers");
         if (!PQgetisnull(access, 0, 2)) {
             fputs("They also have the values of ", stdout);
             output_text(PQgetvalue(access, 0, 2));

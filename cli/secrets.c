@@ -224,9 +224,12 @@ bool run_secrets_rekey(struct cli *cli, struct error *ret_error) {
         json_object_object_add(json, "dry_run", json_object_new_boolean(rekeying.dry_run));
         output_json(json);
     } else if (ok) {
-        printf("secrets of %lld subscriptions %s under key %s; those of %lld were already\n",
-               (long long)rekeying.sealed, rekeying.dry_run ? "would be sealed" : "sealed", rekeying.keys.keys[0].id,
-               (long long)rekeying.current);
+        printf("secrets of %lld subscriptions %s under key %s\n", (long long)rekeying.sealed,
+               rekeying.dry_run ? "would be sealed" : "sealed", rekeying.keys.keys[0].id);
+        if (rekeying.current > 0) {
+            printf("%lld subscription%s that key\n", (long long)rekeying.current,
+                   rekeying.current == 1 ? " already uses" : "s already use");
+        }
     }
     seal_keys_close(&rekeying.keys);
     return ok;

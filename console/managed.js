@@ -5,5 +5,5 @@
  * @param {?string} [file]
  */
 export const managedWarning = (file) => (file
-  ? `The file named '${file}' manages this. Make the change there too: rowbell apply restores what the file says.`
+  ? `rowbell.yaml (name: '${file}') manages this. Make the change there too: rowbell apply restores what the file says.`
   : null);

@@ -63,7 +63,7 @@ const delivery = (it) => record([
 const settings = (it) => record([
   ["Kind", words(it.kind)],
   ["Customer", it.customer && link(it.customer, ["subscriptions"], { customer: it.customer })],
-  ["Managed by", it.file && `the file named '${it.file}'`],
+  ["Managed by", it.file && `rowbell.yaml (name: '${it.file}')`],
   ...chosenOptions(it.options),
   ["Types", it.options.length === 0 && it.types.join(", ")], // the stream has no options
   ["Secret", it.signs_with],

@@ -27,7 +27,7 @@ static const struct option_rule table_rules[] = {
 };
 static const struct option_rule type_rules[] = {
     KEY(description, TEXT, "what the event means"),
-    KEY(webhook, BOOLEAN, "its events may be sent to webhooks"),
+    KEY(webhook, BOOLEAN, "its events may be sent to webhooks and brokers"),
     KEY(schema, JSON, "the JSON Schema of its data"),
     KEY(example, JSON, "data for documents and test events"),
     {0},

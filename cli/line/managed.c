@@ -27,7 +27,7 @@ void managed_warn(const char *file, const char *kind, const char *name) {
         return;
     }
     struct buffer fact = {0};
-    buffer_format(&fact, "the file named '%s' manages %s %s", file, kind, name);
+    buffer_format(&fact, "rowbell.yaml (name: '%s') manages %s %s", file, kind, name);
     plain_text_make(fact.bytes, fact.length);
     fprintf(stderr, "rowbell: %s: make the change there too, because rowbell apply restores what the file says\n",
             fact.bytes);

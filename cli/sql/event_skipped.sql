@@ -39,7 +39,7 @@ select s.name as subscription, s.kind, r.reason, r.inferred, r.detail
        (6, c.verdict in ('false', 'null'), 'condition', true, format('%s is %s', s.condition, c.verdict)),
        (7, c.via is not null, 'coalesced', true, format('it got event %s of the same subject instead', c.via)),
        (8, e.op is not null and rowbell.condition_may_read_values(s.condition), 'condition', true,
-           format('%s reads row values, which this command does not', s.condition)),
+           format('%s was probably not true; it uses row values, so this command cannot check it', s.condition)),
        (9, s.condition is not null and c.verdict is distinct from 'true', 'unknown', true,
            'its condition cannot be evaluated now'),
        (10, true, 'unknown', true, 'it matches now; its settings may have changed since the fan-out')

@@ -76,9 +76,9 @@ begin atomic
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
     ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
     ('column is not captured', 'notice', 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
-    ('column was renamed', 'notice', 'Capture follows it, but slowly. This makes it fast again, and so does a running dispatcher within seconds.'),
+    ('column was renamed', 'notice', 'Changes are still captured, but writes are slower until the capture function is renewed. A running dispatcher renews it within seconds.'),
     ('copy is out of date', 'notice', 'Run this only if the receiver keeps a copy of the rows: it sends every row that the condition accepts.'),
-    ('captured as it was', 'notice', null),
+    ('captured as it was', 'notice', 'The table''s capture function is out of date, but changes are still captured. Publishing the table again renews the function.'),
     ('triggers of a table that is not published', 'notice', null)
   )
   select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'),

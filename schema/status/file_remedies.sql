@@ -13,7 +13,7 @@ begin
     select m.file into file from rowbell.managed m join rowbell.published_tables() p on p.id = m.published_id
      where p.relation::text = command[2];
     return case when file is null then message
-                else replace(message, command[1], format('in the file named %L, give table %s `%s: [%s]`',
+                else replace(message, command[1], format('in rowbell.yaml (name: %L), give table %s `%s: [%s]`',
                                                          file, command[2], command[3], command[4])) end;
   end if;
   return message || case when message ~ 'rowbell table set|rowbell[.]set_published'
@@ -76,12 +76,12 @@ begin
   select * into file, change, rest from rowbell.finding_file(problem, subject, remedy);
   if file is not null and change is not null then
     -- What follows the change, such as a requeue, must not run while the file is unchanged.
-    advice := concat_ws(' ', format('First change the file named %L: %s.', file, change),
+    advice := concat_ws(' ', format('First change rowbell.yaml (name: %L): %s.', file, change),
                         'After the apply, run `' || rest || '`.', advice);
     remedy := case problem when 'table is gone' then 'rowbell apply --prune' else 'rowbell apply' end;
   elsif file is not null
         and advice ~* '(table|subscription) set|change the subscription|another condition|correct the URL|'
                       'add it again|max_in_flight' then
-    advice := advice || format(' The file named %L manages it: change options there, and run `rowbell apply`.', file);
+    advice := advice || format(' rowbell.yaml (name: %L) manages it: change options there, and run `rowbell apply`.', file);
   end if;
 end $$;

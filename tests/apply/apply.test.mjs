@@ -170,8 +170,8 @@ test('apply: only what the file manages is pruned, and only on request', HANG, a
 
   assert.doesNotMatch((await p.exits(0, 'export')).out, /customer/);
   await p.refuses(hook('', 'customer'), /role shop added it for the scope 'c'/);
-  await p.refuses(hook('', 'theirs'), /the file named 'other' manages it/);
-  await p.refuses('tables: {users: }', /the file named 'other' manages it/);
+  await p.refuses(hook('', 'theirs'), /rowbell.yaml \(name: 'other'\) manages it/);
+  await p.refuses('tables: {users: }', /rowbell.yaml \(name: 'other'\) manages it/);
   await p.exits(0, 'apply', '--adopt');
   assert.deepEqual(summary(await p.plan('--prune')), []);
   p.sh('rowbell publish posts --scope tenant');

@@ -45,7 +45,7 @@ test('deploy: plan has the errors and warnings of apply, locks no table and leav
     'b: {kind: worker, types: orders.*, include: status}', 'c: {kind: worker, types: log.*, backfill: true}'));
   for (const command of ['plan', 'apply']) {
     const { error } = await p.exits(2, command);
-    for (const expected of [/search: .*in the file named 'default', give table public.items `include: \[order_id]`/,
+    for (const expected of [/search: .*in rowbell.yaml \(name: 'default'\), give table public.items `include: \[order_id]`/,
       /a: .*may not leave/, /b: .*includes the column status.*its entry/, /c: .*no published table with a key/]) {
       assert.match(error, expected);
     }
@@ -169,7 +169,7 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
   await p.apply(file(`${tables}{watch: [title, order_id]}`, JOIN));
   p.sql('drop table log; alter table orders alter gone set not null');
   const findings = () => p.sql('select detail, remedy, advice from rowbell.doctor()');
-  for (const expected of [/rowbell apply --prune\|First change the file named 'default': take the table out/,
+  for (const expected of [/rowbell apply --prune\|First change rowbell.yaml \(name: 'default'\): take the table out/,
     /rowbell apply\|.*public.orders {"soft_delete": null}/, /give table public.items `include: \[order_id]`/]) {
     assert.match(findings(), expected);
   }
@@ -179,7 +179,17 @@ test('deploy: doctor\'s remedy for an object of a file is a change of the file',
     $$rowbell subscription set search --condition 'a && b' && rowbell job requeue$$, null)`),
   /\|rowbell apply\|.*--condition 'a && b'. After the apply, run `rowbell job requeue`/);
   p.sql('delete from rowbell.managed');
-  assert.doesNotMatch(findings(), /file named/);
+  assert.doesNotMatch(findings(), /rowbell.yaml/);
+});
+
+test('deploy: doctor names a file only for the subscriptions that it manages', SLOW, async t => {
+  const p = await project(t);
+  await p.apply(file('posts: ', `ours: {kind: webhook, url: 'https://a.example/', types: posts.*}`));
+  p.sql(`select rowbell.add_webhook('theirs', 'https://b.example/', '{posts.*}');
+    insert into rowbell.jobs_waiting (subscription_id, event_seq, state, last_class)
+      select id, 1, 'poisoned', 'egress_denied' from rowbell.subscriptions where kind = 'webhook'`);
+  assert.equal(p.sql(`select subject, advice ~ 'manages' from rowbell.doctor() where problem = 'poisoned'`),
+    'jobs of ours|t\njobs of theirs|f');
 });
 
 test('deploy: a renamed column rebuilds no index, and a file that names a dropped one is refused', SLOW, async t => {

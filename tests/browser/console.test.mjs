@@ -474,7 +474,7 @@ test('a dialog warns before it changes what a file manages, and a schedule links
         await open(path);
         await has('#view', 'store');
         await button(label).last().click();
-        await has('dialog[open] .notice', "The file named 'store' manages this.");
+        await has('dialog[open] .notice', "rowbell.yaml (name: 'store') manages this.");
         await closeDialog();
     }
     await button('Run now').last().click();

@@ -23,7 +23,7 @@ START_TEST(publishing_again_keeps_the_limits_on_access_and_names_what_it_drops) 
     expect_text(err, "keeps {\"scope\": \"org\", \"webhook\": false, \"subscope\": [\"body\"]}");
     expect_text(err, "no longer has name \"articles\", soft_delete \"deleted_at\".");
     expect_text(err, "get no more events of table public.posts: mine\n");
-    expect_text(out, "never to webhooks");
+    expect_text(out, "never to webhooks or brokers");
 
     expect_status(RUN("publish", "posts", "--scope", "org", "--watch", "body"), 0);
     ck_assert_str_eq(options(), "posts org {body} {body} f");

@@ -97,6 +97,7 @@ START_TEST(test_secrets_rekey) {
         "t");
     expect_status(RUN("secrets", "rekey"), 0); // run again it finds nothing to do
     expect_text(out, "secrets of 0 subscriptions sealed under key ");
+    expect_text(out, "\n2 subscriptions already use that key\n");
 
     // Another key: without the old one nothing opens, and nothing is lost.
     const char *sealed = stored_secrets("a");

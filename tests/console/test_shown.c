@@ -17,7 +17,7 @@ static void apply_file(void) {
 // Expects that a command has succeeded and warned of the file.
 static void expect_warning(int status, const char *object) {
     expect_status(status, 0);
-    expect_text(err, "the file named 'store' manages");
+    expect_text(err, "rowbell.yaml (name: 'store') manages");
     expect_text(err, object);
 }
 

@@ -82,7 +82,7 @@ test('apply: schedules are added, changed, exported and pruned', HANG, async t =
   await p.refuses(file(`cron: '@daily', data: text`), /data: expected keys below it/);
   await p.refuses(file(`cron: '@daily', owner: blog`), /must be a member of role blog/);
   await p.refuses(`schedules: {other: {cron: '@daily', type: nope}}`, /the type 'nope' is not declared/);
-  await p.refuses(`name: other\n${file(`cron: '@daily', scope: acme`)}`, /the file named 'default' manages it/);
+  await p.refuses(`name: other\n${file(`cron: '@daily', scope: acme`)}`, /rowbell.yaml \(name: 'default'\) manages it/);
 
   p.write('schedules:\n');
   assert.deepEqual(summary(await p.plan()), ['keep schedule nightly']);
