@@ -68,7 +68,8 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
   perform rowbell.plan_refuse(
     case when manager <> file and not adopt
-         then format('rowbell.yaml (name: %L) manages it: remove it there, and apply this one with adopt', manager) end);
+         then format('rowbell.yaml (name: %L) manages it: remove it there, and apply this one with adopt',
+                     manager) end);
 end $$;
 
 -- Returns the step for an event type, or NULL if the type is already declared with these options.

@@ -157,7 +157,8 @@ begin
   if not found then
     raise exception 'rowbell.set_published: % is not a published table of %', relation, quote_ident(current_user)
       using errcode = 'undefined_object',
-        hint = 'Only its owner may change it. If it is not published, or its triggers are gone, call rowbell.publish_table.';
+        hint = 'Only its owner may change it. '
+               'If it is not published, or its triggers are gone, call rowbell.publish_table.';
   end if;
   -- One kind of scope replaces the other. Each default is spelled out where publish would keep what is left out.
   if changes -> 'scope' = 'null' or changes -> 'schema_scope' = 'true' and not changes ? 'scope' then

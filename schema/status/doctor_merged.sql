@@ -47,7 +47,8 @@ begin atomic
      cross join regexp_match(f.subject, '^(subscription|jobs of|webhook|index) (.*)') as parts),
   numbered as (
     select n.*,
-           dense_rank() over (order by n.problem, n.noun, n.advice, n.shared_detail, n.shared_remedy, m.file) as likeness
+           dense_rank() over (order by n.problem, n.noun, n.advice, n.shared_detail, n.shared_remedy, m.file)
+             as likeness
       from named n
       left join rowbell.subscriptions s on s.name = n.name
       left join rowbell.managed m on m.subscription_id = s.id),

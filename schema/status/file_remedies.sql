@@ -82,6 +82,7 @@ begin
   elsif file is not null
         and advice ~* '(table|subscription) set|change the subscription|another condition|correct the URL|'
                       'add it again|max_in_flight' then
-    advice := advice || format(' rowbell.yaml (name: %L) manages it: change options there, and run `rowbell apply`.', file);
+    advice := advice
+              || format(' rowbell.yaml (name: %L) manages it: change options there, and run `rowbell apply`.', file);
   end if;
 end $$;

@@ -398,7 +398,7 @@ START_TEST(a_drifted_table_is_named_with_the_command_that_mends_it) {
     ck_assert_str_eq(
         sql_text(admin, remedy),
         "select rowbell.publish_table('public.posts', "
-        "'{\"key\": [\"b\", \"a\"], \"name\": \"articles\", \"scope\": \"tenant\", \"watch\": [\"v\", \"w\"], "
+        "'{\"key\": [\"b\", \"a\"], \"name\": \"articles\", \"scope\": \"tenant\", \"watch\": [\"w\", \"v\"], "
         "\"webhook\": false, \"soft_delete\": \"gone\"}')");
     sql_run(admin, sql_text(admin, remedy));
     ck_assert_str_eq(sql_text(admin, remedy), "none");
