@@ -1,10 +1,13 @@
 -- What a customer sees of attempts. The stored error and the peer can describe our network, so they are never shown.
 
 -- Says in a customer's words how an attempt ended. `code` is from rowbell.attempt_code.
-create or replace function rowbell.attempt_message(class text, code text, status smallint) returns text
+create or replace function rowbell.attempt_message(class text, code text, status smallint, error text) returns text
 language sql stable
 return case
   when class = 'aborted' then 'Your server declined the event.'
+  when code = 'oauth_failed' and error ~ 'the token server answered [0-9]'   -- see oauth_token_read
+    then format('Your token server answered %s. Check the OAuth2 settings.',
+                substring(error, 'the token server answered ([0-9]+(?:, [a-z_]+$)?)'))
   when class <> 'delivered' and status between 300 and 399
     then format('Your server answered %s. Redirects are not followed, so use the final URL.', status)
   when status is not null then format('Your server answered %s.', status)
@@ -41,7 +44,7 @@ begin
              'id', rowbell.endpoint_attempt_id(x), 'event_id', e.id, 'type', e.type, 'subject', e.subject,
              'number', x.attempt, 'started_at', x.started_at, 'duration_ms', round(a.total_ms::numeric),
              'succeeded', not x.failed, 'status', a.status, 'code', a.code,
-             'message', rowbell.attempt_message(a.class, a.code, a.status),
+             'message', rowbell.attempt_message(a.class, a.code, a.status, a.error),
              'next_attempt_at', case when w.state = 'waiting' then w.run_at end,
              'delivery', case when w.state = 'poisoned' then 'failed'
                               when w.state is not null then w.state
@@ -49,7 +52,7 @@ begin
                               when a.was_delivered then 'delivered'
                               else 'cancelled' end)
       from unnest(entries) x
-      join lateral (select t.started_at, t.class, t.status, t.total_ms,
+      join lateral (select t.started_at, t.class, t.status, t.error, t.total_ms,
                            rowbell.attempt_code(t.code, t.class, t.status, t.error) as code,
                            bool_or(t.class = 'delivered') over () as was_delivered
                       from rowbell.attempts_of(x.event_seq) t where t.subscription_id = x.subscription_id
@@ -161,6 +164,8 @@ begin
   return summary || jsonb_build_object(
     'body', sent.body,
     'body_note', case when sent.body is null then 'The body is no longer available.'
+                      when endpoint.settings ? 'batch_size'
+                        then 'This endpoint gets batches, so this is one element of the array that would be sent now.'
                       when sent.caveat is not null
                         then 'This is the body as it would be sent now. Your server may not have received it so.' end,
     'answer', case when note is null then got.answer end, 'answer_note', note);

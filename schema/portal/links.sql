@@ -46,18 +46,23 @@ begin
   return defaults || given;
 end $$;
 
--- Raises an error unless the owner could itself subscribe to all that a link offers. An unknown type or column is only
--- warned of, because a deploy may be about to add it.
+-- Raises an error unless the owner may make this link. What a deploy can cause is only warned of, so that customers
+-- keep their portal: an unknown type or column, or one table that the owner may not read.
 create or replace function rowbell.link_check_rights(link rowbell.portal_links) returns void
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  denied  text;
-  unknown text;
+  denied text;
+  flaws  text[];
+  flaw   text;
 begin
   perform rowbell.subscription_types_check(link.types, 'webhook');
   if link.columns <> '{}' then
-    select min(c.denied), string_agg(quote_ident(wanted), ', ') filter (where c.name is null) into denied, unknown
-      from unnest(link.columns) as wanted left join rowbell.offer_columns(link) c on c.name = wanted;
+    select min(w.denial) filter (where w.is_denied_everywhere),
+           array_agg(coalesce(w.denial, 'no table on offer includes the column ' || quote_ident(w.name)))
+      into denied, flaws
+      from (select wanted as name, min(c.denied) as denial, bool_and(c.denied is not null) as is_denied_everywhere
+              from unnest(link.columns) as wanted left join rowbell.offer_columns(link) c on c.name = wanted
+             group by wanted having count(c.name) = 0 or count(c.denied) > 0) w;
   end if;
   if not has_function_privilege(link.owner, 'rowbell.portal_link'::regproc::oid, 'execute') then
     denied := format('role %I may not make links: grant it rowbell_subscribe, or this function', link.owner);
@@ -66,9 +71,14 @@ begin
   end if;
   if denied is not null then
     raise exception 'rowbell.portal_link: %', denied using errcode = 'insufficient_privilege';
-  elsif unknown is not null then
-    raise warning 'rowbell.portal_link: no table on offer includes the column %', unknown;
   end if;
+  foreach flaw in array flaws || array(
+      select format('table %s has no scope, so no customer gets its changes', p.name) from rowbell.published p
+       where (p.scope, p.tenant) is null
+         and p.name in (select substring(offered, '^(.*)[.](?:[*]|create|update|delete)$')
+                          from unnest(link.types) as offered)) loop
+    raise warning 'rowbell.portal_link: %', flaw;
+  end loop;
 end $$;
 
 -- Warns if the customer's endpoints belong to another role of the team, as after a deploy with a new login.

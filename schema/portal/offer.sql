@@ -26,7 +26,8 @@ begin
     select t.type, c, rowbell.columns_denied(link.owner, p.relation, array[rowbell.included_column(p, c)::text])
       from rowbell.contract_types(link.owner, target, null) t
       join rowbell.contract_tables(target) p on p.name = t.table_name
-      join unnest(link.columns) as c on c = any (rowbell.included_names(p));
+      join unnest(link.columns) as c on c = any (rowbell.included_names(p))
+     where rowbell.included_column(p, c) is not null;
 end $$;
 
 -- Returns the other names under which an endpoint gets columns on offer, as it does after a column was renamed.
@@ -53,7 +54,7 @@ create or replace function rowbell.offer_covers(link rowbell.portal_links, wante
 language sql immutable
 return exists (select from unnest((link).types) as offered where rowbell.type_matches(offered, wanted));
 
--- Returns an event if a link may show it, or else no row. A backfill counts as the creates of its table.
+-- Returns an event if a link may show it, or else no row. A backfill counts as any change of its table.
 create or replace function rowbell.offer_event(link rowbell.portal_links, event_seq bigint)
 returns table (id uuid, type text, subject text)
 language sql stable
@@ -61,9 +62,11 @@ begin atomic
   select rowbell.event_id(e.occurred_at, e.seq), t.type, e.subject
     from rowbell.events e cross join lateral (select y.type from rowbell.event_types y where y.id = e.type_id limit 1) t
    where e.seq = event_seq and rowbell.scope_tenant(e.scope) in ((link).scope, '*')
-     and (t.type = 'rowbell.test' or rowbell.offer_covers(
-            link, case when starts_with(t.type, 'rowbell.backfill.') then (e.data ->> 'table') || '.create'
-                       else t.type end))
+     and (t.type = 'rowbell.test' or case
+            when t.type ^@ 'rowbell.backfill.'
+              then exists (select from unnest('{.create,.update,.delete}'::text[]) as op
+                            where rowbell.offer_covers(link, (e.data ->> 'table') || op))
+            else rowbell.offer_covers(link, t.type) end)
    limit 1;
 end;
 
@@ -142,7 +145,7 @@ end $$;
 create or replace function rowbell.portal_types(link rowbell.portal_links) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  link.columns := array(select c.name from rowbell.offer_columns(link) c group by c.name having count(c.denied) = 0);
+  link.columns := array(select distinct c.name from rowbell.offer_columns(link) c where c.denied is null);
   return jsonb_build_object('data', array(
     select jsonb_build_object(
              'type', t.type, 'schema', t.schema, 'example', t.example, 'columns', coalesce(c.names, '{}'),
@@ -153,6 +156,6 @@ begin
                                  else nullif(t.description, '') end)
       from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
       left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o
-                  group by o.type) c on c.type = t.type
+                  where o.denied is null group by o.type) c on c.type = t.type
      where t.kind in ('row', 'declared') order by t.type collate "C"));
 end $$;

@@ -203,6 +203,11 @@ begin
   perform rowbell.refuse(called, coalesce(rowbell.subscription_secrets_problem(wanted, changes, planning),
                                           rowbell.subscription_settings_problem(wanted.settings),
                                           rowbell.subscription_release_problem(was.settings, wanted.settings)));
+  if was.customer is not null and wanted.scope is distinct from was.scope then
+    perform rowbell.refuse(called, format(
+      'the scope of %s cannot change, because the customer %L would get other tenants'' events: first take it back '
+      'with rowbell.set_subscription_customer(%1$L, null)', was.name, was.customer));
+  end if;
   if changes ? 'types' then
     perform rowbell.subscription_patterns_check(wanted.types);
     perform rowbell.subscription_types_check(wanted.types, wanted.kind) where not planning;

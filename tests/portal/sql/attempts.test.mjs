@@ -1,5 +1,7 @@
 // What a customer sees of deliveries, and can have sent again (schema/portal).
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
 import { test } from 'node:test';
 import { HANG, shop } from './shop.mjs';
 
@@ -27,7 +29,7 @@ test('bodies and answers are shown only as far as the link and its owner may', H
   assert.deepEqual(await shown({ include: ['total'] }), ['orders.create', { total: 5 }, null]);
   assert.equal(await acme.code('get_attempt', { ...attempt, ...await acme.add() }), 'not_found');
 
-  await admin(`select rowbell.set_webhook($1, '{"scope": "globex"}')`, at.endpoint);
+  await admin("update rowbell.subscriptions set scope = 'globex' where name = $1", at.endpoint);
   assert.deepEqual(await shown({ scope: 'globex' }), [null, null, null]);
   assert.equal(await (await link('acme', { ...wide, scope: 'globex' })).code('retry_attempt', attempt), 'conflict');
 });
@@ -134,7 +136,8 @@ test('a link cannot redirect waiting events that it does not show', HANG, async 
   await wide.ok('change_endpoint', at, { types: ['orders.*'] });
   const moved = { url: `${wide.usual.url}/moved` };
   assert.equal(await narrow.code('change_endpoint', at, moved), 'not_offered');
-  await app(`select rowbell.set_webhook($1, '{"scope": "globex"}')`, at.endpoint);
+  await app(`select rowbell.set_subscription_customer($1, null), rowbell.set_webhook($1, '{"scope": "globex"}'),
+    rowbell.set_subscription_customer($1, 'acme')`, at.endpoint);
   assert.equal(await (await link('acme', { types: ['*'], scope: 'globex' })).code('change_endpoint', at, moved), 'not_offered');
 });
 
@@ -148,4 +151,20 @@ test('an event whose condition has no result is counted, though it has no attemp
   await acme.ok('replay', at, EVER);
   await acme.attempts(at, 1);
   assert.equal((await acme.ok('get_endpoint', at)).failed_events, 0);
+});
+
+test('a customer learns why its token server failed, and mends the URL of a backfill', HANG, async t => {
+  const { admin, link, receiver } = await shop(t, { delivers: true });
+  await admin("insert into orders values (1, 'acme'); grant select on orders to rowbell_dispatcher");
+  const tokens = createServer((_, response) => response.writeHead(401).end('{"error": "invalid_client"}')).listen(0, '127.0.0.1');
+  await once(tokens, 'listening');
+  t.after(() => tokens.close().closeAllConnections());
+  const types = ['orders.update'], acme = await link('acme', { types });
+  const at = await acme.add({ types, batch_size: 5,
+    oauth_token_url: `http://127.0.0.1:${tokens.address().port}`, oauth_client_id: 'a', oauth_client_secret: 'b' });
+  await admin('select rowbell.backfill($1)', at.endpoint);
+  const [{ id: attempt, type, message }] = await acme.attempts(at, 1);
+  assert.deepEqual([type, message], ['rowbell.backfill.read', 'Your token server answered 401, invalid_client. Check the OAuth2 settings.']);
+  assert.match((await acme.ok('get_attempt', { ...at, attempt })).body_note, /one element of the array/);
+  await acme.ok('change_endpoint', at, { url: `${receiver.url}/mended`, oauth_token_url: null });
 });

@@ -194,3 +194,28 @@ test('an endpoint keeps the old name of a column that links offer under its new 
   const wide = await link('acme', { types: ['*'], include: ['amount'] });
   assert.equal(await wide.code('change_endpoint', at, { types: ['costs.*'] }), 'not_offered');
 });
+
+test('nobody changes the scope of an endpoint while a customer has it', HANG, async t => {
+  const { admin, link } = await shop(t);
+  const { endpoint } = await (await link('acme')).add(), set = options => admin('select rowbell.set_webhook($1, $2)', endpoint, options);
+  for (const options of [{ scope: 'globex' }, { scope: null, all_scopes: true }]) await assert.rejects(set(options), /customer 'acme' would get/);
+  await set({ scope: 'acme', rate: 5 });
+  await admin('select rowbell.set_subscription_customer($1, null)', endpoint);
+  await set({ scope: 'globex' });
+});
+
+test('a table that loses a column, a grant or its scope leaves the rest of the offer alone', HANG, async t => {
+  const { admin, link, warnings } = await shop(t);
+  await admin(`create table costs (id int primary key, tenant text, total int); create table plans (id int primary key);
+    select rowbell.publish_table('costs', '{"scope": "tenant", "include": ["total"], "webhook": true}'),
+           rowbell.publish_table('plans', '{"webhook": true}')`);
+  const acme = await link('acme', { types: ['costs.create', 'orders.create', 'plans.*'] });
+  assert.match(warnings.join(), /shop.*costs.*table plans has no scope/);
+  const columns = async () => (await acme.ok('list_types')).data.map(type => type.columns);
+  const add = () => acme.code('add_endpoint', {}, { ...acme.usual, types: ['costs.create'], condition: '$.new.total > 1' });
+  assert.deepEqual(await columns(), [[], ['total']]);
+  assert.equal(await add(), 'not_allowed');
+  await admin('grant select on costs to shop; alter table costs drop total');
+  assert.deepEqual(await columns(), [[], ['total']]);
+  assert.equal(await add(), 'invalid');
+});
