@@ -28,7 +28,7 @@ const columns = [
   ["Table", (it) => it.table, "text"],
   ["State", (it) => div("", state(it.state), it.detail && small(it.detail)), "text"],
   ["Rows", progress, "whole"],
-  ["Enqueued", (it) => number(it.sent), "number"],
+  ["Sent", (it) => number(it.sent), "number"],
   ["Skipped", (it) => number(it.skipped), "number"],
   ["Updated", (it) => when(it.updated_at), "labelled"],
 ];

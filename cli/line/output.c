@@ -176,10 +176,7 @@ static void print_line(const struct buffer *line, size_t width, bool bold) {
 }
 
 static void append_title(struct buffer *to, const PGresult *result, int column) {
-    const char *name = PQfname(result, column);
-    // A backfill's `sent` includes rows that are not delivered yet. JSON keeps that name, which scripts use.
-    bool is_enqueued = strcmp(name, "sent") == 0 && PQfnumber(result, "rows_read") >= 0;
-    for (const char *at = is_enqueued ? "enqueued" : name; *at != 0; at++) {
+    for (const char *at = PQfname(result, column); *at != 0; at++) {
         buffer_char(to, *at == '_' ? ' ' : *at);
     }
 }

@@ -57,7 +57,7 @@ static void print_progress(const PGresult *rows, int row, int left, bool as_line
     long long read = db_int64(rows, row, ROWS_READ), expected = db_int64(rows, row, ROWS_EXPECTED);
     const char *detail = has_state(rows, row, "paused") ? "it is paused" : PQgetvalue(rows, row, DETAIL);
     char text[520];
-    snprintf(text, sizeof text, "%.140s: %lld of about %lld rows read, %s enqueued, %d more tables%s%.240s",
+    snprintf(text, sizeof text, "%.140s: %lld of about %lld rows read, %s sent, %d more tables%s%.240s",
              PQgetvalue(rows, row, TABLE), read, expected > read ? expected : read, PQgetvalue(rows, row, SENT),
              left - 1, *detail ? "; " : "", detail);
     plain_text_make(text, strlen(text));

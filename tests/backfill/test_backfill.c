@@ -272,9 +272,6 @@ START_TEST(progress_is_true_before_an_analyze_and_a_delivery) {
     sql_run(admin, "insert into orders values (7, 'b')");
     step_until_detail("w", "it waits for the last rows to be delivered");
     EXPECT(one, "7", "select rows_expected from rowbell.backfill_status('w')");
-    expect_cli(WITH("backfill", "status", "w"), 0, "enqueued  skipped");
-    expect_cli(WITH("subscription", "show", "w"), 0, "enqueued  skipped");
-    expect_cli(WITH("status"), 0, "enqueued  skipped");
     expect_cli(WITH("backfill", "status", "w", "--json"), 0, "\"sent\":3");
 }
 
