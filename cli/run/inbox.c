@@ -6,12 +6,13 @@
 #include "cli/line/patterns.h"
 #include "cli/sql.h"
 #include "common/http/http_server.h"
+#include "common/rules/names.h"
 #include "common/webhook/webhook_signature.h"
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
 
-static const char subscription[] = "rowbell-dev-inbox";
+static const char subscription[] = DEV_INBOX;
 
 static bool is_signed(const struct inbox *inbox, const struct http_request *request) {
     const char *id = http_request_header(request, "webhook-id");

@@ -21,6 +21,7 @@ begin
       from rowbell.subscriptions s left join rowbell.managed m on m.subscription_id = s.id
      cross join unnest(case
        when m.file <> exported then array[format('subscriptions of the file %s', to_json(m.file))]
+       when s.name = :DEV_INBOX then array['the inbox of rowbell dev']
        when not entries ? s.name then array['endpoints of customers']
        else array[
          'references to variables and files, because ' || rowbell.references_doubt(caller, s, m),

@@ -21,6 +21,7 @@ test('install: the README leads to a verified webhook, and uninstall leaves only
   const headers = { 'webhook-id': '1', 'webhook-timestamp': '1', 'webhook-signature': `v1,${'A'.repeat(43)}=` };
   assert.equal((await fetch(inbox, { method: 'POST', headers, body: '{}' })).status, 401);
   for (const name of PROCESSES) await dev.prints(new RegExp(`${name}_started`));
+  assert.equal(sql("select rowbell.export() -> 'subscriptions'"), '{}', 'the inbox must not reach production');
   dev.kill('SIGINT');
   assert.equal(await dev.ended, 0);
   assert.equal(sql(`select count(*) from rowbell.subscriptions where kind = 'webhook'`), '0');
