@@ -342,7 +342,8 @@ static bool verdict(struct test *test, struct error *ret_error) {
         json_object_object_add(json, "steps", test->steps);
         output_json(json);
     }
-    return test->passed || error_set(ret_error, ERROR_SQL, "%s did not accept the test event", test->cli->arguments[0]);
+    return test->passed || error_set(ret_error, ERROR_SQL, "%s did not accept the test event, or it could not be sent",
+                                     test->cli->arguments[0]);
 }
 
 bool run_subscription_test(struct cli *cli, struct error *ret_error) {

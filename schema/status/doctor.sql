@@ -40,8 +40,9 @@ begin atomic
     ('half copied', 'critical', 'Do not switch over. Add missing tables to the publication; the server''s log says why a copy fails. See docs/backup.md.'),
     ('process on a subscriber', 'critical', 'Start relays and dispatchers here only after the switch-over: see docs/backup.md.'),
     ('lock in other hands', 'critical', 'End the session as its role or as an administrator, and ask its owner why it took the lock.'),
+    ('functions are open', 'critical', 'A restore without privileges leaves them so, and so does a grant of all functions to PUBLIC.'),
     ('notification queue fills up', 'critical', 'Find and end the session that listens and stays in a transaction.'),
-    ('failing', 'warning', 'Rowbell keeps retrying. When the receiver is back, this sends the waiting jobs at once.'),
+    ('failing', 'warning', 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
     ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/conditions.md.'),
     ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/row-values.md.'),
     ('column is not included', 'warning', 'Include it with `rowbell table set`, or change the subscription. The column may have been dropped.'),
@@ -74,6 +75,7 @@ begin atomic
     ('prepared transactions may fail', 'notice', 'Ignore this if no application uses two-phase commit.'),
     ('pooler blocks LISTEN', 'notice', 'Set ROWBELL_DIRECT_DATABASE_URL to an address that bypasses the pooler, and restart the relay.'),
     ('stream index is missing', 'notice', 'Run this as the owner of the schema, outside a transaction. It does not stop the stream.'),
+    ('customer has paused', 'notice', 'Its events are kept beyond the retention. Ask the customer to resume it, or run `rowbell subscription remove`.'),
     ('secret has blanks', 'notice', 'Ignore this if the receiver verifies. To keep the secret without its blanks, add --secret-file.'),
     ('column is not captured', 'notice', 'It was dropped, or renamed around a restore. This removes it from the options; to keep it, name it in them anew.'),
     ('column was renamed', 'notice', 'Changes are still captured, but writes are slower until the capture function is renewed. A running dispatcher renews it within seconds.'),
@@ -83,7 +85,8 @@ begin atomic
   )
   select f.problem, f.subject, m.detail, m.remedy, coalesce(k.severity, 'warning'),
          case when starts_with(m.remedy, 'rowbell subscription test ') and (m.advice ~ 'ALLOW_EGRESS') is not true
-              then concat_ws(' ', m.advice, 'To test a private address, this shell needs the dispatchers'' ROWBELL_ALLOW_EGRESS.')
+              then concat_ws(' ', m.advice, 'The test needs the dispatchers'' ROWBELL_ALLOW_EGRESS and ROWBELL_SECRET_KEY. '
+                                            'If this shell lacks them, run only the second command.')
               else m.advice end
     from (select * from rowbell.doctor_merged() union all select *, '{}' from findings) f
     left join kinds k on k.problem = f.problem

@@ -61,6 +61,14 @@ begin atomic
          b.ready, ' ready, late by over a minute', null
     from backlog b where b.health = 'ok' and b.oldest_due_seconds > 60
   union all
+  select 'customer has paused', 'subscription ' || b.name, b.held || ' jobs are held, some for over a week',
+         'rowbell subscription show ' || b.name, null, b.held, ' jobs are held, some for over a week', null
+    from backlog b
+   where b.health = 'paused' and b.held > 0 and (select s.customer from rowbell.subscriptions s where s.id = b.id) is not null
+     and (select e.occurred_at from rowbell.events e
+           where e.seq = (select w.event_seq from rowbell.jobs_waiting w where w.subscription_id = b.id and w.state = 'held'
+                           order by w.event_seq limit 1) limit 1) < now() - interval '7 days'
+  union all
   select 'disabled', 'subscription ' || b.name, coalesce(b.last_error, ''),
          case when b.kind = 'webhook' then format('rowbell subscription test %s && ', b.name) else '' end || 'rowbell subscription resume ' || b.name,
          null, null, coalesce(b.last_error, ''), null

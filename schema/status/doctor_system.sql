@@ -86,6 +86,11 @@ begin atomic
          format('select pg_terminate_backend(%s)', f.pid)
     from rowbell.foreign_locks() f
   union all
+  select 'functions are open', 'schema rowbell', 'every role that may use the schema can call its internal functions', 'rowbell migrate'
+    from pg_namespace n
+   where n.nspname = 'rowbell' and has_function_privilege('public', 'rowbell.caller_of(text)', 'execute')
+     and exists (select from aclexplode(n.nspacl) a where a.grantee <> n.nspowner)
+  union all
   select 'notification queue fills up', 'NOTIFY', round(pg_notification_queue_usage()::numeric * 100) || ' % used',
          'select pid, usename, xact_start from pg_stat_activity order by xact_start limit 5'
    where pg_notification_queue_usage() > 0.5

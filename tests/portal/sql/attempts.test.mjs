@@ -70,6 +70,13 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   for (const since of ['yesterday', '2020-02-30T00:00:00Z', '2020-01-01T00:00:00', null]) assert.equal(await acme.code('replay', at, { since }), 'invalid');
   await acme.ok('change_endpoint', at, { state: 'paused' });
   assert.equal(await acme.code('send_test', at), 'conflict');
+
+  await admin("insert into orders values (6, 'acme')");
+  await settled();
+  const forgotten = () => admin("select subject from rowbell.doctor() where problem = 'customer has paused'");
+  assert.deepEqual(await forgotten(), []);
+  await admin("update rowbell.events set occurred_at = occurred_at - interval '8 days' where subject = 'orders/6'");
+  assert.deepEqual(await forgotten(), [{ subject: `subscription ${at.endpoint}` }]);
 });
 
 test('a long replay counts once, and a made-up cursor counts again', HANG, async t => {
