@@ -97,10 +97,11 @@ static bool login_passes(const struct pool *pool, const PGresult *result, struct
                          "the schema rowbell is missing, or too old for the portal: run `rowbell migrate` first");
     }
     if (excess && !pool->config->allow_privileged_login) {
-        return error_set(ret_error, ERROR_USAGE,
-                         "the login %s %s, and the portal faces the internet: create a login without any role or "
-                         "grant (create role portal login password '...'), and name it in --database-url",
-                         login, excess);
+        return error_set(
+            ret_error, ERROR_USAGE,
+            "the login %s %s, and the portal faces the internet: create a login without any role or "
+            "grant (create role portal login password '...'), and name it in --database-url. After a restore, run `rowbell migrate`",
+            login, excess);
     }
     return db_bool(result, 0, CALLABLE) ||
            error_set(ret_error, ERROR_SCHEMA,

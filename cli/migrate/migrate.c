@@ -75,7 +75,7 @@ struct database {
     PGresult *records_result; // owned; NULL: never migrated
     struct migration_record *records;
     size_t record_count;
-    bool exists, owned_by_role, recorded, has_tables, without_roles;
+    bool exists, owned_by_role, recorded, has_tables, without_roles, privileges_lost;
     char *missing_grant; // owned; NULL: this login may become rowbell_owner
 };
 
@@ -131,6 +131,7 @@ static bool read_schema(struct cli *cli, struct database *database, struct error
     database->recorded = db_bool(schema, 0, 2);
     database->has_tables = db_bool(schema, 0, 3);
     database->without_roles = db_bool(schema, 0, 7);
+    database->privileges_lost = db_bool(schema, 0, 8);
     if (!PQgetisnull(schema, 0, 6)) {
         database->missing_grant = memory_copy_text(PQgetvalue(schema, 0, 6));
     }
@@ -388,6 +389,7 @@ static bool migrate_once(struct cli *cli, struct error *ret_error) {
         goto done;
     }
     migration_plan_init(&plan, migrations, migrations_count, database.records, database.record_count);
+    plan.functions_pending |= database.privileges_lost;
     ok = migration_plan_check(&plan, ret_error);
     if (ok && changes) {
         ok = apply(cli, &plan, roles, ret_error);

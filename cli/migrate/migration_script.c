@@ -135,7 +135,10 @@ static void append_functions_pending(struct buffer *block, const struct migratio
             comma = ",";
         }
     }
-    buffer_text(block, "\n  except select name, checksum from rowbell.migrations);\n");
+    buffer_format(block,
+                  "\n  except select name, checksum from rowbell.migrations)\n"
+                  "  or (select s.privileges_lost from (\n%s) as s);\n",
+                  sql_migration_schema.sql);
 }
 
 static void append_plain_step(struct buffer *block, const struct migration_plan *plan,

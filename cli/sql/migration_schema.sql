@@ -2,6 +2,8 @@
 -- grant that the caller needs to become rowbell_owner, or NULL. One row. Locks: none. Reads only the catalog, because
 -- an untrusted role may own these objects.
 -- without_roles: Rowbell was installed with --no-roles. The schema's owner tells that in every version.
+-- privileges_lost: PUBLIC has other rights than closed.sql gave it, as after a restore without privileges. An internal
+-- and a public function stand for all.
 select n.nspname is not null as schema_exists,
        coalesce(pg_get_userbyid(n.nspowner) = 'rowbell_owner', false) as owned_by_role,
        exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations') as recorded,
@@ -13,6 +15,9 @@ select n.nspname is not null as schema_exists,
             then format('grant rowbell_owner to %I%s', current_user,
                         case when has_options then ' with set true' else '' end) end as missing_grant,
        exists (select from pg_class c where c.relnamespace = n.oid and c.relname = 'migrations')
-         and pg_get_userbyid(n.nspowner) <> 'rowbell_owner' as without_roles
+         and pg_get_userbyid(n.nspowner) <> 'rowbell_owner' as without_roles,
+       exists (select from pg_proc f
+                where f.pronamespace = n.oid and f.proname in ('caller_of', 'caller_ticket')
+                  and has_function_privilege('public', f.oid, 'execute') = (f.proname = 'caller_of')) as privileges_lost
   from (values (current_setting('server_version_num')::int >= 160000)) as since_16 (has_options)
   left join pg_namespace n on n.nspname = 'rowbell';

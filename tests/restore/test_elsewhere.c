@@ -113,10 +113,40 @@ START_TEST(a_receipt_from_another_cluster_is_committed_or_unknown) {
 }
 END_TEST
 
+START_TEST(migrate_sets_the_privileges_that_a_restore_left_out) {
+    static const char *of_public =
+                          "select md5(string_agg(proname, ' ' order by proname)) from pg_proc where "
+                          "pronamespace = 'rowbell'::regnamespace and has_function_privilege('public', oid, 'execute')",
+                      *open = "select count(*) from rowbell.doctor() where problem = 'functions are open'";
+    fixture_database();
+    PGconn *conn = fixture_connect();
+    sql_run(conn, "create table t (id int primary key); select rowbell.publish_table('t')");
+    const char *dump = dump_file(), *before = sql_text(conn, of_public);
+    SHELL("pg_dump -Fc -f %s '%s'", dump, support_database_url());
+    const char *url = fixture_empty_database();
+    SHELL("pg_restore -e --no-privileges %s -d '%s' %s", _i == 0 ? "" : "--no-owner", url, dump);
+    unlink(dump);
+    conn = fixture_connect();
+    sql_run(conn, "grant usage on schema rowbell to public");
+    ck_assert_int_eq(sql_int(conn, open), 1);
+    if (_i == 2) {
+        expect_status(RUN("migrate", "--sql"), 0);
+        sql_run(conn, out);
+    } else {
+        expect_status(RUN("migrate", "--database-url", url), 0);
+    }
+    ck_assert_str_eq(sql_text(conn, of_public), before);
+    ck_assert_int_eq(sql_int(conn, open), 0);
+    expect_status(RUN("migrate", "--database-url", url), 0);
+    expect_text(out, "nothing to do");
+}
+END_TEST
+
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "elsewhere", 120);
     tcase_add_test(tcase, doctor_names_all_that_a_missing_role_owned_and_its_remedy_hands_it_over);
     tcase_add_test(tcase, doctor_names_timers_whose_owner_may_not_record_before_they_are_due);
+    add_sampled_loop_test(tcase, migrate_sets_the_privileges_that_a_restore_left_out, 0, 3);
     add_sampled_loop_test(tcase, a_receipt_from_another_cluster_is_committed_or_unknown, 0, 2);
 }
 
