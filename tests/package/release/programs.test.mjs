@@ -6,7 +6,7 @@ import { gitUrl, scratch, version, withoutGit } from '../source.mjs';
 import { output, PROCESSES, root, world } from '../world.mjs';
 
 const HANG = { timeout: 1_200_000 };
-const PROGRAMS = ['rowbell', ...PROCESSES.map(name => `rowbell-${name}`)];
+const PROGRAMS = ['rowbell', 'rowbell-portal', ...PROCESSES.map(name => `rowbell-${name}`)];
 
 async function assertWorks(t, prefix) {
   for (const program of PROGRAMS) {
