@@ -134,6 +134,7 @@ declare
   step    jsonb;
   reason  text;
 begin
+  perform rowbell.plan_warn_former(caller, coalesce(document ->> 'name', 'default'), steps);
   if steps @? '$[*].problem' or not steps @? '$[*] ? (@.action != "keep" && @.action != "none")' then
     return steps;
   elsif current_setting('transaction_read_only')::boolean then

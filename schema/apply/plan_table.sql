@@ -163,6 +163,10 @@ begin
   changes := case when to_jsonb(was) - noted = to_jsonb(wanted) - noted then '{}'
                   else rowbell.plan_changes(case when was.id is not null then rowbell.published_options(was) end,
                                             rowbell.published_options(wanted)) end;
+  if changes = '{}' and was.sources is distinct from wanted.sources then   -- the file takes note of a rename
+    changes := rowbell.plan_changes(jsonb_build_object('include', rowbell.published_include(was, true)),
+                                    jsonb_build_object('include', rowbell.published_include(wanted, true)));
+  end if;
   locks := exists (select from rowbell.publish_triggers(
                             was.id, relation, rowbell.capture_mode(wanted.capture, wanted.include), wanted.lastval) t
                     where not t.is_there   -- an upgrade cannot add these triggers, and must leave the plan empty
@@ -201,4 +205,16 @@ begin
                          where was.id is not null and rowbell.may_manage(caller, s.owner)
                            and rowbell.publish_needs_walk(was, wanted))
                || case when was.id is not null then rowbell.plan_lost_subscribers(was, wanted) end || rights);
+end $$;
+
+-- Warns of the former names that a file has for the columns of unchanged tables. Steps warn for their own tables.
+create or replace function rowbell.plan_warn_former(caller name, manager text, steps jsonb) returns void
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  perform rowbell.publish_warn_former(rowbell.published_of(t.relation))
+     from rowbell.published p join rowbell.managed m on m.published_id = p.id
+    cross join rowbell.values_relation(p.id) as t (relation)
+    where p.renamed <> '{}' and m.file = manager and t.relation is not null
+      and (rowbell.is_operator(caller) or rowbell.owns(caller, t.relation))
+      and not steps @> jsonb_build_array(jsonb_build_object('relation', t.relation::bigint));
 end $$;

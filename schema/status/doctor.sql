@@ -45,7 +45,7 @@ begin atomic
     ('failing', 'warning', 'Rowbell keeps retrying. Once the cause of the last error is fixed, this sends the waiting jobs at once.'),
     ('condition put aside', 'warning', 'Set another condition, resume the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/conditions.md.'),
     ('values are not read', 'warning', 'Its jobs are poisoned. Give the right back or change the subscription, and then run `rowbell job requeue --matching --subscription {names}`: see docs/row-values.md.'),
-    ('column is not included', 'warning', 'Include it with `rowbell table set`, or change the subscription. The column may have been dropped.'),
+    ('column is not included', 'warning', 'Include it with `rowbell table set`, or change the subscription. The column may have been dropped, or the subscription''s types may match no table.'),
     ('condition cannot match', 'warning', 'Set another condition: see docs/conditions.md. `rowbell subscription replay` then sends the skipped events that match.'),
     ('column is not watched', 'notice', 'Add it to the table''s option watch, which rebuilds its indexes. Alternatively, change the subscription.'),
     ('table has no scope', 'warning', 'Publish the table with a scope, or change the subscription''s types.'),

@@ -197,6 +197,10 @@ test('deploy: a renamed column rebuilds no index, and a file that names a droppe
   await p.apply(text);
   p.sql('delete from rowbell.jobs; alter table posts rename title to heading');
   assert.match((await p.exits(5, 'plan')).error, /include title=heading,team/);
+  p.sql('select rowbell.published_follow()');
+  assert.match((await p.exits(0, 'plan')).error, /include title=heading,team/, 'also after a dispatcher has followed the rename');
+  p.write(text.replace('[title,', '[title=heading,'));
+  assert.match((await p.exits(5, 'plan')).out, /include: .*"title",.*"title=heading"/);
   p.sql('alter table posts drop team; select rowbell.published_follow()');
   assert.equal(p.sql('select count(*) from rowbell.jobs'), '0');
   await p.refuses(text, /column team .* does not exist/);
