@@ -68,6 +68,8 @@ test('docs/production.md, backup.md, roles.md: a sealed webhook arrives from pro
   const [restore] = blocks('docs/backup.md', 'sh');
   live.sh(`cd ${folder}; RESTORED_URL=${restored.url}\n${restore.replace('rowbell doctor', '$& || [ $? = 5 ]')}`);
   assert.ok(!live.sh(`pg_restore --data-only --file - ${folder}/app.dump`).includes(secret), 'the secret is sealed');
+  restored.sh(`ROWBELL_SECRET_KEY=${key} rowbell secrets rekey --dry-run`);
+  assert.throws(() => restored.sh('ROWBELL_SECRET_KEY=$(openssl rand -base64 32) rowbell secrets rekey --dry-run'), /lacks/);
   assert.deepEqual(await deliver(restored.url, 'you', 'you'), ['posts/3']);
 
   execFileSync('psql', ['-qX', '-v', 'ON_ERROR_STOP=1', restored.superuserUrl], { input: MOVE_TO_ROLES, stdio: 'pipe' });

@@ -6,7 +6,7 @@ import { blocks } from './world.mjs';
 
 testEachLogin('docs/timers.md: a timer, a schedule, its file, and the commands', async (t, login) => {
   const p = await project(t, TABLES, login);
-  const [later, ...otherSql] = blocks('docs/timers.md', 'sql');
+  const [later, unlessPaid, ...otherSql] = blocks('docs/timers.md', 'sql');
   const [add, operate, ...otherShell] = blocks('docs/timers.md', 'sh');
   assert.deepEqual([...otherSql, ...otherShell], [], 'each block is run here');
   assert.match(p.sql(later), /^\d+\n[0-9a-f-]{36}\n.*\|\{"items": 2\}\nt$/);
@@ -20,4 +20,7 @@ testEachLogin('docs/timers.md: a timer, a schedule, its file, and the commands',
   assert.deepEqual({ ...data, planned_at: '2027-01-04T01:30:00Z' }, JSON.parse(blocks('docs/timers.md', 'json')[0]));
   assert.match(plannedAt, /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/);
   assert.equal(p.sql('select count(*) from rowbell.timers'), '0');
+
+  p.sql(`${unlessPaid} insert into invoices values (1), (2); update invoices set paid = true where id = 1`);
+  assert.equal(p.sql('select subject from rowbell.timers'), 'invoices/2');
 });
