@@ -1,8 +1,9 @@
 -- What a link offers: event types and columns, within one scope. The links of one customer can offer different things,
 -- so an endpoint may get more than the link at hand offers. That link then shows and redirects none of the excess.
 
--- Returns the webhook that would get all that a link offers. It is not stored.
-create or replace function rowbell.offer_webhook(link rowbell.portal_links) returns rowbell.subscriptions
+-- Returns the webhook that would get all that a link offers, except for the columns `omitted`. It is not stored.
+create or replace function rowbell.offer_webhook(link rowbell.portal_links, omitted text[] default null)
+returns rowbell.subscriptions
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   webhook rowbell.subscriptions := rowbell.subscription_new(null, 'webhook', link.owner);
@@ -11,7 +12,7 @@ begin
   webhook.types := link.types;
   webhook.scope := link.scope;
   webhook."coalesce" := false;
-  webhook.settings := jsonb_build_object('include', link.columns);
+  webhook.settings := jsonb_build_object('include', to_jsonb(link.columns) - coalesce(omitted, '{}'));
   return webhook;
 end $$;
 
@@ -30,17 +31,15 @@ begin
      where rowbell.included_column(p, c) is not null;
 end $$;
 
--- Returns the other names under which an endpoint gets columns on offer, as it does after a column was renamed.
-create or replace function rowbell.offer_other_names(link rowbell.portal_links, endpoint rowbell.subscriptions)
-returns text[]
+-- Returns those of these names that stand for a column on offer under another name, as after a rename.
+create or replace function rowbell.offer_other_names(link rowbell.portal_links, names text[]) returns text[]
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
   offer constant rowbell.subscriptions := rowbell.offer_webhook(link);
 begin
   return array(
     select other
-      from (select unnest(rowbell.values_columns(endpoint) || endpoint.once_included)
-            except select unnest(link.columns)) as o (other)
+      from (select unnest(names) except select unnest(link.columns)) as o (other)
      where (select bool_and(exists (
                      select from unnest(link.columns) as offered
                       where offered = any (rowbell.included_names(p))
@@ -54,7 +53,7 @@ create or replace function rowbell.offer_covers(link rowbell.portal_links, wante
 language sql immutable
 return exists (select from unnest((link).types) as offered where rowbell.type_matches(offered, wanted));
 
--- Returns an event if a link may show it, or else no row. A backfill counts as any change of its table.
+-- Returns an event if a link may show it, or else no row. A backfill counts as a create and as an update.
 create or replace function rowbell.offer_event(link rowbell.portal_links, event_seq bigint)
 returns table (id uuid, type text, subject text)
 language sql stable
@@ -64,7 +63,7 @@ begin atomic
    where e.seq = event_seq and rowbell.scope_tenant(e.scope) in ((link).scope, '*')
      and (t.type = 'rowbell.test' or case
             when t.type ^@ 'rowbell.backfill.'
-              then exists (select from unnest('{.create,.update,.delete}'::text[]) as op
+              then exists (select from unnest('{.create,.update}'::text[]) as op
                             where rowbell.offer_covers(link, (e.data ->> 'table') || op))
             else rowbell.offer_covers(link, t.type) end)
    limit 1;
@@ -141,12 +140,16 @@ begin
     where f.problem = 'condition cannot match';
 end $$;
 
--- Answers list_types. It leaves out a column that the owner may no longer read.
+-- Answers list_types. It leaves out a column that the owner may not read, so types are described in groups that lack
+-- the same columns. Usually there is one group.
 create or replace function rowbell.portal_types(link rowbell.portal_links) returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
-  link.columns := array(select distinct c.name from rowbell.offer_columns(link) c where c.denied is null);
   return jsonb_build_object('data', array(
+    with offered as (
+      select o.type, array_agg(distinct o.name) filter (where o.denied is null) as names,
+             array_agg(distinct o.name) filter (where o.denied is not null) as denied
+        from rowbell.offer_columns(link) o group by o.type)
     select jsonb_build_object(
              'type', t.type, 'schema', t.schema, 'example', t.example, 'columns', coalesce(c.names, '{}'),
              -- The stored description of a table's type has the table's real name.
@@ -154,8 +157,8 @@ begin
                                  then format('A record of %s was %sd.', substring(t.type, '^(.*)[.]'),
                                              split_part(t.type, '.', -1))
                                  else nullif(t.description, '') end)
-      from rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link), null) t
-      left join (select o.type, array_agg(distinct o.name) as names from rowbell.offer_columns(link) o
-                  where o.denied is null group by o.type) c on c.type = t.type
-     where t.kind in ('row', 'declared') order by t.type collate "C"));
+      from (select o.denied from offered o union select null) g
+     cross join rowbell.contract_schemas(link.owner, rowbell.offer_webhook(link, g.denied), null) t
+      left join offered c on c.type = t.type
+     where t.kind in ('row', 'declared') and c.denied is not distinct from g.denied order by t.type collate "C"));
 end $$;

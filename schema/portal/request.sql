@@ -55,8 +55,11 @@ create or replace function rowbell.portal_perform(
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if operation in ('get_attempt', 'change_endpoint', 'replay') then
-    link.columns := link.columns || rowbell.offer_other_names(link, endpoint);
+  -- An endpoint keeps the old name of a renamed column, but not for more types: there it may be another column.
+  if operation in ('get_attempt', 'change_endpoint', 'replay')
+     and (given -> 'types' <@ to_jsonb(endpoint.types)) is not false then
+    link.columns := link.columns || rowbell.offer_other_names(
+      link, rowbell.values_columns(endpoint) || case when operation = 'get_attempt' then endpoint.once_included end);
   end if;
   case operation
   when 'get_session' then return rowbell.portal_session(link);

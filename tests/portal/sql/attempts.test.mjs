@@ -173,5 +173,6 @@ test('a customer learns why its token server failed, and mends the URL of a back
   const [{ id: attempt, type, message }] = await acme.attempts(at, 1);
   assert.deepEqual([type, message], ['rowbell.backfill.read', 'Your token server answered 401, invalid_client. Check the OAuth2 settings.']);
   assert.match((await acme.ok('get_attempt', { ...at, attempt })).body_note, /one element of the array/);
+  assert.equal((await (await link('acme', { types: ['orders.delete'] })).attempts(at, 1))[0].subject, null);
   await acme.ok('change_endpoint', at, { url: `${receiver.url}/mended`, oauth_token_url: null });
 });

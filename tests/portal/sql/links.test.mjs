@@ -177,7 +177,7 @@ test('a condition that has lost its column, or was too slow, must be changed', H
 });
 
 test('an endpoint keeps the old name of a column that links offer under its new name', HANG, async t => {
-  const { admin, link } = await shop(t, { delivers: true });
+  const { admin, app, link } = await shop(t, { delivers: true });
   const at = await (await link('acme')).add({ include: ['total'], condition: '$.new.total > 5' });
   await admin("alter table orders rename total to amount; insert into orders values (1, 'acme', 7)");
   await admin(`select rowbell.set_published('orders', '{"include": ["total=amount", "margin"]}')`);
@@ -189,10 +189,12 @@ test('an endpoint keeps the old name of a column that links offer under its new 
   assert.equal((await acme.ok('list_types')).data[0].description, 'A record of orders was created.');
 
   assert.equal(await (await link('acme', { include: ['margin'] })).code('change_endpoint', at, moved('/b')), 'not_offered');
+  const wide = await link('acme', { types: ['*'], include: ['amount'] });
+  assert.equal(await wide.code('change_endpoint', at, { types: ['*'] }), 'not_offered', 'a later table may have that name');
   await admin(`create table costs (id int primary key, tenant text, total int); grant select on costs to shop;
     select rowbell.publish_table('costs', '{"scope": "tenant", "include": ["total"], "webhook": true}')`);
-  const wide = await link('acme', { types: ['*'], include: ['amount'] });
-  assert.equal(await wide.code('change_endpoint', at, { types: ['costs.*'] }), 'not_offered');
+  await app(`select rowbell.set_webhook($1, '{"types": ["*"]}')`, at.endpoint);
+  assert.equal(await wide.code('change_endpoint', at, moved('/b')), 'not_offered');
 });
 
 test('nobody changes the scope of an endpoint while a customer has it', HANG, async t => {
@@ -211,11 +213,11 @@ test('a table that loses a column, a grant or its scope leaves the rest of the o
            rowbell.publish_table('plans', '{"webhook": true}')`);
   const acme = await link('acme', { types: ['costs.create', 'orders.create', 'plans.*'] });
   assert.match(warnings.join(), /shop.*costs.*table plans has no scope/);
-  const columns = async () => (await acme.ok('list_types')).data.map(type => type.columns);
+  const columns = async () => (await acme.ok('list_types')).data.map(type => [type.columns, Object.keys(type.example.new ?? {})]);
   const add = () => acme.code('add_endpoint', {}, { ...acme.usual, types: ['costs.create'], condition: '$.new.total > 1' });
-  assert.deepEqual(await columns(), [[], ['total']]);
+  assert.deepEqual(await columns(), [[[], []], [['total'], ['total']]]);
   assert.equal(await add(), 'not_allowed');
   await admin('grant select on costs to shop; alter table costs drop total');
-  assert.deepEqual(await columns(), [[], ['total']]);
+  assert.deepEqual(await columns(), [[[], []], [['total'], ['total']]]);
   assert.equal(await add(), 'invalid');
 });
