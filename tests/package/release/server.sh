@@ -5,7 +5,7 @@ trap 'echo "failed: line $LINENO: $BASH_COMMAND"; journalctl -n 12 --no-pager -u
 
 url=postgres://app:x@localhost/app
 # commands FILE HEADING: the first shell block below the heading.
-commands() { sed -n "/^## $2\$/,/^\`\`\`\$/p" "$1" | sed "1,/^\`\`\`sh/d; \$d; s/sudo //; s|postgres://you@host/app|$url|"; }
+commands() { sed -n "/^## $2\$/,\$p" "$1" | sed "1,/^\`\`\`sh/d; /^\`\`\`\$/,\$d; s/sudo //; s|postgres://you@host/app|$url|"; }
 wait_for() {
     local end=$((SECONDS + 90))
     until "$@"; do
@@ -52,7 +52,7 @@ echo '== the portal has its own login, and nothing of rowbell.env'
 runuser -u postgres -- psql -q app -c "create role portal login password 'x'" -c 'grant usage on schema rowbell to portal'
 echo SHARED=1 >>/etc/rowbell/rowbell.env
 eval "$(commands installing.md 'The portal' | sed 's|PASSWORD@host|x@localhost|')"
-if grep -qz SHARED "/proc/$(systemctl show --property MainPID --value rowbell-portal@1)/environ"; then false; fi
+[ "$(grep -cz SHARED "/proc/$(systemctl show --property MainPID --value rowbell-portal@1)/environ" || true)" = 0 ]
 units=(rowbell-{relay,dispatcher,gateway,portal}@1)
 processes() { systemctl show --property MainPID --value "${units[@]}" | xargs; }
 
