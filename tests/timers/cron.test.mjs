@@ -113,9 +113,12 @@ test('cron: untidy input is read, and wrong input is explained', HANG, async t =
 });
 
 test('cron: a time that its zone always skips is refused, and the rarest day is found', HANG, async t => {
-  const { app } = await shop(t);
-  for (const [cron, zone] of [['30 */24 8-14 3 */7', 'America/Havana'], ['* */24 25-31 3 */7', 'Atlantic/Azores']]) {
-    await assert.rejects(ours(app, cron, zone, '2024-01-01Z', 1000), /would never fire, because the clocks of/);
+  const { app, admin } = await shop(t);
+  // The search looks 50 years ahead, and no place keeps its rules that long. So these zones are rules in POSIX's form: the clocks
+  // skip midnight on the second Sunday of March, and on the last.
+  for (const [cron, zone] of [['30 */24 8-14 3 */7', 'CST5CDT,M3.2.0/0,M11.1.0/1'], ['* */24 25-31 3 */7', 'AZT1AZST,M3.5.0/0,M10.5.0/1']]) {
+    await assert.rejects(admin(`select rowbell.cron_search($1, $2, '2024-01-01Z', 1, 1000)`, [cron, zone]),
+      { code: '22023', message: /would never fire, because the clocks of/ });
   }
   assert.deepEqual(await ours(app, '0 0 29 2 */7', 'UTC', '2060-03-01Z', 3),
     [2088, 2128, 2156].map(year => `${year}-02-29T00:00Z`));
