@@ -6,7 +6,7 @@
 create or replace function rowbell.applications() returns name[]
 language sql stable set search_path = pg_catalog, pg_temp
 return array(select r.rolname from pg_roles r
-              where not rowbell.is_operator(r.rolname)
+              where not has_function_privilege(r.oid, 'rowbell.administer()'::text, 'execute')
                 and (has_function_privilege(r.oid, 'rowbell.remove_subscription(text)'::text, 'execute')
                      or has_function_privilege(r.oid, 'rowbell.declare_type(text, text, boolean)'::text, 'execute'))
                 and (r.rolcanlogin or exists (select from pg_roles l
