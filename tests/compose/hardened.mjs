@@ -44,6 +44,15 @@ const refusal = async (promise) => {
     return `${error.stdout}${error.stderr}`;
 };
 
+const statusIfAlive = (pid) => {
+    try {
+        return [readFileSync(`/proc/${pid}/status`, 'utf8')];
+    } catch (error) {
+        if (error.code === 'ENOENT' || error.code === 'ESRCH') return [];
+        throw error;
+    }
+};
+
 // As the kernel sees each container, and not only as it was asked for.
 export async function containersHaveNoPowers(stack) {
     for (const service of [...RUNNING, ...ONCE]) {
@@ -58,8 +67,9 @@ export async function containersHaveNoPowers(stack) {
             assert.deepEqual(ports, service === 'proxy' ? ['127.0.0.1'] : [], Name);
             if (!State.Running) continue;
             const pids = (await stack.docker('top', Id, '-eo', 'pid')).split('\n').slice(1).map(Number);
-            for (const pid of pids) {
-                const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+            // A health check or a database session may end after it was listed. The first process lives as long as its container.
+            const statuses = [readFileSync(`/proc/${State.Pid}/status`, 'utf8'), ...pids.flatMap(statusIfAlive)];
+            for (const status of statuses) {
                 assert.match(status, /^Uid:\t999\t999\t999\t999$/m, Name);
                 assert.match(status, /^Gid:\t999\t999\t999\t999$/m, Name);
                 for (const set of ['Inh', 'Prm', 'Eff', 'Bnd', 'Amb']) assert.match(status, new RegExp(`^Cap${set}:\t0{16}$`, 'm'), Name);
