@@ -124,14 +124,6 @@ phase_run() {
     wait
 }
 
-stages_stop() {
-    local group
-    trap '' INT TERM HUP
-    for group in $(jobs -p); do kill -TERM -- "-$group" 2>/dev/null; done
-    wait
-    exit 130
-}
-
 # stages_report INDEX...: a stage counts as its last line says, or else as one test.
 stages_report() {
     local index log status seconds good bad left passed=0 failed=0 skipped=0 skips=() failures=()
@@ -175,7 +167,7 @@ stages_run() {
     rm -f "$logs"/*
     packages_need "${needs[@]}"
     use_newest_postgresql
-    trap stages_stop INT TERM HUP
+    at_exit groups_stop
     for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done
     stages_report "${chosen[@]}"
 }

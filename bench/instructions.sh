@@ -32,9 +32,7 @@ packages_need build run bench_instructions
 build_targets=(cli/rowbell)
 builds=("$(build build)/cli/rowbell" "$@")
 run=$(mktemp -d)
-trap 'pg_stop "$run" immediate; pg_remove "$run"; rm -rf "$run"' EXIT
-pg_make "$run" "$(memory_place)"
-pg_start "$run" fsync=off autovacuum=off
+pg_start_temporary "$run"
 for i in "${!builds[@]}"; do
     psql -Xq "$pg_url/postgres" -c "create database build_$i"
     "${builds[i]}" migrate --no-roles --database-url "$pg_url/build_$i" >/dev/null

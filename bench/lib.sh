@@ -10,9 +10,7 @@ bench_start() {
     build_directory=$(build build)
     run=$state/bench-$$
     mkdir -p "$run"
-    trap bench_stop EXIT
-    trap 'exit 130' INT
-    trap 'exit 143' TERM HUP
+    at_exit bench_stop
     bench_server "$run" "$@"
     printf '%s, %s cores, %s, PostgreSQL %s, fsync %s, shared_buffers %s\n\n' \
         "$(sed -n 's/^model name[^:]*: //p' /proc/cpuinfo | head -n 1)" "$(nproc --all)" \
@@ -54,8 +52,7 @@ bench_npm() {
 background=()
 at_end=() # commands that run before the servers stop
 bench_stop() {
-    local status=$? pid command server
-    trap '' INT TERM
+    local pid command server
     for command in "${at_end[@]}"; do eval "$command" || true; done
     for pid in "${background[@]}"; do kill "$pid" 2>/dev/null || true; done
     for server in "${servers[@]}"; do
@@ -63,7 +60,6 @@ bench_stop() {
         pg_remove "$server"
     done
     rm -rf "$run"
-    exit $status
 }
 
 sql() { psql -qXAt -v ON_ERROR_STOP=1 "$database_url" -c "$1"; }

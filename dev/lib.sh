@@ -8,6 +8,29 @@ die() {
     exit "${2:-1}"
 }
 
+# at_exit COMMAND: runs it when this shell ends, however that happens. Nothing cuts it short: no second signal, no step that fails,
+# and no output that its reader has closed, as in `dev/up | head`.
+at_exit() {
+    exit_command=$1
+    trap 'exit_with $?' EXIT
+    trap 'exit_with 130' INT
+    trap 'exit_with 141' PIPE
+    trap 'exit_with 143' TERM HUP
+}
+exit_with() {
+    trap '' INT TERM HUP PIPE
+    trap - EXIT
+    set +e
+    eval "$exit_command"
+    exit "$1"
+}
+# groups_stop: ends the jobs that were started under `set -m`, each with its whole process group, and waits for them.
+groups_stop() {
+    local group
+    for group in $(jobs -p); do kill -TERM -- "-$group" 2>/dev/null; done
+    wait
+}
+
 # ---- packages ------------------------------------------------------------------------------------------------------
 
 # One list for each need; Debian 13 has llhttp as a library, Debian 12 only its C sources inside node-llhttp.
@@ -113,8 +136,7 @@ packages_install() {
     policy=/usr/sbin/policy-rc.d
     policy_saved='' cluster_made=''
     cluster=/etc/postgresql-common/createcluster.d
-    trap packages_switches_back EXIT
-    trap 'exit 130' INT TERM
+    at_exit packages_switches_back
     if [ -e "$policy" ]; then
         policy_saved=$policy.before-rowbell
         mv "$policy" "$policy_saved"
@@ -329,6 +351,13 @@ pg_stop() {
 pg_remove() {
     local data
     if data=$(readlink -f "$1/pg"); then rm -rf "$data" "$1/pg"; fi
+}
+
+# pg_start_temporary DIRECTORY [NAME=VALUE...]: a new cluster, in memory if there is room. It and DIRECTORY go when this shell ends.
+pg_start_temporary() {
+    at_exit "$(printf 'pg_stop %q immediate; pg_remove %q; rm -rf %q' "$1" "$1" "$1")"
+    pg_make "$1" "$(memory_place)" </dev/null
+    pg_start "$1" fsync=off autovacuum=off "${@:2}" </dev/null
 }
 
 # redis_start DIRECTORY: nothing is kept on disk, because nothing may depend on it (G9). Sets redis_url.

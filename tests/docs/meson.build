@@ -17,6 +17,7 @@ test_scripts += {'docs-e2e': {
 test_scripts += {'guides-e2e': {
   'sources': files(
     'backfill.test.mjs',
+    'cleanup.test.mjs',
     'commands.test.mjs',
     'dev_test.test.mjs',
     'operating.test.mjs',

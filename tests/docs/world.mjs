@@ -41,10 +41,7 @@ after(() => Promise.all(stops.map(stop => stop())));
 async function startServer({ roles }) {
   // The server stops when the script's input closes, so it also stops if this process is killed.
   const cluster = spawn('bash', ['-euc', `. dev/lib.sh
-    run=$(mktemp -d)
-    trap 'pg_stop "$run" immediate; pg_remove "$run"; rm -rf "$run"' EXIT
-    pg_make "$run" "$ROWBELL_TEST_PLACE" </dev/null
-    pg_start "$run" fsync=off autovacuum=off </dev/null
+    pg_start_temporary "$(mktemp -d)"
     echo "$pg_url"
     cat`], { cwd: root, detached: true, stdio: ['pipe', 'pipe', 'inherit'] });
   const stopped = once(cluster, 'exit');

@@ -15,18 +15,13 @@ run=$(mktemp -d /tmp/rowbell-guest.XXXXXX)
 chmod 755 "$run" # pgbouncer runs as postgres
 pids=()
 finish() {
-    local status=$?
-    trap '' INT TERM
     [ ${#pids[@]} -eq 0 ] || kill "${pids[@]}" 2>/dev/null || true
     wait
     pg_stop "$run" immediate
     pg_remove "$run"
     rm -rf "$run"
-    exit $status
 }
-trap finish EXIT
-trap 'exit 130' INT
-trap 'exit 143' TERM
+at_exit finish
 
 started() { pids+=("$!"); }
 # ended PID: stops it, and waits. Its status is of no interest here.

@@ -41,9 +41,7 @@ export class Installation {
 
   // A shell removes the cluster when its input ends, so also after this process was killed.
   async open(settings = []) {
-    const script = `trap 'pg_stop "$1" immediate; pg_remove "$1"; rm -rf "$1"' EXIT
-      pg_make "$1" "$(memory_place)"
-      pg_start "$1" fsync=off autovacuum=off shared_buffers=16MB "\${@:2}"
+    const script = `pg_start_temporary "$1" shared_buffers=16MB "\${@:2}"
       echo "$pg_socket $pg_port"
       cat`;
     this.#keeper = spawn('bash', withLibrary(script, this.directory, ...settings), { detached: true, stdio: ['pipe', 'pipe', 'inherit'] });

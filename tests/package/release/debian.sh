@@ -11,7 +11,8 @@ packages_need package_boot
 dev/on "$release-server" bash -ec '. dev/lib.sh; packages_need package_server'
 
 machine=$(mktemp -d "$state/on/machine-XXXXXX")
-trap 'rm -rf --one-file-system "$machine"' EXIT
+machine_remove() { rm -rf --one-file-system "$machine"; }
+at_exit machine_remove
 cp -a "$state/on/$release-server/root/." "$machine"
 rm "$machine/etc/dpkg/dpkg.cfg.d/rowbell" # it excludes man pages
 cp "${2:-$(echo "$state/on/$release"/state/package/rowbell_*.deb)}" README.md docs/installing.md docs/console.md tests/package/release/server.sh "$machine/srv"
