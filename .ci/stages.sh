@@ -3,6 +3,7 @@
 # Phases run one after the other, the lanes of a phase at the same time, and the stages of a lane in their order.
 # shellcheck source=dev/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../dev/lib.sh"
+script=$(realpath "$0")
 cd "$root" || exit
 
 names=() commands=() phases=() lanes=() needs=()
@@ -58,6 +59,12 @@ with_mounts() {
     "$@"
 }
 
+# on_new_debian RELEASE COMMAND...: in a root that is made for this run, so with the packages that a new user gets today.
+on_new_debian() {
+    rm -rf --one-file-system "$state/on/$1-new"
+    with_mounts ./dev/on "$1-new" "${@:2}"
+}
+
 # The build of `sanitized`. The analyzers read its commands and generated headers.
 clang_build=build-clang-sanitize-werror
 build_with_clang() { CC=clang build $clang_build "${sanitize_arguments[@]}" -Dwerror=true >/dev/null; }
@@ -96,17 +103,19 @@ reconcile() {
 
 log_of() { echo "$logs/${names[$1]//[^A-Za-z0-9]/-}.log"; }
 
-# stage_run INDEX: leaves its output in its log, and `STATUS SECONDS` beside it.
+# stage_run INDEX: leaves its output in its log, and `STATUS SECONDS CPU_SECONDS` beside it.
 stage_run() {
-    local log begin=$SECONDS outcome=ok status
+    local log begin=$SECONDS outcome=ok status user system TIMEFORMAT='%0U %0S'
     log=$(log_of "$1")
     say "=== ${names[$1]}: started (${log#"$root"/})"
-    (set -e && eval "${commands[$1]}") >"$log" 2>&1 </dev/null
+    # Servers detach from the script that starts them. Tini adopts them, so that their CPU time counts too.
+    { time tini -s -g -- bash "$script" --stage "${commands[$1]}" >"$log" 2>&1 </dev/null; } 2>"$log.result"
     status=$?
-    echo "$status $((SECONDS - begin))" >"$log.result"
+    read -r user system < <(tail -n 1 "$log.result")
+    echo "$status $((SECONDS - begin)) $((user + system))" >"$log.result"
     [[ $(tail -n 1 "$log") != '0 passed, 0 failed, '* ]] || outcome=skipped
     [ $status -eq 0 ] || { outcome=FAILED && tail -n 300 "$log" >&2; }
-    say "=== ${names[$1]}: $outcome, $((SECONDS - begin)) s"
+    say "=== ${names[$1]}: $outcome, $((SECONDS - begin)) s, $((user + system)) s of CPU"
 }
 
 # phase_run PHASE INDEX...: those of these stages that belong to the phase.
@@ -126,24 +135,25 @@ phase_run() {
 
 # stages_report INDEX...: a stage counts as its last line says, or else as one test.
 stages_report() {
-    local index log status seconds good bad left passed=0 failed=0 skipped=0 skips=() failures=()
+    local index log status seconds cpu line good bad left all_cpu=0 passed=0 failed=0 skipped=0 skips=() failures=()
+    printf '%7s %7s\n' elapsed CPU
     for index in "$@"; do
-        log=$(log_of "$index") status=1 seconds=0
-        read -r status seconds <"$log.result"
+        log=$(log_of "$index") status=1 seconds=0 cpu=0
+        read -r status seconds cpu <"$log.result"
         good=$((status == 0)) bad=0 left=0
         if [[ $(tail -n 1 "$log") =~ ^([0-9]+)\ passed,\ ([0-9]+)\ failed,\ ([0-9]+)\ skipped$ ]]; then
             good=${BASH_REMATCH[1]} bad=${BASH_REMATCH[2]} left=${BASH_REMATCH[3]}
         fi
         [ "$status" -eq 0 ] || [ "$bad" -gt 0 ] || bad=1
-        passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left))
-        printf '%5d s  %-26s %d passed, %d failed, %d skipped\n' "$seconds" "${names[index]}" "$good" "$bad" "$left"
-        mapfile -t -O ${#skips[@]} skips < <(sed -n "s/^skipped [0-9]* (/${names[index]}: &/p" "$log")
+        passed=$((passed + good)) failed=$((failed + bad)) skipped=$((skipped + left)) all_cpu=$((all_cpu + cpu))
+        printf '%5d s %5d s  %-26s %d passed, %d failed, %d skipped\n' "$seconds" "$cpu" "${names[index]}" "$good" "$bad" "$left"
+        while IFS= read -r line; do skips+=("${names[index]}: $line"); done < <(grep -a '^skipped [0-9]* (' "$log")
         if [ "$bad" -gt 0 ]; then
             failures+=("FAILED: ${names[index]} (${log#"$root"/})")
             mapfile -t -O ${#failures[@]} failures < <(grep -E '^failed( [0-9]+ of [0-9]+ times)?: ' "$log")
         fi
     done
-    printf '%5d s  in all\n' "$SECONDS"
+    printf '%5d s %5d s  in all\n' "$SECONDS" "$all_cpu"
     # Failures come last, because often only the end of the output is read.
     printf '%s\n' "${skips[@]}" "${failures[@]}" "$passed passed, $failed failed, $skipped skipped"
     [ $failed -eq 0 ]
@@ -154,7 +164,12 @@ stages_run() {
     local index word phase chosen=()
     case ${1:-} in
     --list) printf '%s\n' "${names[@]}" && return ;;
-    -h | --help) echo "$0 [--list | WORD...]: runs all stages, or those whose name has one of the words" && return ;;
+    --stage) # from stage_run
+        set -e
+        eval "$2"
+        return
+        ;;
+    -h | --help) echo "$0 [--list | WORD...]: runs all stages, or those whose name has one of the words${more_help:-}" && return ;;
     esac
     [ $# -gt 0 ] || set -- ''
     for word in "$@"; do
@@ -165,7 +180,7 @@ stages_run() {
     exec 5>"$logs.lock"
     flock -n 5 || die "$0 runs already in this checkout" 2
     rm -f "$logs"/*
-    packages_need "${needs[@]}"
+    packages_need stages "${needs[@]}"
     use_newest_postgresql
     at_exit groups_stop
     for ((phase = 0; phase <= last_phase; phase++)); do phase_run $phase "${chosen[@]}" 5>&-; done

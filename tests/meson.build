@@ -4,10 +4,10 @@
 # Both tables have these keys:
 #   sources    its files
 #   suites     other suites that it belongs to. 'long': a default run leaves it out. 'named': it runs only if --suite names it
+#   sql_only   it tests only SQL, so builds with sanitizers leave it out
 # A row of test_programs is one Check suite in C:
 #   links      what it needs besides common/ and tests/support
 #   logins     it also runs as two restricted logins (support/fixture.h): with --long, or if it is 'short', always as the owner
-#   sql_only   it tests only SQL, so builds with sanitizers leave it out
 #   shares     its tests are divided among this many processes, which start before other programs (support/suite.c)
 # Each source in test_scripts is a process of its own: a file for the test runner of Node, or a program.
 #   needs      what dev/test installs or starts for it (need_install there)
@@ -89,6 +89,9 @@ endforeach
 fs = import('fs')
 run_node = find_program('support/run_node.sh')
 foreach name, row : test_scripts
+  if row.get('sql_only', false) and get_option('b_sanitize') != 'none'
+    continue
+  endif
   foreach source : row['sources']
     file = fs.name(source)
     is_node = file.endswith('.mjs')

@@ -6,6 +6,7 @@ test_programs += {'portal-unit': {
 }}
 
 test_scripts += {'portal-integration': {
+  'sql_only': true,
   'sources': files('sql/attempts.test.mjs', 'sql/links.test.mjs'),
   'needs': ['npm'],
 }}
