@@ -40,6 +40,7 @@ table_migrations = [
   '0039_stored_rights.sql',
   '0040_tenants.sql',
   '0041_portal.sql',
+  '0042_release.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

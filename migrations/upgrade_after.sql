@@ -58,7 +58,6 @@ begin
   for needed in
       select n.added, a.grantee::regrole
         from (values (12, 'search_documents', 'search_documents_of'), (39, 'condition_on_values', 'condition_verdicts'),
-                     (39, 'values_to_send', 'values_of_jobs'), (39, 'values_bytes', 'values_sizes'),
                      (40, 'hold_jobs', 'answers_keep'), (40, 'search_documents', 'search_page'),
                      (40, 'attempt_log', 'job_body'), (40, 'attempt_log', 'job_answers'),
                      (40, 'attempt_code', 'job_answers'), (40, 'declare_type', 'set_type_schema'),
@@ -125,3 +124,14 @@ insert into rowbell.document_sources (subscription_id, name, mark, reader, catal
    cross join rowbell.published_named(w.name) p
    where current_setting('rowbell.upgraded_from')::int between 1 and 38
      and s.kind = 'index' and s.settings ->> 'target' = 'postgres';
+
+-- A process that is connected does not look at compatible_from again.
+do $$
+declare
+  running record;
+begin
+  for running in select * from rowbell.programs_too_old() loop
+    raise warning '% is too old for the new schema (%): restart it with this release. Until then, its work may wait',
+      running.program, running.detail;
+  end loop;
+end $$;

@@ -205,7 +205,6 @@ function_files = files(
   'apply/plan_rehearsal.sql',
 
   'compatibility/calls.sql',
-  'compatibility/processes_35.sql',
 
   # These two define nothing, and name objects of every layer.
   'base/comments.sql',

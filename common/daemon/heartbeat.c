@@ -18,7 +18,7 @@ static const char *const reported[] = {"rowbell_shards_owned", "rowbell_redis_co
 // Returns true if something differs from the last heartbeat.
 static bool refresh(struct heartbeat *heartbeat) {
     struct buffer gauges = {0};
-    buffer_format(&gauges, "schema_version %d\n", SCHEMA_VERSION); // for rowbell.outdated_dispatchers
+    buffer_format(&gauges, "schema_version %d\n", SCHEMA_VERSION); // for rowbell.process_schemas
     for (size_t i = 0; i < sizeof reported / sizeof *reported; i++) {
         int id = metric_find(reported[i]);
         if (id >= 0) {

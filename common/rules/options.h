@@ -61,13 +61,14 @@ enum {
     TRAIT_POSITIONAL = 1 << 13, // `subscription add` takes it as an argument instead of a flag
     TRAIT_REQUIRED = 1 << 14,   // it has no default, so it cannot be unset
     TRAIT_BODY = 1 << 15,       // it changes the body, so rowbell.job_body warns of earlier attempts
-    TRAIT_RECENT = 1 << 16,     // dispatchers of the last release would ignore it, so it is refused while one runs
 };
 
 struct option_rule {
     const char *key; // in JSON
     enum option_type type;
     unsigned kinds, traits;
+    // The first schema version whose dispatchers know it. It is refused while an older one runs, which would ignore it.
+    int since;
     const char *flag;     // without dashes; NULL: only SQL has the option
     const char *argument; // for --help; NULL: the flag takes no value
     const char *help;

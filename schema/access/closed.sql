@@ -87,7 +87,7 @@ grant execute on function rowbell.is_partitioned, rowbell.row_may_move, rowbell.
 -- These run with the caller's rights, so they work only for those who may change jobs.
 grant execute on function rowbell.jobs_make_ready, rowbell.jobs_set_aside, rowbell.jobs_unblock, rowbell.jobs_alert_poisoned,
   rowbell.job_next_attempt, rowbell.job_next_uncounted, rowbell.first_pending, rowbell.subject_first_waiting,
-  rowbell.subject_first_failed, rowbell.fire_timers to public;
+  rowbell.subject_first_failed to public;
 -- So do these, which find the job that fails a statement.
 grant execute on function rowbell.job_fail, rowbell.job_note_fault, rowbell.job_try_claim, rowbell.job_rehearse, rowbell.job_made_up,
   rowbell.job_may_cause, rowbell.job_screen, rowbell.culprit_delay, rowbell.culprit_report, rowbell.culprit_move,

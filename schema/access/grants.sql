@@ -70,7 +70,7 @@ grant execute on function rowbell.events_start to rowbell_relay;
 -- No role is granted event_values. These functions give a verdict, or one subscription's share.
 grant execute on function rowbell.condition_verdicts, rowbell.condition_on_values, rowbell.values_coalesce to rowbell_relay;
 grant execute on function rowbell.condition_lacks to rowbell_operator;
-grant execute on function rowbell.values_of_jobs, rowbell.values_sizes, rowbell.values_to_send, rowbell.values_bytes to rowbell_dispatcher;
+grant execute on function rowbell.values_of_jobs, rowbell.values_sizes to rowbell_dispatcher;
 grant execute on function rowbell.answers_keep to rowbell_dispatcher;
 grant execute on function rowbell.sealing_due, rowbell.sealing_store to rowbell_dispatcher;
 grant execute on function rowbell.queue_start, rowbell.vacuum_is_behind to rowbell_dispatcher;
@@ -149,7 +149,7 @@ grant execute on function rowbell.index_outrun(int, bigint) to rowbell_dispatche
 grant execute on function rowbell.index_read(int, bigint[]), rowbell.index_read_keys(int, text, text[]), rowbell.index_walk_rows(int, text, text, int),
   rowbell.index_write(int, bigint[]), rowbell.index_write_rows(rowbell.subscriptions, rowbell.published, text[], bigint[]),
   rowbell.index_write_keys(rowbell.subscriptions, rowbell.published, text[], bigint[]),
-  rowbell.index_walk_open(int, bigint, text), rowbell.index_walk_save(int, text, bigint, text, text, bigint, text[]),
+  rowbell.index_walk_open(int, bigint, text),
   rowbell.index_walk_step(int, bigint, text, int), rowbell.index_language(jsonb),
   rowbell.index_problem(text, text, rowbell.published), rowbell.search_vector(regconfig, jsonb, text[]),
   rowbell.published_tables(), rowbell.published_candidates(rowbell.published) to rowbell_dispatcher;

@@ -189,11 +189,6 @@ begin
       raise exception 'rowbell.%: with joins, the types must match exactly one published table', called
         using errcode = 'invalid_parameter_value',
               hint = 'Name only the table whose rows are the documents, as in films.*.';
-    elsif exists (select from rowbell.processes h
-                   where h.program = 'rowbell-dispatcher' and starts_with(h.version, '0.1.')) then
-      raise exception 'rowbell.%: a dispatcher of version 0.1 is running, which cannot follow joins', called
-        using errcode = 'object_not_in_prerequisite_state',
-              hint = 'Upgrade it first. rowbell status lists the processes.';
     end if;
     target.settings := target.settings || jsonb_build_object(
       'joined', rowbell.join_tree(called, roots[1], rowbell.call_texts(target.settings, 'join')));

@@ -27,6 +27,7 @@ begin atomic
   -- A problem that is not listed is a warning. In an advice, {names} stands for the finding's subscriptions, and {name} for the first.
   kinds (problem, severity, advice) as (values
     ('no process', 'critical', 'Nothing is lost; the work waits. In containers, start its service or Deployment instead.'),
+    ('process is too old', 'critical', 'Install this release on its host first. In containers, deploy the new image instead.'),
     ('sequence is behind', 'critical', null),
     ('column is gone', 'critical', null),
     ('not captured', 'critical', null),

@@ -130,7 +130,7 @@ begin atomic
      and (s.settings ? 'include' or not exists (select from rowbell.routes r join rowbell.event_types t on t.id = r.type_id
                                                  where r.subscription_id = s.id and t.published_id is null))
   union all
-  select 'backfill is stuck', 'subscription ' || s.name, coalesce(b.error, 'no dispatcher of version 0.2 or later does the housekeeping'),
+  select 'backfill is stuck', 'subscription ' || s.name, coalesce(b.error, 'no dispatcher does the housekeeping'),
          'rowbell backfill status ' || s.name
     from rowbell.backfills b join rowbell.subscriptions s on s.id = b.subscription_id
    where not b.paused and (b.error is not null or b.due_at < now() - interval '5 minutes')

@@ -64,10 +64,13 @@ begin atomic
     from running r where abs(r.clock_offset_seconds) > 60
   union all
   select 'option is ignored', 'subscription ' || s.name,
-         min(format('rowbell-dispatcher %s on %s is of version %s, which does not know %s', d.pid, d.host, d.version, key)),
+         min(format('rowbell-dispatcher %s on %s is of version %s, which does not know %s', d.pid, d.host, d.version, d.key)),
          'rowbell subscription pause ' || s.name
-    from rowbell.outdated_dispatchers() d, unnest(rowbell.option_keys('recent')) as key, rowbell.subscriptions s
-   where s.state = 'active' and s.settings ? key group by s.name
+    from rowbell.options_ignored() d, rowbell.subscriptions s
+   where s.state = 'active' and s.settings ? d.key group by s.name
+  union all
+  select 'process is too old', p.program, p.detail, format('sudo systemctl restart ''%s@*''', p.program)
+    from rowbell.programs_too_old() p
   union all
   select 'pooler blocks LISTEN', r.name, 'it only polls for events', 'sudo editor /etc/rowbell/relay.env'
     from running r where r.pooled and not r.listens

@@ -88,10 +88,6 @@ begin
            'fence needs enable.idempotence'
          when jsonb_typeof(changes -> 'backfill_with_creates') not in ('boolean', 'null') then
            'backfill_with_creates must be true or false'
-         when settings ->> 'topic' like '%{scope}%' and settings -> 'topic' is distinct from was.settings -> 'topic'
-              and exists (select from rowbell.processes h
-                           where h.program <> 'rowbell-gateway' and starts_with(h.version, '0.2.')) then
-           'a relay or dispatcher of version 0.2 is running, which does not know {scope}: upgrade it first'
          -- A role that may change the URL is not always allowed to know the password.
          when was.secrets <> '{}' and not changes ?| '{secret,password}'
               and rowbell.url_origin(was.settings ->> 'url') <> rowbell.url_origin(url) then

@@ -154,15 +154,25 @@ return case
   else (select min(format('%s needs %s', p.key, p.value)) from jsonb_each_text(rowbell.option_parts()) p
          where settings ? p.key and not settings ? p.value) end;
 
+-- Returns each option that is newer than a running dispatcher, with that dispatcher.
+create or replace function rowbell.options_ignored() returns table (key text, host text, pid int, version text)
+language plpgsql stable set search_path = pg_catalog, pg_temp as $$
+begin
+  return query
+    select distinct o.key, d.host, d.pid, d.version
+      from rowbell.process_schemas() d join rowbell.option_table() o on (o.rule -> 'since')::int > d.schema_version
+     where d.program = 'rowbell-dispatcher';
+end $$;
+
 -- Checks that no running dispatcher would ignore an option that the subscription gains.
 create or replace function rowbell.subscription_release_problem(was jsonb, wanted jsonb) returns text
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 begin
   return (select format('a dispatcher of version %s is running, which does not know %s: upgrade it first',
-                        d.version, key)
-            from unnest(rowbell.option_keys('recent')) as key cross join rowbell.outdated_dispatchers() d
-           where wanted ? key and (was ? key) is not true
-           limit 1);
+                        d.version, string_agg(distinct d.key, ', ' order by d.key))
+            from rowbell.options_ignored() d
+           where wanted ? d.key and (was ? d.key) is not true
+           group by d.version limit 1);
 end $$;
 
 -- Checks the secrets among the changes. A secret can be sealed only for a subscription that exists (seal.sql). So for a

@@ -136,15 +136,6 @@ begin
     raise warning 'rowbell: no table of % includes the column %, so a condition that needs it poisons its jobs',
       subscription.name, array_to_string(rowbell.values_unknown(subscription), ', ');
   end if;
-  -- A relay of version 0.1 would skip the events that the condition wants, and a dispatcher of that version would send
-  -- only their addresses.
-  if exists (select from rowbell.processes h where h.program <> 'rowbell-gateway' and starts_with(h.version, '0.1.'))
-     and (subscription.settings ? 'include'
-          or rowbell.values_unknown(subscription) <> rowbell.values_columns(subscription)) then
-    raise exception 'rowbell: a relay or dispatcher of version 0.1 is running, which cannot read row values'
-      using errcode = 'object_not_in_prerequisite_state',
-            hint = 'Upgrade it first. rowbell status lists the processes.';
-  end if;
 end $$;
 
 -- ---- conditions

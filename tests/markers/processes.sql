@@ -23,7 +23,8 @@ $$;
 create function harness.send() returns table (owner name, url text, data text, headers text) language sql as $$
   delete from rowbell.jobs j using rowbell.subscriptions s
    where s.id = j.subscription_id and s.kind in ('webhook', 'broker') and s.state = 'active'
-  returning s.owner, s.settings ->> 'url', (select v.data from rowbell.values_to_send(s.id, j.event_seq, 1) v),
+  returning s.owner, s.settings ->> 'url',
+            (select v.data from rowbell.values_of_jobs(s.id, array[j.event_seq], '{1}') v),
             concat(s.settings -> 'headers', case s.kind when 'broker' then s.secrets end)
 $$;
 
@@ -34,7 +35,7 @@ create function harness.refuse() returns void language sql as $$
       from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook';
   select count(rowbell.answers_keep(s.id, array[j.event_seq], '{1}', array[v.data]))
     from rowbell.jobs j join rowbell.subscriptions s on s.id = j.subscription_id and s.kind = 'webhook'
-   cross join rowbell.values_to_send(s.id, j.event_seq, 1) v;
+   cross join rowbell.values_of_jobs(s.id, array[j.event_seq], '{1}') v;
 $$;
 
 -- Does the jobs of the indexes, and keeps their errors where operators read them.

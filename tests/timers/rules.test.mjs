@@ -118,7 +118,6 @@ test('timers: rights, types and limits are those of record', HANG, async t => {
     "add_schedule('a', '@daily', 'due', catch_up => 101)": /instead of 1 to 100/,
     "add_schedule('a', '@daily', 'due', owner => 'blog')": /must be a member of role blog/,
     'timers_step(0, 0, null, 1)': /permission denied/,
-    'fire_timers(null, null, 1)': /permission denied/,
   })) {
     await assert.rejects(app(`select rowbell.${call}`), { message }, call);
   }

@@ -74,7 +74,7 @@ START_TEST(no_job_gets_the_rights_of_another_in_its_batch) {
         "select string_agg(coalesce(substring(data from 'v[0-9]|secret'), substring(denied from 'scope|closed'), '-'),"
         "                  ' ' order by seq) from " BATCH);
     EXPECT(admin, "7",
-           "select count(*) from " BATCH " b, rowbell.values_to_send(" HOOK ", b.seq, b.seq::int) a"
+           "select count(*) from " BATCH " b, rowbell.values_of_jobs(" HOOK ", array[b.seq], array[b.seq::int]) a"
            " where (b.data, b.is_body, b.denied) is not distinct from (a.data, a.is_body, a.denied)");
     sql_run(admin, "update rowbell.events set fanout = '{}'");
     EXPECT(admin, "7", "select count(*) from " BATCH " where data is null and denied ~ 'to this webhook or broker'");

@@ -139,16 +139,6 @@ START_TEST(wrong_options_are_refused) {
     }
 }
 
-START_TEST(values_wait_for_the_processes_of_the_last_release) {
-    orders(STATUS_TOTAL);
-    sql_run(admin, "select rowbell.heartbeat('rowbell-relay', 1, 'h', 1, '0.1.0', 0, 0, '')");
-    EXPECT_ERROR(one, "55000", "select rowbell.add_worker('w', '{orders.*}', 'a', %s)", json(PAID));
-    worker("plain", "a", "");
-    sql_run(admin, "select rowbell.add_broker('b', 'redis://b.example', '{orders.*}'),"
-                   "       rowbell.heartbeat('rowbell-dispatcher', 2, 'h', 2, '0.2.0', 0, 0, '')");
-    EXPECT_ERROR(admin, "22023", "select rowbell.set_broker('b', %s)", json("`topic`: `app.{scope}`"));
-}
-
 START_TEST(a_command_gets_the_values_and_the_trace) {
     orders("");
     rowbell(WITH("published", "set", "orders", "--include", "status,total", "--context"));
@@ -209,7 +199,6 @@ void value_subscription_tests(Suite *suite) {
     tcase_add_test(tests, each_table_of_a_subscription_gives_its_own_columns);
     tcase_add_test(tests, numbers_can_be_strings_and_stay_numbers_in_conditions);
     tcase_add_test(tests, wrong_options_are_refused);
-    tcase_add_test(tests, values_wait_for_the_processes_of_the_last_release);
     tcase_add_test(tests, a_command_gets_the_values_and_the_trace);
     tcase_add_test(tests, the_bodies_of_supabase_and_hasura);
 }
