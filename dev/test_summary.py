@@ -102,7 +102,7 @@ for name in sorted(os.listdir(logs))[:10] if failed else []:
 
 for path in glob.glob(os.path.join(run, "times", "*.xml")):
     with open(path, encoding="utf-8", errors="replace") as log:
-        found = re.findall(r"<id>(.*?)</id>\s*<iteration>\d*</iteration>\s*<duration>([\d.]+)</duration>", log.read(), re.S)
+        found = re.findall(r"<id>([^<]*)</id>\s*<iteration>\d*</iteration>\s*<duration>([\d.]+)</duration>", log.read(), re.S)
     times += [(float(seconds), f"{os.path.basename(path).rsplit('-', 1)[0]} {case}") for case, seconds in found]
 for seconds, test in sorted(times, reverse=True)[:durations]:
     print(f"{seconds:8.2f} s  {test}")

@@ -37,7 +37,7 @@ test('apply: the guide\'s file installs everything, and then changes nothing', H
   assert.match((await p.exits(0, 'apply', '--migrate')).out, /^nothing to change/);
 });
 
-test('apply: an unchanged file takes no lock on a table, and plan writes nothing', HANG, async t => {
+test('apply: an unchanged file takes no lock on a table, and plan writes nothing', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   await p.apply(`tables: {posts: {scope: tenant}, users: }\n${hook()}`);
   const holder = await connect(t, p.url);
@@ -88,7 +88,7 @@ test('plan: compares with the catalog', { ...HANG, ...LONG }, async t => {
   assert.equal(p.sql('select scope from rowbell.events where subject = \'posts/7\''), '00000000-0000-0000-0000-000000000001');
 });
 
-test('plan: names locks, rebuilds, dropped jobs and wider access', HANG, async t => {
+test('plan: names locks, rebuilds, dropped jobs and wider access', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   await p.apply(`tables: {posts: {scope: [tenant, team]}, users: {webhook: no}}
 subscriptions:
@@ -154,7 +154,7 @@ test('apply: the joins of an index are declared, exported and changed', { ...HAN
   assert.match((await p.exits(0, 'generate', 'schema')).out, /"join"/);
 });
 
-test('apply: only what the file manages is pruned, and only on request', HANG, async t => {
+test('apply: only what the file manages is pruned, and only on request', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role shop in role rowbell_app; grant shop to you');
   p.sql('set role shop; select rowbell.add_webhook(\'customer\', \'https://c.example\', \'{*}\', \'c\')');
@@ -179,7 +179,7 @@ test('apply: only what the file manages is pruned, and only on request', HANG, a
   await p.refuses('', /the file is empty/, '--prune');
 });
 
-test('apply: a role sees and changes only its own', HANG, async t => {
+test('apply: a role sees and changes only its own', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   psql(`${server}/postgres`, 'create role tenant in role rowbell_app, rowbell_publish; grant tenant to you');
   await p.apply(`tables: {posts: {scope: tenant}}\ntypes: {a.b: }\n${hook('headers: {X-Key: hidden}')}`);
@@ -332,7 +332,7 @@ subscriptions:
   await p.refuses('tables: {p*: {scope: tenant}, public.po*: }', /p\* and public.po\* give it different options/);
 });
 
-test('apply: in SQL it is part of the transaction, and finds tables on the search_path', HANG, async t => {
+test('apply: in SQL it is part of the transaction, and finds tables on the search_path', { ...HANG, ...LONG }, async t => {
   const p = await project(t, 'create schema app; create table app."BlogPost" (id int primary key)');
   const apply = document => `select action || ' ' || name from rowbell.apply('${JSON.stringify(document)}');`;
   const add = `set search_path = app; ${apply({ tables: { BlogPost: {} } })}`;

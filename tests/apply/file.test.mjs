@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import Ajv from 'ajv';
 import yaml from 'js-yaml';
 import { blocks } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, project, secret } from './project.mjs';
 
 const FILE = `tables:
@@ -21,7 +22,7 @@ subscriptions:
 `;
 const utf16 = text => Buffer.from(`\ufeff${text}`, 'utf16le');
 
-test('file: other spellings give the same plan', HANG, async t => {
+test('file: other spellings give the same plan', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   p.write(FILE);
   const expected = await p.plan();
@@ -86,7 +87,7 @@ test('file: a mistake is named with its line and its cause', HANG, async t => {
   assert.equal(p.sql('select count(*) from rowbell.published'), '0');
 });
 
-test('file: no, 010 and dates stay text, and so does a variable', HANG, async t => {
+test('file: no, 010 and dates stay text, and so does a variable', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   p.env.SCOPE = '\'}, b: {x: "#';
   await p.apply(`subscriptions:\n${['no', '010', '2026-01-01', '1e3', '${SCOPE}', '$${SCOPE}'].map((scope, i) =>
@@ -96,14 +97,14 @@ test('file: no, 010 and dates stay text, and so does a variable', HANG, async t 
   assert.deepEqual(Object.values(exported.subscriptions).map(({ scope }) => scope), ['no', '010', '2026-01-01', '1e3', '${SCOPE}', '$${SCOPE}']);
 });
 
-test('file: JSON may escape any character, and the export is sorted by name', HANG, async t => {
+test('file: JSON may escape any character, and the export is sorted by name', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   await p.apply(String.raw`{"types": {"zz": {"description": "\ud83d\udd14 \\ud83d \u00e9\/"}, "a.long": {}}}`);
   assert.equal(p.sql('select description from rowbell.event_types where type = \'zz\''), String.raw`🔔 \ud83d é/`);
   assert.deepEqual(Object.keys(yaml.load((await p.exits(0, 'export')).out).types), ['a.long', 'zz']);
 });
 
-test('file: the JSON Schema has every flag, accepts the guide and refuses a typo', HANG, async t => {
+test('file: the JSON Schema has every flag, accepts the guide and refuses a typo', { ...HANG, ...LONG }, async t => {
   const p = await project(t);
   const schema = JSON.parse((await p.exits(0, 'generate', 'schema')).out);
   const valid = new Ajv({ allowUnionTypes: true, strictRequired: false }).compile(schema);

@@ -7,12 +7,12 @@ test_programs += {'application_tests-integration': {
 }}
 
 test_scripts += {'apply-e2e': {
-  'sources': files('apply.test.mjs', 'deploy.test.mjs', 'file.test.mjs'),
+  'sources': files('apply.test.mjs', 'file.test.mjs'),
   'needs': ['npm'],
 }}
 
 test_scripts += {'apply_features-e2e': {
-  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'export.test.mjs', 'values.test.mjs'),
+  'sources': files('backfill.test.mjs', 'databases.test.mjs', 'deploy.test.mjs', 'export.test.mjs', 'values.test.mjs'),
   'needs': ['npm'],
   'suites': ['apply', 'long'],
 }}

@@ -61,6 +61,6 @@ START_TEST(a_backfill_whose_rows_keep_failing_is_set_aside) {
 
 void backfill_neighbour_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "neighbours", 120);
-    tcase_add_loop_test(tests, a_crowd_of_backfills_gets_one_share_of_the_time, 0, 2);
+    add_long_loop_test(tests, a_crowd_of_backfills_gets_one_share_of_the_time, 0, 2);
     add_long_loop_test(tests, a_backfill_whose_rows_keep_failing_is_set_aside, 0, 3);
 }

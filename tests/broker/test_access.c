@@ -134,11 +134,11 @@ void access_tests(Suite *suite) {
     add_long_loop_test(tcase, a_wrong_password_holds_the_jobs_and_the_right_one_is_sealed, BROKER_NATS,
                        BROKER_REDIS + 1);
     add_long_test(tcase, a_password_has_up_to_8192_bytes);
-    tcase_add_test(tcase, nats_takes_a_signature_and_names_a_forbidden_subject);
-    tcase_add_test(tcase, a_nats_operator_takes_a_credentials_file);
+    add_long_test(tcase, nats_takes_a_signature_and_names_a_forbidden_subject);
+    add_long_test(tcase, a_nats_operator_takes_a_credentials_file);
     add_long_loop_test(tcase, tls_checks_the_authority_and_the_name_and_shows_a_certificate, BROKER_NATS,
                        BROKER_REDIS + 1);
-    tcase_add_test(tcase, adding_a_broker_is_a_right_of_its_own);
+    add_long_test(tcase, adding_a_broker_is_a_right_of_its_own);
     tcase = broker_case(suite, "egress", true);
     tcase_add_test(tcase, the_egress_rule_covers_the_addresses_that_kafka_advertises);
 }

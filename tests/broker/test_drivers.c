@@ -258,9 +258,9 @@ static void tear_down(void) {
 void drivers_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "drivers", 120);
     tcase_add_checked_fixture(tcase, set_up, tear_down);
-    tcase_add_test(tcase, nats_has_stored_only_what_has_a_seq);
-    tcase_add_loop_test(tcase, only_repeated_hangups_on_one_large_message_refuse_it, 0,
-                        (int)(sizeof stories / sizeof *stories));
+    add_long_test(tcase, nats_has_stored_only_what_has_a_seq);
+    add_long_loop_test(tcase, only_repeated_hangups_on_one_large_message_refuse_it, 0,
+                       (int)(sizeof stories / sizeof *stories));
     add_long_loop_test(tcase, redis_hangs_up_on_one_message_and_takes_the_others, 0, 4);
     add_long_test(tcase, kafka_hangs_up_on_a_large_message);
     add_long_loop_test(tcase, kafka_names_a_refusal_that_no_report_has, 0, (int)(sizeof refusals / sizeof *refusals));

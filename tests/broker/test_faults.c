@@ -301,10 +301,10 @@ START_TEST(redis_drops_the_batch_of_a_dispatcher_that_has_lost_the_fence) {
 
 void faults_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "refusals", false);
-    add_sampled_loop_test(tcase, a_message_that_is_too_large_is_poisoned_alone, BROKER_NATS, BROKER_REDIS + 1);
+    add_long_loop_test(tcase, a_message_that_is_too_large_is_poisoned_alone, BROKER_NATS, BROKER_REDIS + 1);
     add_long_test(tcase, a_subject_waits_behind_its_poisoned_job_and_its_event_that_is_set_aside);
-    tcase_add_test(tcase, a_job_waits_until_each_earlier_event_is_fanned_out);
-    tcase_add_test(tcase, kafka_finds_the_message_for_which_a_request_is_refused);
+    add_long_test(tcase, a_job_waits_until_each_earlier_event_is_fanned_out);
+    add_long_test(tcase, kafka_finds_the_message_for_which_a_request_is_refused);
     add_long_loop_test(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order, BROKER_NATS, BROKER_REDIS + 1);
     tcase = broker_case(suite, "faults", true);
     add_long_test(tcase, an_outage_holds_the_jobs_says_why_and_keeps_their_order);

@@ -159,11 +159,11 @@ START_TEST(a_redis_stream_is_trimmed_in_its_database) {
 void messages_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "messages", false);
     ADD_FOR_EACH_BROKER(tcase, a_change_arrives_with_its_id_version_and_source);
-    ADD_FOR_EACH_BROKER(tcase, users_text_adds_no_token_wildcard_or_header);
-    add_sampled_loop_test(tcase, a_key_is_encoded_only_once, BROKER_NATS, BROKER_REDIS + 1);
-    ADD_FOR_EACH_BROKER(tcase, a_pause_holds_and_a_replay_or_retry_arrives_again);
+    add_long_loop_test(tcase, users_text_adds_no_token_wildcard_or_header, BROKER_KAFKA, BROKER_REDIS + 1);
+    add_long_loop_test(tcase, a_key_is_encoded_only_once, BROKER_NATS, BROKER_REDIS + 1);
+    add_long_loop_test(tcase, a_pause_holds_and_a_replay_or_retry_arrives_again, BROKER_KAFKA, BROKER_REDIS + 1);
     add_long_test(tcase, kafka_keys_have_javas_partitions_and_deletes_their_tombstones);
-    tcase_add_test(tcase, a_redis_stream_is_trimmed_in_its_database);
+    add_long_test(tcase, a_redis_stream_is_trimmed_in_its_database);
     tcase = broker_case(suite, "options", true);
     ADD_FOR_EACH_BROKER(tcase, debeziums_form_has_the_aggregate_as_topic_and_the_data_alone);
     ADD_FOR_EACH_BROKER(tcase, cloudevents_carry_values_and_the_trace);

@@ -140,6 +140,6 @@ void settings_tests(Suite *suite) {
     TCase *tcase = broker_case(suite, "settings", false);
     tcase_add_test(tcase, sql_and_the_dispatcher_read_a_url_alike);
     add_long_test(tcase, a_wrong_setting_is_refused_with_its_reason);
-    tcase_add_test(tcase, a_credentials_file_gives_the_user_and_the_seed);
+    add_long_test(tcase, a_credentials_file_gives_the_user_and_the_seed);
     add_long_loop_test(tcase, a_file_adds_changes_and_exports_a_broker, 0, 2);
 }

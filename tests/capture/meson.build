@@ -71,5 +71,6 @@ test_programs += {'scopes-e2e': {
 test_scripts += {'drift-e2e': {
   'sql_only': true,
   'sources': files('drift/drift.test.mjs'),
+  'suites': ['long'],
   'needs': ['npm'],
 }}

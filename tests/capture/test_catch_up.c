@@ -264,22 +264,22 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "catch_up", 60);
     add_sampled_loop_test(tcase, a_rewrite_is_named_until_subscribers_are_told, 0, COUNT(rewrites));
-    tcase_add_test(tcase, a_scope_column_that_comes_back_after_a_look_changes_rows);
-    tcase_add_test(tcase, follow_ddl_tells_of_a_rewrite_at_once);
-    tcase_add_test(tcase, a_rewrite_is_noticed_in_a_partition_and_in_the_transaction_that_publishes);
-    tcase_add_test(tcase, a_renamed_label_changes_rows_and_a_new_one_does_not);
+    add_long_test(tcase, a_scope_column_that_comes_back_after_a_look_changes_rows);
+    add_long_test(tcase, follow_ddl_tells_of_a_rewrite_at_once);
+    add_long_test(tcase, a_rewrite_is_noticed_in_a_partition_and_in_the_transaction_that_publishes);
+    add_long_test(tcase, a_renamed_label_changes_rows_and_a_new_one_does_not);
     add_long_loop_test(tcase, maintenance_is_no_rewrite, 0, 2);
-    tcase_add_test(tcase, other_columns_walk_only_the_indexes_that_have_them);
-    tcase_add_test(tcase, watching_more_columns_walks_the_indexes);
-    tcase_add_test(tcase, the_remedy_for_a_key_that_is_not_unique_works_on_a_partitioned_table);
-    tcase_add_test(tcase, a_table_without_columns_stops_no_look);
-    tcase_add_test(tcase, a_renamed_column_never_shortens_a_key);
-    tcase_add_test(tcase, a_look_does_not_wait_for_a_migration);
+    add_long_test(tcase, other_columns_walk_only_the_indexes_that_have_them);
+    add_long_test(tcase, watching_more_columns_walks_the_indexes);
+    add_long_test(tcase, the_remedy_for_a_key_that_is_not_unique_works_on_a_partitioned_table);
+    add_long_test(tcase, a_table_without_columns_stops_no_look);
+    add_long_test(tcase, a_renamed_column_never_shortens_a_key);
+    add_long_test(tcase, a_look_does_not_wait_for_a_migration);
     add_sampled_loop_test(tcase, pages_catch_up_after_changes_were_missed, 0, 2 * COUNT(replacements));
-    tcase_add_test(tcase, no_remedy_for_the_old_table_hides_a_swap);
-    tcase_add_test(tcase, an_unrelated_table_has_replaced_nothing);
-    tcase_add_test(tcase, a_remedy_gives_no_key_to_a_table_that_was_published_without_one);
-    tcase_add_test(tcase, a_scope_column_that_goes_with_its_type_is_followed);
+    add_long_test(tcase, no_remedy_for_the_old_table_hides_a_swap);
+    add_long_test(tcase, an_unrelated_table_has_replaced_nothing);
+    add_long_test(tcase, a_remedy_gives_no_key_to_a_table_that_was_published_without_one);
+    add_long_test(tcase, a_scope_column_that_goes_with_its_type_is_followed);
 }
 
 int main(void) {

@@ -341,14 +341,14 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "lastval", 120);
     add_sampled_loop_test(tcase, each_statement_leaves_lastval_as_it_would_be, 0, 2);
-    tcase_add_test(tcase, copy_leaves_lastval_as_it_would_be);
-    tcase_add_test(tcase, calls_leave_lastval_as_it_would_be);
-    tcase_add_test(tcase, a_lastval_that_cannot_be_kept_is_no_error);
-    tcase_add_test(tcase, any_number_may_be_kept);
-    tcase_add_test(tcase, sessions_have_their_own_and_see_no_other);
-    tcase_add_test(tcase, without_its_trigger_an_old_number_is_not_put_back);
+    add_long_test(tcase, copy_leaves_lastval_as_it_would_be);
+    add_long_test(tcase, calls_leave_lastval_as_it_would_be);
+    add_long_test(tcase, a_lastval_that_cannot_be_kept_is_no_error);
+    add_long_test(tcase, any_number_may_be_kept);
+    add_long_test(tcase, sessions_have_their_own_and_see_no_other);
+    add_long_test(tcase, without_its_trigger_an_old_number_is_not_put_back);
     add_long_test(tcase, tables_without_numbers_keep_it_where_it_is_asked_for);
-    tcase_add_test(tcase, pdo_and_psql_get_the_ids_of_their_rows);
+    add_long_test(tcase, pdo_and_psql_get_the_ids_of_their_rows);
 }
 
 int main(void) {

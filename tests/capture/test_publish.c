@@ -279,17 +279,17 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "publish", 60);
     int table_count = (int)(sizeof tables / sizeof *tables);
-    tcase_add_loop_test(tcase, publish_stops_no_reader_and_the_second_time_nobody, 0, table_count);
+    add_long_loop_test(tcase, publish_stops_no_reader_and_the_second_time_nobody, 0, table_count);
     tcase_add_test(tcase, no_setting_outlives_publish);
-    tcase_add_test(tcase, publish_gives_up_waiting_for_a_writer);
+    add_long_test(tcase, publish_gives_up_waiting_for_a_writer);
     tcase_add_loop_test(tcase, nobody_waits_behind_a_publish_that_waits, 0, 2);
-    tcase_add_loop_test(tcase, nobody_waits_behind_an_unpublish_that_waits, 0, 2);
-    tcase_add_test(tcase, no_writer_waits_while_publish_waits_for_another_publish);
-    tcase_add_test(tcase, publish_kills_no_transaction);
-    add_sampled_loop_test(tcase, follow_ddl_does_nothing_where_nothing_of_it_changed, 0,
-                          (int)(sizeof unrelated / sizeof *unrelated));
-    tcase_add_test(tcase, serializable_truncates_of_unrelated_tables_both_commit);
-    tcase_add_test(tcase, following_ddl_leaves_disabled_triggers_disabled);
+    add_long_loop_test(tcase, nobody_waits_behind_an_unpublish_that_waits, 0, 2);
+    add_long_test(tcase, no_writer_waits_while_publish_waits_for_another_publish);
+    add_long_test(tcase, publish_kills_no_transaction);
+    add_long_loop_test(tcase, follow_ddl_does_nothing_where_nothing_of_it_changed, 0,
+                       (int)(sizeof unrelated / sizeof *unrelated));
+    add_long_test(tcase, serializable_truncates_of_unrelated_tables_both_commit);
+    add_long_test(tcase, following_ddl_leaves_disabled_triggers_disabled);
     tcase_add_test(tcase, publish_is_refused_until_migrate_has_restored_our_rows);
 }
 

@@ -85,9 +85,9 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *scopes = suite_case(suite, "scopes", 60);
     tcase_add_test(scopes, each_column_is_one_part);
-    tcase_add_test(scopes, renamed_and_dropped_columns_never_widen_a_scope);
+    add_long_test(scopes, renamed_and_dropped_columns_never_widen_a_scope);
     tcase_add_test(scopes, subscriptions_match_the_first_column);
-    tcase_add_test(scopes, doctor_builds_the_same_stream_indexes_as_the_migration);
+    add_long_test(scopes, doctor_builds_the_same_stream_indexes_as_the_migration);
 }
 
 int main(void) {

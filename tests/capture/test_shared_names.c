@@ -194,15 +194,15 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "shared_names", 60);
     tcase_add_test(tcase, each_kind_of_statement_stays_in_the_scope_of_its_schema);
-    tcase_add_test(tcase, data_names_the_table_without_its_schema);
-    tcase_add_test(tcase, unpublishing_one_table_leaves_the_others);
-    tcase_add_test(tcase, a_name_is_shared_by_all_of_its_tables_or_by_none);
-    tcase_add_test(tcase, webhook_is_the_same_for_all_tables_of_a_name);
-    tcase_add_test(tcase, a_renamed_schema_keeps_its_scope_until_it_is_published_again);
-    tcase_add_test(tcase, the_owner_of_one_table_cannot_add_another_or_change_the_name);
-    tcase_add_test(tcase, an_index_refuses_a_shared_name);
-    tcase_add_test(tcase, doctor_restores_the_option_after_a_dump_without_data);
-    tcase_add_test(tcase, patterns_choose_tables);
+    add_long_test(tcase, data_names_the_table_without_its_schema);
+    add_long_test(tcase, unpublishing_one_table_leaves_the_others);
+    add_long_test(tcase, a_name_is_shared_by_all_of_its_tables_or_by_none);
+    add_long_test(tcase, webhook_is_the_same_for_all_tables_of_a_name);
+    add_long_test(tcase, a_renamed_schema_keeps_its_scope_until_it_is_published_again);
+    add_long_test(tcase, the_owner_of_one_table_cannot_add_another_or_change_the_name);
+    add_long_test(tcase, an_index_refuses_a_shared_name);
+    add_long_test(tcase, doctor_restores_the_option_after_a_dump_without_data);
+    add_long_test(tcase, patterns_choose_tables);
 }
 
 int main(void) {

@@ -171,8 +171,8 @@ END_TEST
 void deliveries_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "deliveries", 60);
     tcase_add_test(tcase, event_show_gives_a_reason_for_each_subscription);
-    tcase_add_test(tcase, attempts_keep_their_error_without_secrets);
+    add_long_test(tcase, attempts_keep_their_error_without_secrets);
     tcase_add_test(tcase, replay_again_repeats_a_delivery_with_the_same_id);
-    tcase_add_test(tcase, replay_again_keeps_its_rate_and_leaves_existing_jobs);
-    tcase_add_test(tcase, poison_alerts_are_added_up_for_a_minute);
+    add_long_test(tcase, replay_again_keeps_its_rate_and_leaves_existing_jobs);
+    add_long_test(tcase, poison_alerts_are_added_up_for_a_minute);
 }

@@ -342,13 +342,13 @@ END_TEST
 void events_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "events", 60);
     tcase_add_test(tcase, test_event_list_and_show);
-    tcase_add_test(tcase, test_domain_event_keeps_its_data);
+    add_long_test(tcase, test_domain_event_keeps_its_data);
     tcase_add_test(tcase, test_job_list);
     add_long_test(tcase, test_attempt_list);
     add_long_test(tcase, test_event_list_by_state);
     add_long_test(tcase, test_job_retry_and_cancel);
     tcase_add_test(tcase, test_event_cancel);
-    tcase_add_test(tcase, test_requeue_events);
+    add_long_test(tcase, test_requeue_events);
     tcase_add_test(tcase, test_requeue_jobs);
     add_long_test(tcase, test_requeue_goes_in_steps);
     add_long_test(tcase, test_replay);

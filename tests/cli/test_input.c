@@ -346,16 +346,16 @@ END_TEST
 void input_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "input", 60);
     add_long_test(tcase, input_times_are_shown_or_refused);
-    tcase_add_test(tcase, input_lists_split_alike);
-    tcase_add_test(tcase, input_second_values);
-    tcase_add_test(tcase, input_secrets_lose_their_blanks);
-    tcase_add_test(tcase, input_secrets_in_use_keep_their_blanks);
-    tcase_add_test(tcase, input_variables_from_files_and_with_typos);
-    tcase_add_loop_test(tcase, input_check_opens_the_authorities, 0, 2);
-    tcase_add_test(tcase, input_authorities_from_windows_verify);
-    tcase_add_test(tcase, input_help_as_people_ask_for_it);
-    tcase_add_test(tcase, input_messages_name_what_was_meant);
-    tcase_add_test(tcase, input_messages_repeat_no_secret);
+    add_long_test(tcase, input_lists_split_alike);
+    add_long_test(tcase, input_second_values);
+    add_long_test(tcase, input_secrets_lose_their_blanks);
+    add_long_test(tcase, input_secrets_in_use_keep_their_blanks);
+    add_long_test(tcase, input_variables_from_files_and_with_typos);
+    add_long_loop_test(tcase, input_check_opens_the_authorities, 0, 2);
+    add_long_test(tcase, input_authorities_from_windows_verify);
+    add_long_test(tcase, input_help_as_people_ask_for_it);
+    add_long_test(tcase, input_messages_name_what_was_meant);
+    add_long_test(tcase, input_messages_repeat_no_secret);
     add_long_test(tcase, input_a_redirect_shows_its_location);
-    tcase_add_test(tcase, input_above_a_limit_is_refused);
+    add_long_test(tcase, input_above_a_limit_is_refused);
 }

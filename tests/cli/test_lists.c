@@ -211,9 +211,9 @@ void lists_tests(Suite *suite) {
     add_long_test(tcase, filters_select_the_same_rows_in_lists_and_changes);
     add_long_test(tcase, pages_do_not_shift_when_earlier_rows_are_deleted);
     add_long_test(tcase, cancelled_jobs_are_requeued_only_on_request);
-    tcase_add_test(tcase, a_bulk_cancel_spares_running_jobs_and_the_stream);
-    tcase_add_test(tcase, only_poisoned_events_are_cancelled_in_bulk);
-    tcase_add_test(tcase, failures_are_grouped_by_error);
-    tcase_add_test(tcase, lists_hide_alerts_unless_asked);
-    tcase_add_test(tcase, an_unknown_type_gets_a_warning_with_near_matches);
+    add_long_test(tcase, a_bulk_cancel_spares_running_jobs_and_the_stream);
+    add_long_test(tcase, only_poisoned_events_are_cancelled_in_bulk);
+    add_long_test(tcase, failures_are_grouped_by_error);
+    add_long_test(tcase, lists_hide_alerts_unless_asked);
+    add_long_test(tcase, an_unknown_type_gets_a_warning_with_near_matches);
 }

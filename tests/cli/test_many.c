@@ -202,11 +202,11 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "many", 120);
     add_long_test(tcase, schemas_are_published_without_their_exclusions);
-    tcase_add_test(tcase, a_mistake_in_the_choice_publishes_nothing);
-    tcase_add_test(tcase, a_table_that_fails_hides_no_other);
+    add_long_test(tcase, a_mistake_in_the_choice_publishes_nothing);
+    add_long_test(tcase, a_table_that_fails_hides_no_other);
     tcase_add_loop_test(tcase, each_table_has_a_transaction_of_its_own, 0, 2);
     add_long_loop_test(tcase, publishing_reads_no_more_rows_beside_many_tables, 0, 4);
-    add_sampled_loop_test(tcase, outdated_functions_are_made_again, 0, sizeof outdated / sizeof *outdated);
+    add_long_loop_test(tcase, outdated_functions_are_made_again, 0, sizeof outdated / sizeof *outdated);
     tcase_add_test(tcase, deliver_sends_what_is_due_and_exits);
     add_long_test(tcase, deliver_sends_the_events_that_a_receiver_causes);
     add_long_loop_test(tcase, deliver_fails_while_a_job_has_failed, 0, 3);

@@ -275,14 +275,14 @@ END_TEST
 
 void operating_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "operating", 60);
-    tcase_add_test(tcase, test_settings_of_the_database_do_not_end_a_command);
+    add_long_test(tcase, test_settings_of_the_database_do_not_end_a_command);
     tcase_add_test(tcase, test_status);
-    tcase_add_test(tcase, test_status_watch);
+    add_long_test(tcase, test_status_watch);
     add_long_test(tcase, test_doctor);
     tcase_add_loop_test(tcase, test_doctor_says_if_nothing_makes_events, 0, 2);
-    tcase_add_test(tcase, dev_passes_on_a_long_list);
+    add_long_test(tcase, dev_passes_on_a_long_list);
     add_long_test(tcase, dev_avoids_a_busy_port_and_says_when_it_is_ready);
-    tcase_add_test(tcase, a_long_command_shows_progress_only_on_a_terminal);
+    add_long_test(tcase, a_long_command_shows_progress_only_on_a_terminal);
     tcase_add_test(tcase, test_dev_runs_all_and_stops_all);
-    tcase_add_test(tcase, test_dev_ends_with_any_of_its_children);
+    add_long_test(tcase, test_dev_ends_with_any_of_its_children);
 }

@@ -224,18 +224,17 @@ END_TEST
 
 void options_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "options", 60);
-    tcase_add_test(tcase, publishing_again_keeps_the_limits_on_access_and_names_what_it_drops);
-    tcase_add_test(tcase, a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits);
-    tcase_add_test(tcase, a_dropped_scope_column_needs_a_decision);
+    add_long_test(tcase, publishing_again_keeps_the_limits_on_access_and_names_what_it_drops);
+    add_long_test(tcase, a_table_that_takes_the_name_of_a_dropped_one_keeps_its_limits);
+    add_long_test(tcase, a_dropped_scope_column_needs_a_decision);
     add_long_test(tcase, published_set_changes_only_what_it_is_given);
-    tcase_add_test(tcase, one_header_changes_and_the_others_stay);
-    add_sampled_loop_test(tcase, false_means_alive_in_a_soft_delete_column, 0,
-                          sizeof flag_tables / sizeof *flag_tables);
+    add_long_test(tcase, one_header_changes_and_the_others_stay);
+    add_long_loop_test(tcase, false_means_alive_in_a_soft_delete_column, 0, sizeof flag_tables / sizeof *flag_tables);
     tcase_add_test(tcase, publish_checks_that_its_options_can_work);
-    tcase_add_test(tcase, a_key_may_include_other_columns);
-    tcase_add_test(tcase, a_condition_that_a_row_change_cannot_meet_is_warned_of);
-    tcase_add_test(tcase, a_path_has_few_subscripts);
-    tcase_add_loop_test(tcase, an_index_that_can_never_work_is_refused, 0,
-                        sizeof unusable_indexes / sizeof *unusable_indexes);
-    tcase_add_test(tcase, doctor_names_an_index_whose_column_is_gone);
+    add_long_test(tcase, a_key_may_include_other_columns);
+    add_long_test(tcase, a_condition_that_a_row_change_cannot_meet_is_warned_of);
+    add_long_test(tcase, a_path_has_few_subscripts);
+    add_long_loop_test(tcase, an_index_that_can_never_work_is_refused, 0,
+                       sizeof unusable_indexes / sizeof *unusable_indexes);
+    add_long_test(tcase, doctor_names_an_index_whose_column_is_gone);
 }

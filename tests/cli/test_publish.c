@@ -101,6 +101,6 @@ void publish_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "publish", 60);
     tcase_add_test(tcase, test_publish);
     tcase_add_test(tcase, test_publish_names);
-    tcase_add_test(tcase, test_publish_by_the_tables_owner);
-    tcase_add_test(tcase, test_publish_waits_for_a_writer_and_stops_nobody);
+    add_long_test(tcase, test_publish_by_the_tables_owner);
+    add_long_test(tcase, test_publish_waits_for_a_writer_and_stops_nobody);
 }

@@ -120,7 +120,7 @@ END_TEST
 
 void secrets_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "secrets", 60);
-    tcase_add_test(tcase, test_secrets_are_sealed_at_once_where_the_key_is);
-    tcase_add_test(tcase, test_other_kinds_of_secrets);
+    add_long_test(tcase, test_secrets_are_sealed_at_once_where_the_key_is);
+    add_long_test(tcase, test_other_kinds_of_secrets);
     tcase_add_test(tcase, test_secrets_rekey);
 }

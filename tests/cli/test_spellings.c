@@ -128,9 +128,9 @@ END_TEST
 
 void spellings_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "spellings", 60);
-    tcase_add_test(tcase, spellings_print_the_same);
-    tcase_add_test(tcase, spellings_of_backfill_take_any_name);
-    tcase_add_test(tcase, spellings_have_their_own_errors_and_help);
-    tcase_add_test(tcase, help_fits_a_screen_and_names_real_commands);
+    add_long_test(tcase, spellings_print_the_same);
+    add_long_test(tcase, spellings_of_backfill_take_any_name);
+    add_long_test(tcase, spellings_have_their_own_errors_and_help);
+    add_long_test(tcase, help_fits_a_screen_and_names_real_commands);
     tcase_add_test(tcase, help_has_every_exit_status);
 }

@@ -280,9 +280,9 @@ END_TEST
 void subscription_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "subscription", 60);
     tcase_add_test(tcase, test_subscription_life);
-    tcase_add_test(tcase, operators_find_a_customer);
-    tcase_add_test(tcase, remove_asks_on_a_terminal);
-    tcase_add_test(tcase, test_subscription_refusals);
+    add_long_test(tcase, operators_find_a_customer);
+    add_long_test(tcase, remove_asks_on_a_terminal);
+    add_long_test(tcase, test_subscription_refusals);
     add_long_test(tcase, test_subscription_test);
     tcase_add_test(tcase, test_subscription_set);
 }

@@ -135,5 +135,5 @@ void tail_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "tail", 60);
     tcase_add_test(tcase, test_tail_reconnects_with_the_last_id);
     tcase_add_test(tcase, test_tail_json);
-    tcase_add_test(tcase, test_tail_refusals);
+    add_long_test(tcase, test_tail_refusals);
 }

@@ -468,22 +468,22 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "console", 120);
     tcase_add_test(tests, test_console_runs_commands);
-    tcase_add_test(tests, test_console_words_are_never_flags);
-    tcase_add_test(tests, test_console_refuses);
+    add_long_test(tests, test_console_words_are_never_flags);
+    add_long_test(tests, test_console_refuses);
     tcase_add_test(tests, test_console_asks_for_its_token);
-    tcase_add_test(tests, test_console_token_file);
+    add_long_test(tests, test_console_token_file);
     tcase_add_test(tests, test_console_read_only);
-    tcase_add_test(tests, test_console_starts_with_an_error);
+    add_long_test(tests, test_console_starts_with_an_error);
     add_long_test(tests, test_console_bounds_what_runs);
-    tcase_add_test(tests, test_console_ends_with_what_runs);
-    tcase_add_test(tests, test_console_edits_webhooks_without_local_files);
-    tcase_add_test(tests, test_console_caches_until_an_action);
-    tcase_add_test(tests, test_history_samples_the_last_minute);
-    tcase_add_test(tests, a_longer_history_is_kept_and_merged);
+    add_long_test(tests, test_console_ends_with_what_runs);
+    add_long_test(tests, test_console_edits_webhooks_without_local_files);
+    add_long_test(tests, test_console_caches_until_an_action);
+    add_long_test(tests, test_history_samples_the_last_minute);
+    add_long_test(tests, a_longer_history_is_kept_and_merged);
     add_long_test(tests, the_console_does_not_wait_for_a_backfill);
-    tcase_add_test(tests, jobs_are_counted_by_state);
-    tcase_add_test(tests, the_body_that_is_shown_is_the_one_that_was_sent);
-    tcase_add_test(tests, test_history_is_sampled_by_a_dispatcher);
+    add_long_test(tests, jobs_are_counted_by_state);
+    add_long_test(tests, the_body_that_is_shown_is_the_one_that_was_sent);
+    add_long_test(tests, test_history_is_sampled_by_a_dispatcher);
 }
 
 int main(void) {

@@ -134,11 +134,11 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "shown", 120);
-    tcase_add_test(tests, commands_warn_of_the_file_that_manages_their_object);
-    tcase_add_test(tests, show_lists_every_lasting_option_of_the_kind);
+    add_long_test(tests, commands_warn_of_the_file_that_manages_their_object);
+    add_long_test(tests, show_lists_every_lasting_option_of_the_kind);
     add_long_test(tests, a_backfill_is_in_status_and_the_metrics_until_it_ends);
     add_long_test(tests, a_schedule_remembers_its_last_run_longer_than_its_event);
-    tcase_add_test(tests, each_subscription_has_its_own_history);
+    add_long_test(tests, each_subscription_has_its_own_history);
 }
 
 int main(void) {

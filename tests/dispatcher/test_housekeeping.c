@@ -249,12 +249,12 @@ END_TEST
 
 void housekeeping_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "housekeeping", 60);
-    tcase_add_test(tcase, the_resume_at_a_rate_holds_the_whole_backlog_first);
-    tcase_add_test(tcase, many_paused_jobs_are_held_in_steps);
+    add_long_test(tcase, the_resume_at_a_rate_holds_the_whole_backlog_first);
+    add_long_test(tcase, many_paused_jobs_are_held_in_steps);
     tcase_add_test(tcase, retention_takes_what_is_done_and_nothing_else);
     add_long_test(tcase, status_and_doctor_forecast_the_size_from_rate_and_retention);
-    tcase_add_test(tcase, what_nobody_would_notice_is_noticed);
-    tcase_add_test(tcase, what_an_older_relay_set_aside_is_retried_and_can_be_requeued);
+    add_long_test(tcase, what_nobody_would_notice_is_noticed);
+    add_long_test(tcase, what_an_older_relay_set_aside_is_retried_and_can_be_requeued);
     tcase_add_test(tcase, the_look_for_events_of_older_relays_is_bounded);
     add_long_test(tcase, a_chore_that_fails_is_in_doctor_and_metrics_until_it_succeeds);
 }

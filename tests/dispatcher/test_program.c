@@ -103,5 +103,5 @@ void program_tests(Suite *suite) {
     tcase_add_test(tcase, once_drains_and_exits);
     add_long_test(tcase, discard_takes_the_whole_path);
     tcase_add_test(tcase, least_privilege_is_enough);
-    tcase_add_test(tcase, bad_starts_say_why);
+    add_long_test(tcase, bad_starts_say_why);
 }

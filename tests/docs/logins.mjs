@@ -1,5 +1,6 @@
 // The manual is read with two logins, and its examples must work with both.
 import { test } from 'node:test';
+import { LONG } from '../support/long.mjs';
 
 const LOGINS = [
   { roles: true, name: "with Rowbell's roles" },
@@ -7,12 +8,12 @@ const LOGINS = [
 ];
 
 /**
- * Runs a test once for each login. Pass `login` to `world` as its options.
+ * Runs a long test once for each login. Pass `login` to `world` as its options.
  * @param {string} title
  * @param {(t: import('node:test').TestContext, login: {roles: boolean}) => Promise<void>} body
  */
 export function testEachLogin(title, body) {
-  for (const { name, roles } of LOGINS) test(`${title}, ${name}`, { timeout: 600_000 }, t => body(t, { roles }));
+  for (const { name, roles } of LOGINS) test(`${title}, ${name}`, { timeout: 600_000, ...LONG }, t => body(t, { roles }));
 }
 
 /**

@@ -2,7 +2,6 @@
 
 test_scripts += {'docs-e2e': {
   'sources': files(
-    'brokers.test.mjs',
     'embed.test.mjs',
     'examples.test.mjs',
     'firewall.test.mjs',
@@ -17,6 +16,7 @@ test_scripts += {'docs-e2e': {
 test_scripts += {'guides-e2e': {
   'sources': files(
     'backfill.test.mjs',
+    'brokers.test.mjs',
     'cleanup.test.mjs',
     'commands.test.mjs',
     'dev_test.test.mjs',

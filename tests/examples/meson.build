@@ -3,4 +3,5 @@
 test_scripts += {'examples-browser': {
   'sources': files('saas.test.mjs'),
   'needs': ['npm', 'browser'],
+  'suites': ['long'],
 }}

@@ -127,6 +127,6 @@ void http_tests(Suite *suite) {
     tcase_add_test(http, cors_is_a_list);
     tcase_add_test(http, documents_and_the_demo_page);
     TCase *starting = suite_case(suite, "starting", 60);
-    tcase_add_test(starting, starts_that_cannot_work);
+    add_long_test(starting, starts_that_cannot_work);
     tcase_add_test(starting, anonymous_beyond_loopback_when_told_so);
 }

@@ -240,9 +240,9 @@ void limit_tests(Suite *suite) {
     TCase *limits = suite_case(suite, "limits", 120);
     tcase_add_test(limits, heartbeats_are_comments_or_pings);
     tcase_add_test(limits, a_slow_reader_is_disconnected_and_loses_nothing);
-    tcase_add_test(limits, a_reader_that_the_ring_left_behind_gets_it_from_the_log);
-    add_sampled_loop_test(limits, random_readers_see_everything_or_a_reset, 0, 3);
-    tcase_add_test(limits, beyond_the_cap_clients_are_told_to_wait);
+    add_long_test(limits, a_reader_that_the_ring_left_behind_gets_it_from_the_log);
+    add_long_loop_test(limits, random_readers_see_everything_or_a_reset, 0, 3);
+    add_long_test(limits, beyond_the_cap_clients_are_told_to_wait);
     tcase_add_test(limits, sigterm_tells_each_stream_when_to_come_back);
     tcase_add_test(limits, sigterm_with_nobody_there_is_quick);
 }

@@ -85,7 +85,7 @@ END_TEST
 void opening_tests(Suite *suite) {
     TCase *opening = suite_case(suite, "opening", 60);
     tcase_add_test(opening, fresh_stream_to_the_byte);
-    tcase_add_test(opening, empty_and_zero_are_fresh);
+    add_long_test(opening, empty_and_zero_are_fresh);
     tcase_add_test(opening, change_arrives_live_to_the_byte);
     tcase_add_test(opening, table_parameter_filters_live_and_replay);
 }

@@ -423,18 +423,18 @@ static void add_tests(Suite *suite) {
     TCase *receipts = suite_case(suite, "receipts", 60);
     tcase_add_test(receipts, a_receipt_tells_what_became_of_a_transaction);
     add_long_test(receipts, the_numbers_since_a_moment_are_found);
-    tcase_add_test(receipts, a_rollback_and_a_running_transaction_are_told);
+    add_long_test(receipts, a_rollback_and_a_running_transaction_are_told);
     add_long_test(receipts, a_waiter_hears_of_the_index);
     add_long_test(receipts, coalesced_changes_are_waited_for);
     add_long_test(receipts, over_the_cap_the_answer_comes_at_once);
-    tcase_add_test(receipts, what_is_no_receipt_is_refused);
-    tcase_add_test(receipts, who_may_not_subscribe_learns_nothing);
-    tcase_add_test(receipts, a_transaction_that_a_failover_took_back_is_aborted);
-    tcase_add_test(receipts, the_gateway_ends_with_waiters);
+    add_long_test(receipts, what_is_no_receipt_is_refused);
+    add_long_test(receipts, who_may_not_subscribe_learns_nothing);
+    add_long_test(receipts, a_transaction_that_a_failover_took_back_is_aborted);
+    add_long_test(receipts, the_gateway_ends_with_waiters);
     tcase_add_test(receipts, one_event_is_waited_for_by_its_id);
-    tcase_add_test(receipts, a_wait_that_cannot_succeed_says_so);
-    tcase_add_test(receipts, a_commit_after_the_snapshot_is_not_reported_as_fanned_out);
-    tcase_add_test(receipts, open_jobs_of_other_lanes_do_not_hide_an_index_job);
+    add_long_test(receipts, a_wait_that_cannot_succeed_says_so);
+    add_long_test(receipts, a_commit_after_the_snapshot_is_not_reported_as_fanned_out);
+    add_long_test(receipts, open_jobs_of_other_lanes_do_not_hide_an_index_job);
     add_long_test(receipts, an_upgrade_keeps_the_grants_on_functions);
 }
 

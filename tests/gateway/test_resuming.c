@@ -242,12 +242,12 @@ void resuming_tests(Suite *suite) {
     TCase *resuming = suite_case(suite, "resuming", 60);
     tcase_add_loop_test(resuming, resumes_without_gap_or_duplicate, 0, 2);
     tcase_add_test(resuming, the_header_wins_over_the_parameter);
-    tcase_add_test(resuming, polyfills_resume_at_their_newest_id);
+    add_long_test(resuming, polyfills_resume_at_their_newest_id);
     tcase_add_test(resuming, positions_that_cannot_be_resumed);
-    tcase_add_test(resuming, a_pruned_position_has_expired_on_every_gateway);
-    tcase_add_test(resuming, replay_limit_by_the_ring_and_exactly);
-    tcase_add_test(resuming, a_restored_database_tells_those_who_saw_more);
+    add_long_test(resuming, a_pruned_position_has_expired_on_every_gateway);
+    add_long_test(resuming, replay_limit_by_the_ring_and_exactly);
+    add_long_test(resuming, a_restored_database_tells_those_who_saw_more);
     tcase_add_test(resuming, positions_mean_the_same_on_every_gateway);
-    tcase_add_test(resuming, an_id_of_a_gateway_that_is_ahead_is_resumed);
+    add_long_test(resuming, an_id_of_a_gateway_that_is_ahead_is_resumed);
     tcase_add_test(resuming, a_restart_resumes_from_memory_of_nobody);
 }

@@ -219,11 +219,11 @@ END_TEST
 void source_tests(Suite *suite) {
     TCase *sources = suite_case(suite, "sources", 60);
     tcase_add_test(sources, redis_carries_and_the_log_completes);
-    tcase_add_test(sources, a_message_larger_than_the_ring_loses_nothing);
-    tcase_add_test(sources, garbage_on_the_channel_changes_nothing);
+    add_long_test(sources, a_message_larger_than_the_ring_loses_nothing);
+    add_long_test(sources, garbage_on_the_channel_changes_nothing);
     tcase_add_test(sources, redis_that_is_not_there_only_slows);
-    tcase_add_test(sources, a_replay_waits_for_a_database_that_is_away_for_a_moment);
-    tcase_add_test(sources, a_gateway_is_ready_on_both_ports_while_the_database_is_away);
-    tcase_add_test(sources, a_gateway_is_not_ready_before_it_has_read_the_log);
+    add_long_test(sources, a_replay_waits_for_a_database_that_is_away_for_a_moment);
+    add_long_test(sources, a_gateway_is_ready_on_both_ports_while_the_database_is_away);
+    add_long_test(sources, a_gateway_is_not_ready_before_it_has_read_the_log);
     tcase_add_test(sources, database_away_and_back_loses_nothing);
 }

@@ -443,13 +443,13 @@ static void add_tests(Suite *suite) {
     TCase *schema = suite_case(suite, "schema", 120);
     add_long_test(schema, row_security_ends_each_program_and_doctor_names_each_table);
     tcase_add_test(schema, row_security_under_a_running_relay_loses_no_event);
-    add_sampled_loop_test(schema, row_security_is_an_error_in_every_function, 0,
-                          sizeof hidden_from_functions / sizeof *hidden_from_functions);
+    add_long_loop_test(schema, row_security_is_an_error_in_every_function, 0,
+                       sizeof hidden_from_functions / sizeof *hidden_from_functions);
     tcase_add_test(schema, many_tables_and_the_owner_too);
     EACH(schema, other_disturbances_are_named_and_the_remedy_helps, disturbances);
     add_long_test(schema, an_event_trigger_that_secures_each_new_table_does_not_stop_us);
     EACH(schema, revoked_rights_are_named_and_come_back_by_migrate, revocations);
-    tcase_add_test(schema, a_process_that_runs_says_what_it_may_not);
+    add_long_test(schema, a_process_that_runs_says_what_it_may_not);
     TCase *writes = suite_case(suite, "writes", 120);
     EACH(writes, a_login_that_is_read_only_is_told_where_that_was_set, read_only);
     add_long_test(writes, a_standby_is_called_one);

@@ -144,15 +144,15 @@ START_TEST(an_open_transaction_of_one_owner_does_not_hold_another_backfill) {
 static void add_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "backfill", 120);
     tcase_add_test(tests, no_other_subscription_gets_its_rows_not_even_by_a_replay);
-    tcase_add_test(tests, values_are_stored_only_for_the_subscription_and_only_its_columns);
+    add_long_test(tests, values_are_stored_only_for_the_subscription_and_only_its_columns);
     add_sampled_loop_test(tests, the_owner_needs_its_rights_at_the_start_and_at_each_step, 0, 4);
-    tcase_add_test(tests, a_stranger_can_neither_see_nor_change_it);
-    tcase_add_test(tests, an_operator_cannot_list_keys_with_the_rights_of_an_owner);
-    tcase_add_loop_test(tests, a_private_table_or_one_without_a_scope_is_not_sent, 0, 2);
-    tcase_add_test(tests, a_table_that_becomes_private_is_no_longer_sent);
-    tcase_add_test(tests, a_change_of_scope_sends_no_row_of_the_former_one);
-    tcase_add_test(tests, no_code_of_an_untrusted_role_runs);
-    tcase_add_test(tests, an_open_transaction_of_one_owner_does_not_hold_another_backfill);
+    add_long_test(tests, a_stranger_can_neither_see_nor_change_it);
+    add_long_test(tests, an_operator_cannot_list_keys_with_the_rights_of_an_owner);
+    add_long_loop_test(tests, a_private_table_or_one_without_a_scope_is_not_sent, 0, 2);
+    add_long_test(tests, a_table_that_becomes_private_is_no_longer_sent);
+    add_long_test(tests, a_change_of_scope_sends_no_row_of_the_former_one);
+    add_long_test(tests, no_code_of_an_untrusted_role_runs);
+    add_long_test(tests, an_open_transaction_of_one_owner_does_not_hold_another_backfill);
 }
 
 int main(void) {

@@ -443,20 +443,20 @@ static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_capture", 120);
     add_sampled_loop_test(tcase, a_type_that_a_column_is_given_later_runs_no_code, 0,
                           (int)(sizeof changes / sizeof *changes));
-    tcase_add_loop_test(tcase, a_snapshot_that_is_older_than_the_table_runs_no_code, 0, 4);
-    tcase_add_test(tcase, a_domain_with_a_check_and_a_stranger_s_image_run_no_code);
+    add_long_loop_test(tcase, a_snapshot_that_is_older_than_the_table_runs_no_code, 0, 4);
+    add_long_test(tcase, a_domain_with_a_check_and_a_stranger_s_image_run_no_code);
     tcase_add_test(tcase, a_capture_function_captures_its_own_table_alone);
-    tcase_add_test(tcase, a_former_owner_changes_nothing);
-    tcase_add_test(tcase, publishing_is_a_grant_of_its_own);
-    tcase_add_test(tcase, temporary_tables_are_not_published);
-    tcase_add_test(tcase, no_setting_hides_a_truncate);
-    tcase_add_test(tcase, scopes_are_compared_byte_by_byte);
+    add_long_test(tcase, a_former_owner_changes_nothing);
+    add_long_test(tcase, publishing_is_a_grant_of_its_own);
+    add_long_test(tcase, temporary_tables_are_not_published);
+    add_long_test(tcase, no_setting_hides_a_truncate);
+    add_long_test(tcase, scopes_are_compared_byte_by_byte);
     add_sampled_loop_test(tcase, no_setting_of_a_writer_changes_what_is_captured, 0,
                           (int)(sizeof settings / sizeof *settings));
-    tcase_add_test(tcase, a_detached_partition_captures_nothing_and_is_written_as_before);
-    tcase_add_test(tcase, a_drifted_table_is_named_with_the_command_that_mends_it);
+    add_long_test(tcase, a_detached_partition_captures_nothing_and_is_written_as_before);
+    add_long_test(tcase, a_drifted_table_is_named_with_the_command_that_mends_it);
     tcase_add_test(tcase, follow_ddl_fails_nobody_s_command);
-    tcase_add_test(tcase, the_data_of_an_event_is_bounded);
+    add_long_test(tcase, the_data_of_an_event_is_bounded);
 }
 
 int main(void) {

@@ -345,15 +345,15 @@ static void add_tests(Suite *suite) {
     TCase *redis = suite_case(suite, "redis", 120);
     tcase_add_test(redis, who_reaches_redis_forges_no_address);
     add_long_test(redis, a_key_that_was_given_away_is_forgotten);
-    tcase_add_test(redis, nobody_else_reads_the_keys);
+    add_long_test(redis, nobody_else_reads_the_keys);
     TCase *clients = suite_case(suite, "clients", 120);
-    tcase_add_test(clients, one_user_does_not_fill_the_gateway);
+    add_long_test(clients, one_user_does_not_fill_the_gateway);
     tcase_add_test(clients, one_tenant_does_not_fill_the_gateway);
-    tcase_add_test(clients, what_is_refused_takes_no_place);
-    tcase_add_test(clients, one_address_does_not_fill_the_gateway);
-    tcase_add_test(clients, one_user_does_not_take_every_place_to_wait_for_a_receipt);
-    tcase_add_test(clients, heads_that_never_end_keep_nobody_out);
-    tcase_add_test(clients, a_page_of_a_site_that_points_its_name_here_reads_nothing);
+    add_long_test(clients, what_is_refused_takes_no_place);
+    add_long_test(clients, one_address_does_not_fill_the_gateway);
+    add_long_test(clients, one_user_does_not_take_every_place_to_wait_for_a_receipt);
+    add_long_test(clients, heads_that_never_end_keep_nobody_out);
+    add_long_test(clients, a_page_of_a_site_that_points_its_name_here_reads_nothing);
 }
 
 int main(void) {

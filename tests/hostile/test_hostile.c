@@ -204,13 +204,13 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile", 60);
     tcase_add_test(tcase, a_cast_of_the_table_owner_does_not_run_with_our_rights);
-    tcase_add_test(tcase, an_index_that_a_superuser_analyzes_cannot_publish_a_table_of_somebody_else);
+    add_long_test(tcase, an_index_that_a_superuser_analyzes_cannot_publish_a_table_of_somebody_else);
     tcase_add_test(tcase, nobody_publishes_a_table_that_is_not_theirs_or_not_there);
     tcase_add_test(tcase, an_application_cannot_forge_our_own_events);
     tcase_add_test(tcase, an_empty_scope_is_not_every_scope);
-    tcase_add_test(tcase, a_superuser_lends_no_definer_function_the_secrets);
-    add_sampled_loop_test(tcase, a_lock_of_ours_in_other_hands_is_named, 0, (int)(sizeof locks / sizeof *locks));
-    tcase_add_test(tcase, names_that_look_like_format_strings_are_only_names);
+    add_long_test(tcase, a_superuser_lends_no_definer_function_the_secrets);
+    add_long_loop_test(tcase, a_lock_of_ours_in_other_hands_is_named, 0, (int)(sizeof locks / sizeof *locks));
+    add_long_test(tcase, names_that_look_like_format_strings_are_only_names);
 }
 
 int main(void) {

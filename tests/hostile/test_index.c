@@ -667,20 +667,20 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, a_table_that_its_owner_may_not_read_becomes_no_document);
     add_long_loop_test(tcase, a_joined_column_needs_its_owner_s_right_now_and_later, 0, 4);
     tcase_add_test(tcase, a_tenant_gets_no_joined_row_and_no_job_of_another);
-    tcase_add_test(tcase, a_joined_table_of_a_stranger_is_not_read);
-    tcase_add_test(tcase, documents_are_found_by_members_of_their_owner);
-    tcase_add_test(tcase, a_table_of_a_stranger_is_not_read_for_an_index);
-    add_sampled_loop_test(tcase, a_stranger_s_function_does_not_run_while_a_trusted_table_is_read, 0,
-                          (int)(sizeof traps / sizeof *traps));
-    tcase_add_test(tcase, a_view_in_the_place_of_a_table_is_not_read);
-    tcase_add_test(tcase, a_stranger_s_types_run_no_code_for_an_index);
-    tcase_add_test(tcase, a_type_that_changes_after_publish_runs_no_code);
+    add_long_test(tcase, a_joined_table_of_a_stranger_is_not_read);
+    add_long_test(tcase, documents_are_found_by_members_of_their_owner);
+    add_long_test(tcase, a_table_of_a_stranger_is_not_read_for_an_index);
+    add_long_loop_test(tcase, a_stranger_s_function_does_not_run_while_a_trusted_table_is_read, 0,
+                       (int)(sizeof traps / sizeof *traps));
+    add_long_test(tcase, a_view_in_the_place_of_a_table_is_not_read);
+    add_long_test(tcase, a_stranger_s_types_run_no_code_for_an_index);
+    add_long_test(tcase, a_type_that_changes_after_publish_runs_no_code);
     add_long_test(tcase, rows_that_cannot_be_documents_are_given_up_alone);
     add_long_test(tcase, one_reading_has_a_bound_in_bytes);
-    add_sampled_loop_test(tcase, each_guard_refuses_a_read_alone, 0, (int)(sizeof refusals / sizeof *refusals));
-    tcase_add_test(tcase, a_checked_table_cannot_change_before_it_is_read);
+    add_long_loop_test(tcase, each_guard_refuses_a_read_alone, 0, (int)(sizeof refusals / sizeof *refusals));
+    add_long_test(tcase, a_checked_table_cannot_change_before_it_is_read);
     tcase_add_test(tcase, a_document_is_never_older_than_its_row);
-    tcase_add_test(tcase, a_walk_waits_for_writers_and_writes_each_row_once);
+    add_long_test(tcase, a_walk_waits_for_writers_and_writes_each_row_once);
 }
 
 int main(void) {

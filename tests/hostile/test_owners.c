@@ -517,17 +517,17 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "owners", 60);
-    tcase_add_test(tcase, what_a_role_stores_is_bounded);
+    add_long_test(tcase, what_a_role_stores_is_bounded);
     tcase_add_test(tcase, a_role_does_not_reach_the_subscription_of_another);
     tcase_add_test(tcase, current_user_is_who_calls);
     tcase_add_test(tcase, calls_are_not_forged);
-    tcase_add_test(tcase, a_group_owns_what_its_members_share);
-    tcase_add_test(tcase, only_an_operator_or_a_member_of_both_roles_reassigns);
-    tcase_add_test(tcase, two_changes_are_made_one_after_the_other);
-    tcase_add_test(tcase, no_name_means_every_scope);
-    tcase_add_test(tcase, a_type_is_its_declarers);
-    tcase_add_test(tcase, one_role_does_not_fill_the_tables);
-    tcase_add_test(tcase, an_operator_sees_no_credentials);
+    add_long_test(tcase, a_group_owns_what_its_members_share);
+    add_long_test(tcase, only_an_operator_or_a_member_of_both_roles_reassigns);
+    add_long_test(tcase, two_changes_are_made_one_after_the_other);
+    add_long_test(tcase, no_name_means_every_scope);
+    add_long_test(tcase, a_type_is_its_declarers);
+    add_long_test(tcase, one_role_does_not_fill_the_tables);
+    add_long_test(tcase, an_operator_sees_no_credentials);
     tcase_add_test(tcase, each_role_may_do_what_is_listed);
     add_long_test(tcase, without_roles_everything_is_closed_too);
 }

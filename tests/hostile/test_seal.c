@@ -141,10 +141,10 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "hostile_seal", 90);
     tcase_add_test(tcase, a_sealed_secret_of_another_is_refused_or_does_not_open);
-    tcase_add_test(tcase, a_secret_sealed_for_no_place_is_taken_from_nobody);
-    tcase_add_loop_test(tcase, a_url_that_leads_to_another_host_takes_no_credentials_along, 0,
-                        (int)(sizeof redirects / sizeof *redirects));
-    tcase_add_test(tcase, a_client_key_is_not_shown_to_another_host);
+    add_long_test(tcase, a_secret_sealed_for_no_place_is_taken_from_nobody);
+    add_long_loop_test(tcase, a_url_that_leads_to_another_host_takes_no_credentials_along, 0,
+                       (int)(sizeof redirects / sizeof *redirects));
+    add_long_test(tcase, a_client_key_is_not_shown_to_another_host);
 }
 
 int main(void) {

@@ -266,16 +266,16 @@ static void add_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "values", 60);
     tcase_add_test(tests, the_stream_never_carries_values);
     tcase_add_test(tests, the_owner_needs_each_column_that_it_receives_or_filters_by);
-    tcase_add_test(tests, a_condition_sees_no_other_column);
+    add_long_test(tests, a_condition_sees_no_other_column);
     add_long_loop_test(tests, a_right_that_is_lost_later_stops_values_and_conditions, 0, 2);
-    tcase_add_test(tests, a_subscription_from_before_the_include_gains_nothing);
+    add_long_test(tests, a_subscription_from_before_the_include_gains_nothing);
     add_sampled_loop_test(tests, a_row_that_moves_shows_each_tenant_its_own_side, 0, 2);
-    tcase_add_test(tests, an_operator_cannot_borrow_the_rights_of_an_owner);
-    tcase_add_test(tests, a_relay_learns_only_a_verdict);
-    tcase_add_test(tests, an_answer_that_quotes_a_value_is_not_kept);
-    tcase_add_test(tests, a_new_table_of_another_role_inherits_no_values);
+    add_long_test(tests, an_operator_cannot_borrow_the_rights_of_an_owner);
+    add_long_test(tests, a_relay_learns_only_a_verdict);
+    add_long_test(tests, an_answer_that_quotes_a_value_is_not_kept);
+    add_long_test(tests, a_new_table_of_another_role_inherits_no_values);
     add_long_test(tests, no_code_of_a_type_runs_while_values_are_captured);
-    tcase_add_test(tests, a_writer_cannot_raise_the_version_of_its_change);
+    add_long_test(tests, a_writer_cannot_raise_the_version_of_its_change);
 }
 
 int main(void) {

@@ -188,8 +188,8 @@ END_TEST
 void engines_tests(Suite *suite) {
     TCase *engines = superuser_case(suite_case(suite, "engines", 150));
     add_long_loop_test(engines, the_command_line_seals_indexes_and_rebuilds, OPENSEARCH, TARGETS);
-    add_sampled_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, TARGETS);
-    add_sampled_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
+    add_long_loop_test(engines, a_wrong_authorization_says_so, OPENSEARCH, TARGETS);
+    add_long_loop_test(engines, too_many_and_too_large_are_handled, OPENSEARCH, TARGETS);
     add_long_test(engines, without_versions_one_write_at_a_time);
     add_long_loop_test(engines, one_job_per_subject_is_in_flight, OPENSEARCH, MEILISEARCH);
     add_long_loop_test(engines, a_target_that_is_away_is_waited_for, OPENSEARCH, TARGETS);

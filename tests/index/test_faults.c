@@ -128,6 +128,6 @@ void faults_tests(Suite *suite) {
     TCase *tcase = superuser_case(suite_case(suite, "faults", 150));
     add_long_loop_test(tcase, a_fault_of_the_index_poisons_no_job, 0, sizeof faults / sizeof *faults);
     tcase_add_test(tcase, an_index_that_is_closed_while_in_use_poisons_no_job);
-    add_sampled_loop_test(tcase, a_400_that_blames_no_document_poisons_no_job, 0, 2);
-    tcase_add_test(tcase, a_forbidden_index_name_poisons_no_job);
+    add_long_loop_test(tcase, a_400_that_blames_no_document_poisons_no_job, 0, 2);
+    add_long_test(tcase, a_forbidden_index_name_poisons_no_job);
 }

@@ -121,7 +121,7 @@ void mappings_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "mappings", 150);
     add_sampled_loop_test(tcase, a_filter_on_the_scope_is_exact, 0, 2);
     add_long_loop_test(tcase, a_wrong_mapping_of_the_scope_is_reported_until_its_remedy, 0, 2);
-    tcase_add_test(tcase, a_credential_without_the_mapping_privileges_still_writes);
+    add_long_test(tcase, a_credential_without_the_mapping_privileges_still_writes);
     add_long_test(tcase, an_engine_without_field_mappings_is_judged_by_the_whole_one);
-    tcase_add_test(tcase, a_change_checks_an_index_that_an_upgrade_has_marked);
+    add_long_test(tcase, a_change_checks_an_index_that_an_upgrade_has_marked);
 }

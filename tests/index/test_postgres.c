@@ -220,12 +220,12 @@ END_TEST
 void postgres_tests(Suite *suite) {
     TCase *postgres = suite_case(suite, "postgres", 60);
     tcase_add_test(postgres, search_finds_ranks_and_escapes);
-    tcase_add_test(postgres, a_missing_grant_is_named_and_healed);
-    tcase_add_test(postgres, a_lock_timeout_poisons_no_job);
-    tcase_add_test(postgres, changes_that_arrive_during_a_batch_share_the_next);
-    tcase_add_test(postgres, keys_of_every_type_find_their_row);
-    tcase_add_test(postgres, who_read_first_never_writes_last);
-    tcase_add_test(postgres, bad_options_are_refused);
-    tcase_add_test(postgres, a_subscription_is_removed_beside_a_walk);
-    tcase_add_test(postgres, a_walk_that_waits_lets_the_process_end);
+    add_long_test(postgres, a_missing_grant_is_named_and_healed);
+    add_long_test(postgres, a_lock_timeout_poisons_no_job);
+    add_long_test(postgres, changes_that_arrive_during_a_batch_share_the_next);
+    add_long_test(postgres, keys_of_every_type_find_their_row);
+    add_long_test(postgres, who_read_first_never_writes_last);
+    add_long_test(postgres, bad_options_are_refused);
+    add_long_test(postgres, a_subscription_is_removed_beside_a_walk);
+    add_long_test(postgres, a_walk_that_waits_lets_the_process_end);
 }

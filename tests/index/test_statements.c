@@ -126,7 +126,7 @@ END_TEST
 
 void statements_tests(Suite *suite) {
     TCase *tcase = superuser_case(suite_case(suite, "statements", 150));
-    tcase_add_test(tcase, a_turn_that_is_over_postpones_all_rows_but_the_first);
+    add_long_test(tcase, a_turn_that_is_over_postpones_all_rows_but_the_first);
     add_long_loop_test(tcase, the_parents_of_a_joined_row_are_read_once_for_many_steps, 0, 3);
     add_long_test(tcase, no_column_is_taken_for_an_alias);
 }

@@ -161,5 +161,5 @@ void targets_tests(Suite *suite) {
     tcase_add_loop_test(targets_case, rows_that_go_take_their_documents_along, 0, TARGETS);
     add_sampled_loop_test(targets_case, one_bad_document_does_not_fail_its_batch, 0, TARGETS);
     add_long_loop_test(targets_case, a_truncate_clears_and_a_collection_event_reindexes, 0, TARGETS);
-    add_sampled_loop_test(targets_case, a_rebuild_restarts_and_survives_a_kill, 0, TARGETS);
+    add_long_loop_test(targets_case, a_rebuild_restarts_and_survives_a_kill, 0, TARGETS);
 }

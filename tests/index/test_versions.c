@@ -161,10 +161,10 @@ END_TEST
 
 void versions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "versions", 150);
-    add_sampled_loop_test(tcase, a_reused_index_is_taken_over, 0, 3);
-    add_sampled_loop_test(tcase, a_conflict_with_a_foreign_version_is_no_success, 0, 3);
-    tcase_add_test(tcase, a_conflict_with_a_newer_write_of_ours_rebuilds_nothing);
-    tcase_add_loop_test(tcase, an_engine_cannot_use_up_the_event_sequence, 0, 2);
+    add_long_loop_test(tcase, a_reused_index_is_taken_over, 0, 3);
+    add_long_loop_test(tcase, a_conflict_with_a_foreign_version_is_no_success, 0, 3);
+    add_long_test(tcase, a_conflict_with_a_newer_write_of_ours_rebuilds_nothing);
+    add_long_loop_test(tcase, an_engine_cannot_use_up_the_event_sequence, 0, 2);
     tcase_add_test(superuser_case(suite_long_case(suite, "stall", 150)), a_stalled_dispatcher_revives_no_document);
-    add_sampled_loop_test(tcase, a_late_commit_reaches_a_document_with_joins, 0, 4);
+    add_long_loop_test(tcase, a_late_commit_reaches_a_document_with_joins, 0, 4);
 }

@@ -6,7 +6,7 @@ import { openSite } from './site.mjs';
 import { CASES } from './stored_data.mjs';
 import { Story } from './story.mjs';
 
-const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: count = process.env.ROWBELL_TEST_LONG ? 90 : 18 } = process.env;
+const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: count = 90 } = process.env;
 const SEEDS = only ? [Number(only)] : Array.from({ length: count }, (_, i) => i + 1);
 const MOST_TRACES = 3;
 

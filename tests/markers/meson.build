@@ -3,6 +3,6 @@
 test_scripts += {'markers-integration': {
   'sql_only': true,
   'sources': files('markers.test.mjs'),
-  'suites': ['hostile'],
+  'suites': ['hostile', 'long'],
   'needs': ['npm'],
 }}

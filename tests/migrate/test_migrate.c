@@ -402,16 +402,16 @@ static void add_tests(Suite *suite) {
     add_long_test(tcase, test_migrate_says_that_it_waits);
     tcase_add_test(tcase, test_migrate_stops_nobody_while_it_waits);
     tcase_add_test(tcase, test_migrate_refuses_a_changed_file);
-    tcase_add_test(tcase, test_migrate_replaces_changed_functions);
+    add_long_test(tcase, test_migrate_replaces_changed_functions);
     add_long_test(tcase, test_migrate_gives_a_table_its_own_types);
     add_long_test(tcase, test_migrate_prints_the_same_schema);
-    tcase_add_loop_test(tcase, test_migrate_prints_a_script_that_refuses_unknown_migrations, 0, 2);
-    tcase_add_test(tcase, test_migrate_without_roles_as_the_database_owner);
+    add_long_loop_test(tcase, test_migrate_prints_a_script_that_refuses_unknown_migrations, 0, 2);
+    add_long_test(tcase, test_migrate_without_roles_as_the_database_owner);
     tcase_add_test(tcase, test_migrate_with_roles_refuses_no_roles);
     tcase_add_test(tcase, test_migrate_dry_run_changes_nothing);
     tcase_add_test(tcase, test_migrate_refuses_a_newer_database);
     add_long_test(tcase, test_migrate_failure_names_the_file_and_changes_nothing);
-    tcase_add_test(tcase, test_migrate_json);
+    add_long_test(tcase, test_migrate_json);
     tcase_add_test(tcase, test_migrate_flags_exclude_each_other);
 }
 

@@ -1,6 +1,12 @@
 # The keys are explained in tests/meson.build.
 
 test_scripts += {'oauth-e2e': {
-  'sources': files('options.test.mjs', 'sealing.test.mjs', 'tokens.test.mjs'),
+  'sources': files('options.test.mjs', 'tokens.test.mjs'),
   'needs': ['npm'],
+}}
+
+test_scripts += {'oauth_sealing-e2e': {
+  'sources': files('sealing.test.mjs'),
+  'needs': ['npm'],
+  'suites': ['oauth', 'long'],
 }}

@@ -1,9 +1,10 @@
 // The OAuth2 options in SQL, in the CLI and in rowbell.yaml. The client secret is never shown, or sent elsewhere.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { LONG } from '../support/long.mjs';
 import { CLIENT_SECRET, key, partner, sender } from './parties.mjs';
 
-test('SQL refuses options that cannot work, or that would give the secret away', async t => {
+test('SQL refuses options that cannot work, or that would give the secret away', LONG, async t => {
   const s = await sender(t), to = await partner(t);
   /** @type {[object, RegExp][]} */
   const cases = [
@@ -82,7 +83,7 @@ test('the CLI reads the secret from a file, seals it and rekeys it', async t => 
 });
 
 for (const form of ['plain', 'sealed']) {
-  test(`rowbell.yaml keeps a ${form} secret out of plans and exports`, async t => {
+  test(`rowbell.yaml keeps a ${form} secret out of plans and exports`, LONG, async t => {
     const s = await sender(t), to = await partner(t), other = await partner(t);
     if (form === 'sealed') s.env.ROWBELL_SECRET_KEY = key(1);
     /** @param {string} secret */

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
+import { LONG } from '../support/long.mjs';
 import { bin, output, PROCESSES, root, server, world } from './world.mjs';
 
 const HANG = { timeout: 300_000 };
@@ -34,7 +35,7 @@ test('install: the README leads to a verified webhook, and uninstall leaves only
   run('rowbell migrate --uninstall --yes', 0, /not installed/);
 });
 
-test('install: uninstall keeps objects of the application, and gives way to its transactions', HANG, async t => {
+test('install: uninstall keeps objects of the application, and gives way to its transactions', { ...HANG, ...LONG }, async t => {
   const { sql, run, start } = world(t, { migrated: true });
   sql(`select rowbell.publish('posts'), rowbell.follow_ddl(); create view report as select seq from rowbell.events;
        create table archive (event rowbell.events, receipt text default rowbell.receipt())`);
@@ -51,7 +52,7 @@ test('install: uninstall keeps objects of the application, and gives way to its 
   assert.equal(sql(`select to_regnamespace('rowbell'), (select count(*) from pg_event_trigger), count(*) from posts`), '|0|2');
 });
 
-test('install: check finds what would stop a process, and does no work', HANG, t => {
+test('install: check finds what would stop a process, and does no work', { ...HANG, ...LONG }, t => {
   const { sql, run } = world(t, { migrated: true });
   sql(`select rowbell.publish('posts'); insert into posts values (1, 'a')`);
   const taken = new URL(server).host;
@@ -69,7 +70,7 @@ test('install: check finds what would stop a process, and does no work', HANG, t
   run('ROWBELL_DIRECT_DATABASE_URL=postgres://127.0.0.1:1/x rowbell check relay', 3);
 });
 
-test('install: each process tells systemd when it is ready and when it stops', HANG, async t => {
+test('install: each process tells systemd when it is ready and when it stops', { ...HANG, ...LONG }, async t => {
   const { start } = world(t, { migrated: true });
   await Promise.all(PROCESSES.map(async name => {
     const socket = `rowbell-${name}-${process.pid}`;
@@ -84,7 +85,7 @@ s = socket(AF_UNIX, SOCK_DGRAM); s.bind("\\0${socket}"); print("bound"); print(s
   }));
 });
 
-test('install: the man pages have every command and flag, and bash completes them', () => {
+test('install: the man pages have every command and flag, and bash completes them', LONG, () => {
   const helps = [...PROCESSES, 'portal'].map(name => [`rowbell-${name}`, output(`${bin}/${name}/rowbell-${name}`, '--help')]);
   for (const [, path] of readFileSync(`${root}docs/reference/cli.md`, 'utf8').matchAll(/^### rowbell (.*)/gm)) {
     helps.push(['rowbell', output(`${bin}/cli/rowbell`, 'help', ...path.split(' '))]);

@@ -32,5 +32,5 @@ test_scripts += {'portal-browser': {
 test_scripts += {'portal_guide-e2e': {
   'sources': files('guide.test.mjs'),
   'needs': ['npm'],
-  'suites': ['portal', 'docs'],
+  'suites': ['portal', 'docs', 'long'],
 }}

@@ -212,7 +212,7 @@ test('a POST whose answer was lost acts once when the customer tries again', LON
   assert.equal((await sql("select from rowbell.subscriptions where customer = 'unlucky'")).length, 1);
 });
 
-test('the token leaves the address, survives a reload, and gives way to the next link', async () => {
+test('the token leaves the address, survives a reload, and gives way to the next link', LONG, async () => {
   const first = await customer('first'), second = await customer('second');
   await page.goto(portal.url);
   await sees('This page needs a link');
@@ -242,7 +242,7 @@ test('the token leaves the address, survives a reload, and gives way to the next
   assert.doesNotMatch(await page.content(), /second/);
 });
 
-test('a link for viewing offers no change', async () => {
+test('a link for viewing offers no change', LONG, async () => {
   const viewer = await customer('viewer');
   await order('viewer');
   await attempted(viewer, 1);

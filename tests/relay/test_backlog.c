@@ -100,7 +100,7 @@ END_TEST
 
 void add_backlog_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "backlog", 120);
-    tcase_add_test(tcase, late_commits_below_the_mark_are_found);
+    add_long_test(tcase, late_commits_below_the_mark_are_found);
     add_long_loop_test(tcase, claims_start_above_a_long_writer_until_it_commits, 0, 2);
     add_long_test(tcase, requeued_events_go_out_in_batches);
 }

@@ -693,40 +693,35 @@ START_TEST(behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock) {
 END_TEST
 
 static void add_tests(Suite *suite) {
-    const TTest *const tests[] = {
-        types_and_scopes_are_matched,
-        a_type_declared_after_the_subscription_is_matched,
-        what_may_not_leave_by_webhook_does_not,
-        interleaved_commits_lose_nothing,
-        sixteen_writers_with_rollbacks_and_a_long_one_lose_nothing,
-        a_batch_never_exceeds_200,
-        one_bad_row_leaves_199_delivered_in_the_same_pass,
-        poisoned_after_5_failures_not_4_and_requeued,
-        four_relays_fan_out_once_and_count_a_failing_round_once,
-        killed_at_random_claims_again_and_never_twice,
-        a_paused_subscriptions_jobs_are_held,
-        comes_back_by_itself_after_its_connection_is_cut,
-        sigterm_ends_at_once_and_once_drains,
-        bad_starts_are_one_line_with_a_remedy,
-        metrics_and_readiness_tell,
-        a_failure_at_each_step_of_the_pass_leaves_all_or_nothing,
-        every_event_of_a_subject_reaches_who_does_not_coalesce,
-        a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone,
-        plain_events_and_those_with_a_condition_share_batches,
-        a_condition_that_raises_an_error_leaves_the_others_jobs_and_poisons_nobody,
-        a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else,
-        the_awake_lock_is_released_after_a_reconnect_while_awake,
-        writers_pay_no_notify_while_a_relay_is_awake,
-        a_lost_notify_is_healed_by_the_sweep,
-        two_phase_commit_works_under_wake_poll,
-        behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock,
-    };
     TCase *tcase = suite_case(suite, "relay", 90);
-    for (size_t i = 0; i < sizeof tests / sizeof *tests; i++) {
-        tcase_add_test(tcase, tests[i]);
-    }
+    tcase_add_test(tcase, types_and_scopes_are_matched);
+    add_long_test(tcase, a_type_declared_after_the_subscription_is_matched);
+    tcase_add_test(tcase, what_may_not_leave_by_webhook_does_not);
+    tcase_add_test(tcase, interleaved_commits_lose_nothing);
+    add_long_test(tcase, sixteen_writers_with_rollbacks_and_a_long_one_lose_nothing);
+    tcase_add_test(tcase, a_batch_never_exceeds_200);
+    tcase_add_test(tcase, one_bad_row_leaves_199_delivered_in_the_same_pass);
+    tcase_add_test(tcase, poisoned_after_5_failures_not_4_and_requeued);
+    tcase_add_test(tcase, four_relays_fan_out_once_and_count_a_failing_round_once);
+    add_long_test(tcase, killed_at_random_claims_again_and_never_twice);
+    add_long_test(tcase, a_paused_subscriptions_jobs_are_held);
+    add_long_test(tcase, comes_back_by_itself_after_its_connection_is_cut);
+    tcase_add_test(tcase, sigterm_ends_at_once_and_once_drains);
+    add_long_test(tcase, bad_starts_are_one_line_with_a_remedy);
+    tcase_add_test(tcase, metrics_and_readiness_tell);
+    add_long_test(tcase, a_failure_at_each_step_of_the_pass_leaves_all_or_nothing);
+    add_long_test(tcase, every_event_of_a_subject_reaches_who_does_not_coalesce);
+    tcase_add_test(tcase, a_condition_decides_and_one_that_is_not_boolean_poisons_its_job_alone);
+    add_long_test(tcase, plain_events_and_those_with_a_condition_share_batches);
+    add_long_test(tcase, a_condition_that_raises_an_error_leaves_the_others_jobs_and_poisons_nobody);
+    tcase_add_test(tcase, a_sleeping_relay_is_woken_by_a_writer_and_by_nobody_else);
+    add_long_test(tcase, the_awake_lock_is_released_after_a_reconnect_while_awake);
+    tcase_add_test(tcase, writers_pay_no_notify_while_a_relay_is_awake);
+    tcase_add_test(tcase, a_lost_notify_is_healed_by_the_sweep);
+    add_long_test(tcase, two_phase_commit_works_under_wake_poll);
+    add_long_test(tcase, behind_a_transaction_pooler_it_polls_says_so_and_leaves_no_lock);
     tcase_add_loop_test(tcase, a_row_changed_between_snapshot_and_lock_is_fanned_out_once, 0, 2);
-    add_sampled_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
+    add_long_loop_test(tcase, a_locked_event_holds_back_no_other, 0, 3);
     add_backlog_tests(suite);
 }
 

@@ -144,10 +144,10 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "elsewhere", 120);
-    tcase_add_test(tcase, doctor_names_all_that_a_missing_role_owned_and_its_remedy_hands_it_over);
-    tcase_add_test(tcase, doctor_names_timers_whose_owner_may_not_record_before_they_are_due);
+    add_long_test(tcase, doctor_names_all_that_a_missing_role_owned_and_its_remedy_hands_it_over);
+    add_long_test(tcase, doctor_names_timers_whose_owner_may_not_record_before_they_are_due);
     add_sampled_loop_test(tcase, migrate_sets_the_privileges_that_a_restore_left_out, 0, 3);
-    add_sampled_loop_test(tcase, a_receipt_from_another_cluster_is_committed_or_unknown, 0, 2);
+    add_long_loop_test(tcase, a_receipt_from_another_cluster_is_committed_or_unknown, 0, 2);
 }
 
 int main(void) {

@@ -105,8 +105,8 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "sequences", 120);
-    tcase_add_test(tcase, doctor_names_each_and_the_function_raises_it);
-    tcase_add_test(tcase, pruned_events_do_not_hide_it);
+    add_long_test(tcase, doctor_names_each_and_the_function_raises_it);
+    add_long_test(tcase, pruned_events_do_not_hide_it);
     tcase_add_test(tcase, migrate_raises_them);
     add_long_test(tcase, a_relay_raises_them_when_it_starts_and_while_it_runs);
 }

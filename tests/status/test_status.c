@@ -220,12 +220,12 @@ static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "status", 300);
     tcase_add_test(tcase, only_healthy_subscriptions_have_due_jobs);
     tcase_add_test(tcase, findings_are_ranked_and_remedies_fit_the_class);
-    tcase_add_test(tcase, a_remedy_changes_only_a_harmless_condition);
-    tcase_add_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
-    tcase_add_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
+    add_long_test(tcase, a_remedy_changes_only_a_harmless_condition);
+    add_long_test(tcase, a_gateway_cannot_pose_as_a_relay_or_fill_the_table);
+    add_long_test(tcase, a_relay_behind_a_pooler_is_seen_until_its_heartbeat_is_old);
     add_long_test(tcase, equal_findings_are_one_with_one_remedy);
-    tcase_add_test(tcase, a_remedy_needs_no_private_address_or_says_so);
-    tcase_add_loop_test(tcase, a_remedy_publishes_with_all_options, 0, 3);
+    add_long_test(tcase, a_remedy_needs_no_private_address_or_says_so);
+    add_long_loop_test(tcase, a_remedy_publishes_with_all_options, 0, 3);
     add_long_test(tcase, doctor_sees_slots_bloat_and_the_snapshots_of_other_roles);
     add_long_test(tcase, the_remedies_for_keys_and_owners_run_as_printed);
 }

@@ -225,11 +225,11 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, sql_has_the_same_states);
     tcase_add_test(tcase, sql_has_the_same_kinds);
     tcase_add_test(tcase, migrations_declare_our_event_types);
-    tcase_add_test(tcase, add_set_plan_and_c_accept_the_same_options);
+    add_long_test(tcase, add_set_plan_and_c_accept_the_same_options);
     tcase_add_test(tcase, every_kind_refuses_a_missing_name);
     tcase_add_test(tcase, a_mistake_is_named_and_shows_no_secret);
-    tcase_add_test(tcase, help_and_files_offer_a_kind_only_what_sql_takes);
-    tcase_add_test(tcase, a_login_changes_its_index_with_the_range_of_an_index);
+    add_long_test(tcase, help_and_files_offer_a_kind_only_what_sql_takes);
+    add_long_test(tcase, a_login_changes_its_index_with_the_range_of_an_index);
     tcase_add_test(tcase, an_index_needs_a_boolean_for_allow_http);
 }
 

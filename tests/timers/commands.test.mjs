@@ -33,7 +33,7 @@ test('timer: list, show, run and cancel, as an operator', HANG, async t => {
   assert.match((await exits(1, 'schedule', 'add', 'n', '@daily', '--type', 'due')).error, /permission denied/);
 });
 
-test('schedule add: prints three times, and explains wrong input', HANG, async t => {
+test('schedule add: prints three times, and explains wrong input', { ...HANG, ...LONG }, async t => {
   const { exits } = await shop(t);
   const add = ['schedule', 'add', 'n', '0 0 1 1 *', '--type', 'due'];
   const year = Number(new Date().toLocaleString('en', { timeZone: 'Asia/Tokyo', year: 'numeric' }));
@@ -47,7 +47,7 @@ test('schedule add: prints three times, and explains wrong input', HANG, async t
   assert.match((await exits(0, 'schedule', 'list')).out, /^n +0 0 1 1 \* +Asia\/Tokyo /m);
 });
 
-test('apply: schedules are added, changed, exported and pruned', HANG, async t => {
+test('apply: schedules are added, changed, exported and pruned', { ...HANG, ...LONG }, async t => {
   const p = await shop(t);
   const file = (/** @type {string} */ keys) => `types: {report.due: }\nschedules:\n  nightly: {type: report.due, ${keys}}\n`;
   const stored = () => p.admin(`select id, planned_at, owner, scope, data::text, file from rowbell.timers where owner <> 'blog'`);

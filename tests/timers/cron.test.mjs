@@ -42,7 +42,7 @@ test('cron: the times equal those of cron-parser, over zones and years', { ...HA
 
 // Libraries differ where clocks change at midnight, or by other than an hour. So these zones are checked against a clock that is read
 // every quarter of an hour.
-test('cron: a fixed time fires once, and wildcard hours follow the clock, at every change of odd zones', HANG, async t => {
+test('cron: a fixed time fires once, and wildcard hours follow the clock, at every change of odd zones', { ...HANG, ...LONG }, async t => {
   const { app } = await shop(t);
   let changes = 0;
   for (const zone of [...ODD_ZONES, 'Europe/Berlin']) {
@@ -112,7 +112,7 @@ test('cron: untidy input is read, and wrong input is explained', HANG, async t =
   }
 });
 
-test('cron: a time that its zone always skips is refused, and the rarest day is found', HANG, async t => {
+test('cron: a time that its zone always skips is refused, and the rarest day is found', { ...HANG, ...LONG }, async t => {
   const { app, admin } = await shop(t);
   // The search looks 50 years ahead, and no place keeps its rules that long. So these zones are rules in POSIX's form: the clocks
   // skip midnight on the second Sunday of March, and on the last.

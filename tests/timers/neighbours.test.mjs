@@ -66,7 +66,7 @@ test('neighbours: writers of one timer conflict like writers of one row', { ...H
   await assert.rejects(app(`select ${set('cart')}; commit`), CONFLICT);
 });
 
-test('neighbours: a step reads few locked timers, and a thorough one looks behind them (G7)', HANG, async t => {
+test('neighbours: a step reads few locked timers, and a thorough one looks behind them (G7)', { ...HANG, ...LONG }, async t => {
   const { admin, session, subjects } = await shop(t);
   const holder = await session();
   const HOUR_AGO = `timestamptz '${await admin.one(`select (date_trunc('second', now()) - interval '1 h')::text`)}'`;

@@ -105,7 +105,7 @@ test('relays: a sweep finds timers among many that vacuum cannot remove', { ...H
   assert.equal(await admin.one('select sum(fired)::int from swept'), 60);
 });
 
-test('relays: one that does not poll wakes for a timer that it knows, and --once fires what is due', HANG, async t => {
+test('relays: one that does not poll wakes for a timer that it knows, and --once fires what is due', { ...HANG, ...LONG }, async t => {
   const { app, admin, start, exits } = await fleet(t);
   const fanned = () => admin.one('select count(fanned_out_at)::int from rowbell.events');
   await app(`select rowbell.record_at(now(), 'due', 's', scope => 's' || i % 7) from generate_series(1, 450) i`);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { until } from '../docs/world.mjs';
+import { LONG } from '../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 const LATER = `now() + interval '1 hour'`;
@@ -54,7 +55,7 @@ test('timers: a key debounces or throttles, within its owner and scope', HANG, a
   assert.deepEqual(await subjects(), ['throttled']);
 });
 
-test('timers: only writers of one key wait, a relay waits for none, and nobody sends NOTIFY (G8)', HANG, async t => {
+test('timers: only writers of one key wait, a relay waits for none, and nobody sends NOTIFY (G8)', { ...HANG, ...LONG }, async t => {
   const { app, admin, relay, session, step, subjects } = await shop(t);
   const second = await session('shop');
   const set = (/** @type {string} */ key, subject = key) => `select rowbell.record_at(now(), 'due', '${subject}', key => '${key}')`;
@@ -91,7 +92,7 @@ test('timers: only writers of one key wait, a relay waits for none, and nobody s
   assert.deepEqual(heard, ['end']);
 });
 
-test('timers: rights, types and limits are those of record', HANG, async t => {
+test('timers: rights, types and limits are those of record', { ...HANG, ...LONG }, async t => {
   const { app, admin, session } = await shop(t);
   await app(`select rowbell.add_schedule('nightly', '@daily', 'due'), rowbell.record_at(${LATER}, 'due', 's', key => 'once')`);
   for (const [call, message] of Object.entries({
@@ -135,7 +136,7 @@ test('timers: rights, types and limits are those of record', HANG, async t => {
   assert.deepEqual(await alice('select key from rowbell.timers'), [{ key: 'nightly' }]);
 });
 
-test('timers: one that cannot fire stays with its error, stops no other, and fires after the repair', HANG, async t => {
+test('timers: one that cannot fire stays with its error, stops no other, and fires after the repair', { ...HANG, ...LONG }, async t => {
   const { app, admin, step, age, subjects } = await shop(t);
   for (const role of ['dropped', 'revoked']) {
     await admin(`create role ${role} in role rowbell_record; set role ${role}; select rowbell.record_at(now(), 'due', '${role}'); reset role`);
@@ -159,7 +160,7 @@ test('timers: one that cannot fire stays with its error, stops no other, and fir
   assert.deepEqual(await admin('select * from rowbell.doctor_timers()'), []);
 });
 
-test('timers: a backlog of one owner or scope does not stand in front of another (G7)', HANG, async t => {
+test('timers: a backlog of one owner or scope does not stand in front of another (G7)', { ...HANG, ...LONG }, async t => {
   const { admin, step, subjects } = await shop(t);
   const HOUR_AGO = `date_trunc('second', now()) - interval '1 hour'`;
   /** @param {string} owner @param {string} scope @param {string} due @param {number} count */

@@ -82,7 +82,7 @@ START_TEST(no_job_gets_the_rights_of_another_in_its_batch) {
 
 void value_batch_tests(Suite *suite) {
     TCase *batches = suite_case(suite, "batches", 600);
-    tcase_add_test(batches, rights_are_checked_once_for_a_batch);
+    add_long_test(batches, rights_are_checked_once_for_a_batch);
     tcase_add_test(batches, no_job_gets_the_rights_of_another_in_its_batch);
     add_long_test(batches, a_fetch_reads_few_values_that_do_not_fit);
 }

@@ -189,8 +189,8 @@ START_TEST(money_keeps_its_amount_in_a_currency_without_cents) {
 
 void value_bound_tests(Suite *suite) {
     TCase *bounds = suite_case(suite, "bounds", 600);
-    tcase_add_test(bounds, json_of_over_1000_levels_is_left_out);
-    tcase_add_test(bounds, shapes_equal_to_jsonb_and_run_no_check_of_a_domain);
+    add_long_test(bounds, json_of_over_1000_levels_is_left_out);
+    add_long_test(bounds, shapes_equal_to_jsonb_and_run_no_check_of_a_domain);
     add_long_loop_test(bounds, deep_data_gets_its_context_as_far_as_the_stack_allows, 0, 2);
     add_long_test(bounds, a_text_in_a_context_is_no_exponent);
     add_long_test(bounds, money_keeps_its_amount_in_a_currency_without_cents);

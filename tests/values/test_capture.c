@@ -236,14 +236,14 @@ START_TEST(a_bad_context_fails_no_write) {
 void value_capture_tests(Suite *suite) {
     TCase *capture = suite_case(suite, "capture", 60);
     tcase_add_test(capture, each_operation_has_its_sides);
-    tcase_add_test(capture, soft_deletes_watched_columns_and_long_keys_work_as_without_values);
-    tcase_add_test(capture, no_setting_of_the_writer_changes_a_value);
+    add_long_test(capture, soft_deletes_watched_columns_and_long_keys_work_as_without_values);
+    add_long_test(capture, no_setting_of_the_writer_changes_a_value);
     tcase_add_test(capture, a_large_value_is_left_out_and_named);
-    tcase_add_test(capture, a_value_that_jsonb_cannot_hold_fails_no_write);
-    tcase_add_test(capture, a_table_without_values_runs_none_of_their_code);
-    tcase_add_test(capture, include_names_existing_columns);
-    tcase_add_test(capture, values_keep_lastval_and_work_in_partitions);
-    tcase_add_test(capture, values_are_pruned_with_their_events);
+    add_long_test(capture, a_value_that_jsonb_cannot_hold_fails_no_write);
+    add_long_test(capture, a_table_without_values_runs_none_of_their_code);
+    add_long_test(capture, include_names_existing_columns);
+    add_long_test(capture, values_keep_lastval_and_work_in_partitions);
+    add_long_test(capture, values_are_pruned_with_their_events);
     tcase_add_test(capture, the_context_travels_with_the_events_of_its_transaction);
-    tcase_add_test(capture, a_bad_context_fails_no_write);
+    add_long_test(capture, a_bad_context_fails_no_write);
 }

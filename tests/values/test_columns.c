@@ -309,17 +309,17 @@ START_TEST(a_migration_right_after_a_restore_opens_and_hides_nothing) {
 void value_column_tests(Suite *suite) {
     TCase *columns = suite_case(suite, "columns", 120);
     tcase_add_test(columns, a_renamed_column_keeps_its_name_for_subscribers_and_a_dropped_one_is_omitted);
-    add_sampled_loop_test(columns, a_column_that_takes_a_name_wins_unless_include_gave_it, 0, 3);
-    add_sampled_loop_test(columns, a_writer_with_an_older_snapshot_follows_columns, 0, 2);
-    tcase_add_test(columns, columns_are_checked_once_for_each_change_of_the_table);
-    tcase_add_loop_test(columns, a_usual_write_calls_no_function_to_render_its_row, 0, 2);
-    add_sampled_loop_test(columns, a_lost_address_makes_collection_events_or_reaches_no_tenant, 0, 2);
-    add_sampled_loop_test(columns, rights_belong_to_the_column_that_a_value_came_from, 0, 2);
-    add_sampled_loop_test(columns, a_rewrite_poisons_only_the_conditions_that_read_its_column, 0, 2);
-    add_sampled_loop_test(columns, doctor_names_a_copy_that_misses_a_change_of_many_rows, 0, 2);
-    add_sampled_loop_test(columns, follow_ddl_lets_a_later_statement_give_a_name_to_another_column, 0, 2);
+    add_long_loop_test(columns, a_column_that_takes_a_name_wins_unless_include_gave_it, 0, 3);
+    add_long_loop_test(columns, a_writer_with_an_older_snapshot_follows_columns, 0, 2);
+    add_long_test(columns, columns_are_checked_once_for_each_change_of_the_table);
+    add_long_loop_test(columns, a_usual_write_calls_no_function_to_render_its_row, 0, 2);
+    add_long_loop_test(columns, a_lost_address_makes_collection_events_or_reaches_no_tenant, 0, 2);
+    add_long_loop_test(columns, rights_belong_to_the_column_that_a_value_came_from, 0, 2);
+    add_long_loop_test(columns, a_rewrite_poisons_only_the_conditions_that_read_its_column, 0, 2);
+    add_long_loop_test(columns, doctor_names_a_copy_that_misses_a_change_of_many_rows, 0, 2);
+    add_long_loop_test(columns, follow_ddl_lets_a_later_statement_give_a_name_to_another_column, 0, 2);
     tcase_add_test(columns, a_virtual_column_takes_no_name_over);
-    tcase_add_test(columns, a_remedy_keeps_the_address_and_opens_no_condition);
+    add_long_test(columns, a_remedy_keeps_the_address_and_opens_no_condition);
 
     TCase *restores = suite_case(suite, "restores", 180);
     if (!fixture_is_superuser()) {

@@ -201,8 +201,8 @@ END_TEST
 
 void value_flaw_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "flaws", 300);
-    tcase_add_test(tcase, a_comparison_is_a_flaw_only_if_its_column_never_has_the_value);
-    tcase_add_test(tcase, one_remedy_mends_a_flaw_of_many_and_sends_only_what_matches);
+    add_long_test(tcase, a_comparison_is_a_flaw_only_if_its_column_never_has_the_value);
+    add_long_test(tcase, one_remedy_mends_a_flaw_of_many_and_sends_only_what_matches);
     add_long_test(tcase, doctor_finds_the_flaw_of_a_migration_and_names_no_label);
     add_long_test(tcase, the_flaws_of_a_condition_depend_on_its_types);
     add_long_test(tcase, a_followed_column_outside_watch_is_a_flaw);

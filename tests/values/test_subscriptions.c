@@ -192,13 +192,13 @@ START_TEST(the_bodies_of_supabase_and_hasura) {
 void value_subscription_tests(Suite *suite) {
     TCase *tests = suite_case(suite, "subscriptions", 60);
     tcase_add_test(tests, a_webhook_gets_only_what_it_asks_for);
-    tcase_add_test(tests, a_running_dispatcher_follows_a_change_of_the_columns);
-    tcase_add_test(tests, conditions_see_creates_updates_and_deletes);
+    add_long_test(tests, a_running_dispatcher_follows_a_change_of_the_columns);
+    add_long_test(tests, conditions_see_creates_updates_and_deletes);
     add_long_test(tests, a_condition_that_lacks_its_value_poisons_its_job);
-    tcase_add_test(tests, a_condition_for_domain_events_ignores_tables_without_values);
-    tcase_add_test(tests, each_table_of_a_subscription_gives_its_own_columns);
-    tcase_add_test(tests, numbers_can_be_strings_and_stay_numbers_in_conditions);
-    tcase_add_test(tests, wrong_options_are_refused);
-    tcase_add_test(tests, a_command_gets_the_values_and_the_trace);
-    tcase_add_test(tests, the_bodies_of_supabase_and_hasura);
+    add_long_test(tests, a_condition_for_domain_events_ignores_tables_without_values);
+    add_long_test(tests, each_table_of_a_subscription_gives_its_own_columns);
+    add_long_test(tests, numbers_can_be_strings_and_stay_numbers_in_conditions);
+    add_long_test(tests, wrong_options_are_refused);
+    add_long_test(tests, a_command_gets_the_values_and_the_trace);
+    add_long_test(tests, the_bodies_of_supabase_and_hasura);
 }

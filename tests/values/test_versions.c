@@ -284,14 +284,14 @@ START_TEST(coalescing_keeps_the_first_old_and_the_last_new) {
 void value_version_tests(Suite *suite) {
     TCase *versions = suite_case(suite, "versions", 60);
     add_long_loop_test(versions, an_after_trigger_that_changes_its_own_row_has_the_higher_version, 0, 2);
-    tcase_add_loop_test(versions, a_before_trigger_that_replaces_the_row_has_the_lower_version, 0, 2);
+    add_long_loop_test(versions, a_before_trigger_that_replaces_the_row_has_the_lower_version, 0, 2);
     tcase_add_test(versions, a_statement_that_waited_for_the_row_has_the_higher_version);
-    add_sampled_loop_test(versions, foreign_keys_and_shifted_keys_change_a_row_several_times_in_a_statement, 0, 2);
-    add_sampled_loop_test(versions, a_row_that_one_statement_changes_twice_has_its_versions_in_order, 0, 2);
+    add_long_loop_test(versions, foreign_keys_and_shifted_keys_change_a_row_several_times_in_a_statement, 0, 2);
+    add_long_loop_test(versions, a_row_that_one_statement_changes_twice_has_its_versions_in_order, 0, 2);
     add_long_loop_test(versions, copy_and_merge_change_a_row_twice, 0, 2);
     add_long_test(versions, an_order_that_cannot_be_known_makes_collection_events_in_its_scope);
     add_long_test(versions, a_statement_that_is_too_large_to_order_makes_a_collection_event);
     add_long_test(versions, ordering_takes_no_predicate_lock);
     add_long_test(versions, a_table_without_the_begin_trigger_is_captured_and_warned_of);
-    tcase_add_test(versions, coalescing_keeps_the_first_old_and_the_last_new);
+    add_long_test(versions, coalescing_keeps_the_first_old_and_the_last_new);
 }

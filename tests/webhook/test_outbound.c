@@ -263,12 +263,12 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "outbound", 120);
     add_long_test(tcase, an_outage_of_the_proxy_costs_no_attempt);
-    tcase_add_test(tcase, a_failing_proxy_is_asked_at_intervals);
-    tcase_add_test(tcase, an_endpoint_that_the_proxy_cannot_reach_fails);
+    add_long_test(tcase, a_failing_proxy_is_asked_at_intervals);
+    add_long_test(tcase, an_endpoint_that_the_proxy_cannot_reach_fails);
     tcase_add_test(tcase, the_test_of_a_subscription_takes_the_proxy);
-    tcase_add_test(tcase, key_sets_and_callouts_take_the_proxy);
-    tcase_add_test(tcase, proxy_variables_are_ignored_aloud);
-    tcase_add_test(tcase, bad_outbound_settings_stop_the_start);
+    add_long_test(tcase, key_sets_and_callouts_take_the_proxy);
+    add_long_test(tcase, proxy_variables_are_ignored_aloud);
+    add_long_test(tcase, bad_outbound_settings_stop_the_start);
     add_long_loop_test(tcase, a_private_authority_can_be_the_only_one, 0, 2);
 }
 

@@ -178,7 +178,7 @@ void outcomes_tests(Suite *suite) {
     tcase_add_test(tcase, a_failure_is_tried_again_with_the_same_id);
     tcase_add_test(tcase, the_last_failure_poisons);
     tcase_add_test(tcase, a_refusal_poisons_at_once_and_410_disables);
-    tcase_add_test(tcase, a_resend_never_reuses_a_number_nor_uses_up_a_retry);
+    add_long_test(tcase, a_resend_never_reuses_a_number_nor_uses_up_a_retry);
     tcase_add_test(tcase, a_bad_subscription_poisons_only_its_own);
     tcase_add_test(tcase, alerts_are_events_that_never_alert_about_themselves);
 }

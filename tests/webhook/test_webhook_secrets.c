@@ -350,14 +350,14 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *secrets = suite_case(suite, "secrets", 60);
     tcase_add_test(secrets, sealed_secrets_sign_and_are_in_no_log);
-    tcase_add_test(secrets, without_its_key_nothing_is_sent_and_nothing_lost);
+    add_long_test(secrets, without_its_key_nothing_is_sent_and_nothing_lost);
     tcase_add_test(secrets, a_rotation_misses_no_delivery);
     TCase *settings = suite_case(suite, "settings", 60);
-    tcase_add_test(settings, a_change_of_settings_is_followed_while_it_runs);
+    add_long_test(settings, a_change_of_settings_is_followed_while_it_runs);
     TCase *page = suite_case(suite, "page", 60);
     add_sampled_loop_test(page, receivers_verify_as_the_page_says, 0, (int)(sizeof receivers / sizeof *receivers));
     TCase *field = suite_case(suite, "field", 60);
-    tcase_add_test(field, field_11_customers_errors_are_told_apart);
+    add_long_test(field, field_11_customers_errors_are_told_apart);
     add_long_test(field, field_10_a_requeue_by_time_survives_its_own_death_and_misses_none);
 }
 

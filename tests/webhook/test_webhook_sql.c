@@ -253,12 +253,12 @@ END_TEST
 
 static void add_tests(Suite *suite) {
     TCase *sql = suite_case(suite, "sql", 30);
-    tcase_add_loop_test(sql, options_are_checked_when_they_are_stored, 0, (int)(sizeof options / sizeof *options));
-    tcase_add_test(sql, a_url_that_is_read_in_two_ways_is_refused);
+    add_long_loop_test(sql, options_are_checked_when_they_are_stored, 0, (int)(sizeof options / sizeof *options));
+    add_long_test(sql, a_url_that_is_read_in_two_ways_is_refused);
     tcase_add_test(sql, settings_change_and_go_back);
     tcase_add_test(sql, rotation_keeps_the_old_secret_until_the_grace_ends);
-    tcase_add_test(sql, rotations_have_limits);
-    tcase_add_test(sql, an_operator_sees_sealed_secrets_only);
+    add_long_test(sql, rotations_have_limits);
+    add_long_test(sql, an_operator_sees_sealed_secrets_only);
 }
 
 int main(void) {

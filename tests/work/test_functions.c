@@ -218,13 +218,13 @@ END_TEST
 
 void functions_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "functions", 120);
-    tcase_add_test(tcase, a_large_table_is_not_indexed_under_a_lock);
-    tcase_add_test(tcase, a_resume_with_a_rate_finishes_the_pause);
+    add_long_test(tcase, a_large_table_is_not_indexed_under_a_lock);
+    add_long_test(tcase, a_resume_with_a_rate_finishes_the_pause);
     tcase_add_test(tcase, stale_entries_of_the_set_aside_list_are_pruned_in_steps);
     tcase_add_test(tcase, a_backlog_raises_one_alert_an_hour);
-    tcase_add_loop_test(tcase, pruning_attempts_skips_those_that_have_not_expired, 0, STATISTICS_EMPTY + 1);
-    add_sampled_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
-    add_sampled_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
+    add_long_loop_test(tcase, pruning_attempts_skips_those_that_have_not_expired, 0, STATISTICS_EMPTY + 1);
+    add_long_loop_test(tcase, an_index_reads_by_key_despite_a_partial_index, 0, STATISTICS_EMPTY + 1);
+    add_long_loop_test(tcase, the_backlog_is_sampled_and_a_large_one_hides_no_small_one, 0, STATISTICS_EMPTY + 1);
     add_long_loop_test(tcase, a_step_through_a_backlog_reads_only_its_own_rows, 0, STATISTICS_EMPTY + 1);
     add_long_loop_test(tcase, a_job_reads_only_its_own_values, 0, CASES);
     add_long_loop_test(tcase, a_receipt_reads_only_its_own_jobs, 0, CASES);

@@ -76,7 +76,7 @@ END_TEST
 
 void locks_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "locks", 120);
-    add_sampled_loop_test(tcase, a_round_does_not_wait_for_an_open_change, 0, sizeof changes / sizeof *changes);
-    tcase_add_test(tcase, a_removal_and_a_round_do_not_deadlock);
-    tcase_add_test(tcase, a_relay_counts_a_failure_once_and_does_not_wait);
+    add_long_loop_test(tcase, a_round_does_not_wait_for_an_open_change, 0, sizeof changes / sizeof *changes);
+    add_long_test(tcase, a_removal_and_a_round_do_not_deadlock);
+    add_long_test(tcase, a_relay_counts_a_failure_once_and_does_not_wait);
 }

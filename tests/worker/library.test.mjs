@@ -58,7 +58,7 @@ test('library: a handler gets the event of its type, with exact integers', HANG,
   assert.deepEqual([jobs.rest.type, jobs.rest.data], ['other', [1]]);
 });
 
-test('library: whatever a handler throws is stored, and decides what happens to the job', HANG, async t => {
+test('library: whatever a handler throws is stored, and decides what happens to the job', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   const circle = new Error('circle');
   circle.cause = circle;
@@ -86,7 +86,7 @@ test('library: whatever a handler throws is stored, and decides what happens to 
   assert.equal(errors.length, 10, 'all but the postponement');
 });
 
-test('library: concurrency and prefetch bound what runs and what is leased, and a stop gives the rest back', HANG, async t => {
+test('library: concurrency and prefetch bound what runs and what is leased, and a stop gives the rest back', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(numbers(9));
   const { jobs, open, handler, reached } = gate();
@@ -105,7 +105,7 @@ test('library: concurrency and prefetch bound what runs and what is leased, and 
   assert.deepEqual([errors, pool.listenerCount('error')], [[], 0]);
 });
 
-test('library: after the grace, a stop aborts handlers, and their early return completes nothing', HANG, async t => {
+test('library: after the grace, a stop aborts handlers, and their early return completes nothing', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(numbers(2));
   const { jobs, handler, reached } = gate();
@@ -132,7 +132,7 @@ test('library: a stop ends even if a handler never does, and leaves its job to t
   assert.equal(await q.value(LEASED), 1);
 });
 
-test('library: handlers that never wait still let results be stored', HANG, async t => {
+test('library: handlers that never wait still let results be stored', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(numbers(20));
   const stored = [];
@@ -141,7 +141,7 @@ test('library: handlers that never wait still let results be stored', HANG, asyn
   assert.ok(stored.at(-1) > 0, stored.join());
 });
 
-test('library: a handler that takes too long is aborted, and its attempt fails', HANG, async t => {
+test('library: a handler that takes too long is aborted, and its attempt fails', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);
   work(q, { mail: gate().handler }, { timeoutMs: 50 });
@@ -260,7 +260,7 @@ test('library: behind a transaction pooler it polls and leaves the sessions as t
   assert.deepEqual([...polling.errors, ...listening.errors], []);
 });
 
-test('library: its own connection gets the password and the hooks of the pool', HANG, async t => {
+test('library: its own connection gets the password and the hooks of the pool', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);
   const { hostname: host, port, username: user, password, pathname } = new URL(q.url);
@@ -309,7 +309,7 @@ test('library: with the oldest pg that it allows, it gives up a silent connectio
   assert.match(errors[0].message, /Query read timeout/);
 });
 
-test('library: jobs share statements, and each runs once among several workers', HANG, async t => {
+test('library: jobs share statements, and each runs once among several workers', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(numbers(3000));
   const seen = [];
@@ -321,7 +321,7 @@ test('library: jobs share statements, and each runs once among several workers',
   assert.ok(fetches <= 600, `${fetches} fetches`);
 });
 
-test('library: prefetch keeps the order of a subject', HANG, async t => {
+test('library: prefetch keeps the order of a subject', { ...HANG, ...LONG }, async t => {
   const q = await queue(t, { ordered: true });
   await q.add(numbers(90).map(n => `s${n % 3}`));
   const seen = { s0: [], s1: [], s2: [] };
@@ -355,7 +355,7 @@ test('library: a job that ends the process is poisoned without the jobs beside i
   assert.equal(await q.value(`select count(*)::int from rowbell.attempts where class = 'delivered'`), 3);
 });
 
-test('library: only the owner of a subscription learns that a job is alone', HANG, async t => {
+test('library: only the owner of a subscription learns that a job is alone', { ...HANG, ...LONG }, async t => {
   const q = await queue(t);
   await q.add(['1']);
   await q.rows('update rowbell.jobs set lost = 3');

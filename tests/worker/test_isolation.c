@@ -182,13 +182,13 @@ END_TEST
 void isolation_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "isolation", 600);
     tcase_add_test(tcase, another_role_cannot_use_the_subscription_or_its_tokens);
-    tcase_add_test(tcase, the_jobs_of_a_dispatcher_cannot_be_fetched_or_ended);
-    tcase_add_test(tcase, a_private_type_needs_its_owner_or_an_operator);
-    tcase_add_loop_test(tcase, the_session_keeps_its_lastval_settings_and_seed, 0, 2);
-    tcase_add_test(tcase, an_open_transaction_of_a_worker_delays_nobody);
-    tcase_add_test(tcase, housekeeping_skips_the_locked_jobs_of_a_removed_subscription);
-    tcase_add_test(tcase, doctor_names_a_long_transaction_of_a_worker);
-    tcase_add_test(tcase, a_repeat_cannot_be_due_at_infinity);
-    tcase_add_loop_test(tcase, a_repeat_in_an_old_snapshot_makes_no_second_job, 0, 2);
-    tcase_add_test(tcase, a_repeat_cannot_overflow_the_attempt_number);
+    add_long_test(tcase, the_jobs_of_a_dispatcher_cannot_be_fetched_or_ended);
+    add_long_test(tcase, a_private_type_needs_its_owner_or_an_operator);
+    add_long_loop_test(tcase, the_session_keeps_its_lastval_settings_and_seed, 0, 2);
+    add_long_test(tcase, an_open_transaction_of_a_worker_delays_nobody);
+    add_long_test(tcase, housekeeping_skips_the_locked_jobs_of_a_removed_subscription);
+    add_long_test(tcase, doctor_names_a_long_transaction_of_a_worker);
+    add_long_test(tcase, a_repeat_cannot_be_due_at_infinity);
+    add_long_loop_test(tcase, a_repeat_in_an_old_snapshot_makes_no_second_job, 0, 2);
+    add_long_test(tcase, a_repeat_cannot_overflow_the_attempt_number);
 }

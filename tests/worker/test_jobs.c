@@ -287,21 +287,21 @@ END_TEST
 void job_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "jobs", 600), *large = suite_long_case(suite, "backlog", 600);
     tcase_add_test(tcase, a_job_is_leased_to_one_worker_and_completed_once);
-    add_sampled_loop_test(tcase, successes_of_one_fetch_share_a_row_and_are_read_one_by_one, 0, 2);
+    add_long_loop_test(tcase, successes_of_one_fetch_share_a_row_and_are_read_one_by_one, 0, 2);
     tcase_add_test(tcase, a_stale_token_cannot_touch_the_next_attempt);
-    tcase_add_test(tcase, worker_next_completes_the_last_batch_first);
-    tcase_add_test(tcase, worker_next_completes_a_whole_batch);
-    tcase_add_test(tcase, a_batch_names_the_type_of_each_event);
-    tcase_add_test(tcase, an_uncommitted_extension_keeps_its_slot);
+    add_long_test(tcase, worker_next_completes_the_last_batch_first);
+    add_long_test(tcase, worker_next_completes_a_whole_batch);
+    add_long_test(tcase, a_batch_names_the_type_of_each_event);
+    add_long_test(tcase, an_uncommitted_extension_keeps_its_slot);
     tcase_add_test(tcase, failures_follow_the_schedule_until_poison_and_requeue);
-    tcase_add_test(tcase, retry_delays_vary_around_the_schedule);
-    tcase_add_test(tcase, a_job_that_crashes_workers_is_poisoned_without_its_batch);
-    tcase_add_test(tcase, a_job_is_poisoned_in_one_transaction_with_a_savepoint);
-    tcase_add_test(tcase, a_batch_is_limited_by_the_size_of_its_text);
+    add_long_test(tcase, retry_delays_vary_around_the_schedule);
+    add_long_test(tcase, a_job_that_crashes_workers_is_poisoned_without_its_batch);
+    add_long_test(tcase, a_job_is_poisoned_in_one_transaction_with_a_savepoint);
+    add_long_test(tcase, a_batch_is_limited_by_the_size_of_its_text);
     tcase_add_loop_test(tcase, a_pause_holds_jobs_until_the_resume, 0, 2);
     tcase_add_test(tcase, an_ordered_subscription_gives_only_the_first_job_of_each_subject);
-    tcase_add_test(tcase, an_ordered_job_waits_for_earlier_events);
-    tcase_add_test(tcase, a_long_queue_of_one_subject_is_moved_out_of_the_way);
-    tcase_add_test(tcase, max_in_flight_counts_all_workers_and_open_transactions);
+    add_long_test(tcase, an_ordered_job_waits_for_earlier_events);
+    add_long_test(tcase, a_long_queue_of_one_subject_is_moved_out_of_the_way);
+    add_long_test(tcase, max_in_flight_counts_all_workers_and_open_transactions);
     tcase_add_loop_test(large, a_worker_reads_few_rows_of_a_large_backlog, 0, 4);
 }

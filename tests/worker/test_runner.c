@@ -151,12 +151,12 @@ END_TEST
 
 void runner_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "runner", 600), *slow = suite_long_case(suite, "timers", 600);
-    tcase_add_test(tcase, a_command_gets_the_event_and_none_of_our_secrets);
+    add_long_test(tcase, a_command_gets_the_event_and_none_of_our_secrets);
     tcase_add_loop_test(tcase, the_exit_status_decides_what_happens_to_the_job, 0, 2);
-    tcase_add_test(tcase, a_command_that_cannot_run_stops_the_runner_and_poisons_nothing);
+    add_long_test(tcase, a_command_that_cannot_run_stops_the_runner_and_poisons_nothing);
     tcase_add_test(slow, a_command_that_ignores_sigterm_is_killed_after_its_deadline);
-    tcase_add_test(tcase, no_process_outlives_a_killed_runner);
-    tcase_add_loop_test(tcase, sigterm_drains_and_a_second_one_releases, 0, 2);
+    add_long_test(tcase, no_process_outlives_a_killed_runner);
+    add_long_loop_test(tcase, sigterm_drains_and_a_second_one_releases, 0, 2);
     tcase_add_loop_test(slow, a_lease_is_extended_and_the_command_ends_with_it, 0, 2);
-    tcase_add_test(tcase, the_rate_limits_the_fetches_of_one_runner);
+    add_long_test(tcase, the_rate_limits_the_fetches_of_one_runner);
 }

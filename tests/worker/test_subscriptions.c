@@ -110,9 +110,9 @@ END_TEST
 
 void subscription_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "subscriptions", 600);
-    tcase_add_test(tcase, invalid_arguments_are_refused);
+    add_long_test(tcase, invalid_arguments_are_refused);
     tcase_add_test(tcase, the_cli_adds_and_changes_a_worker);
-    tcase_add_test(tcase, coalescing_keeps_other_scopes_other_types_and_events_without_a_subject);
-    tcase_add_test(tcase, only_indexes_coalesce_by_default);
+    add_long_test(tcase, coalescing_keeps_other_scopes_other_types_and_events_without_a_subject);
+    add_long_test(tcase, only_indexes_coalesce_by_default);
     add_long_test(tcase, an_installation_can_forbid_webhooks_by_default);
 }

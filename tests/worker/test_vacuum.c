@@ -51,6 +51,6 @@ START_TEST(a_fetch_skips_finished_jobs_and_misses_none_that_come_back) { // G4
 END_TEST
 
 void vacuum_tests(Suite *suite) {
-    add_sampled_loop_test(suite_case(suite, "vacuum", 120), a_fetch_skips_finished_jobs_and_misses_none_that_come_back,
-                          0, 3);
+    add_long_loop_test(suite_case(suite, "vacuum", 120), a_fetch_skips_finished_jobs_and_misses_none_that_come_back, 0,
+                       3);
 }

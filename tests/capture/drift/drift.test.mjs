@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { plot, Story } from './story.mjs';
 import { World } from './world.mjs';
 
-const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: count = process.env.ROWBELL_TEST_LONG ? 40 : 8 } = process.env;
+const { ROWBELL_TEST_SEED: only, ROWBELL_TEST_SEEDS: count = 40 } = process.env;
 const SEEDS = only ? [Number(only)] : Array.from({ length: count }, (_, i) => i + 1);
 const MOST_SHRUNK = 5;
 

@@ -200,10 +200,10 @@ END_TEST
 void crashes_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "crashes", 60);
     tcase_add_test(tcase, kill_9_in_flight_is_delivered_again);
-    tcase_add_test(tcase, a_lost_attempt_uses_up_no_retry);
-    tcase_add_test(tcase, sigterm_makes_no_duplicate);
-    tcase_add_test(tcase, a_job_that_kills_its_dispatcher_is_found_alone);
-    tcase_add_test(tcase, a_killed_owner_holds_a_busy_endpoint_for_seconds_only);
-    tcase_add_test(tcase, field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_lease);
-    tcase_add_test(tcase, field_2_a_lease_shorter_than_the_request_is_refused);
+    add_long_test(tcase, a_lost_attempt_uses_up_no_retry);
+    add_long_test(tcase, sigterm_makes_no_duplicate);
+    add_long_test(tcase, a_job_that_kills_its_dispatcher_is_found_alone);
+    add_long_test(tcase, a_killed_owner_holds_a_busy_endpoint_for_seconds_only);
+    add_long_test(tcase, field_1_killed_again_and_again_nothing_is_locked_for_longer_than_its_lease);
+    add_long_test(tcase, field_2_a_lease_shorter_than_the_request_is_refused);
 }

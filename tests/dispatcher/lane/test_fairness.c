@@ -220,12 +220,12 @@ static void add_tests(Suite *suite) {
     tcase_add_test(tcase, healthy_deliveries_complete_while_slow_endpoints_are_held);
     add_long_test(tcase, more_slow_endpoints_than_slots_leave_room_for_newcomers);
     tcase_add_test(suite_long_case(suite, "sizes", 600), events_of_any_size_stop_nobody);
-    tcase_add_test(tcase, a_429_with_retry_after_uses_no_step_of_the_schedule);
+    add_long_test(tcase, a_429_with_retry_after_uses_no_step_of_the_schedule);
     add_long_test(tcase, a_dispatcher_whose_clock_is_wrong_does_no_harm);
 #ifdef SANITIZED
     suite_skip_case(tcase, "not under the sanitizers");
 #endif
-    tcase_add_test(tcase, a_process_with_secrets_leaves_no_core_file);
+    add_long_test(tcase, a_process_with_secrets_leaves_no_core_file);
 }
 
 int main(void) {

@@ -67,6 +67,6 @@ END_TEST
 void isolation_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "isolation", 60);
     tcase_add_test(tcase, a_dead_endpoint_delays_nobody);
-    tcase_add_test(tcase, field_5_a_slow_and_a_refusing_endpoint_hold_up_none_of_200_healthy_ones);
-    tcase_add_test(tcase, field_8_the_slowest_of_a_batch_delays_nobody_else);
+    add_long_test(tcase, field_5_a_slow_and_a_refusing_endpoint_hold_up_none_of_200_healthy_ones);
+    add_long_test(tcase, field_8_the_slowest_of_a_batch_delays_nobody_else);
 }

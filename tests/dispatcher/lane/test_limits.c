@@ -232,14 +232,14 @@ END_TEST
 
 void limits_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "limits", 60);
-    tcase_add_test(tcase, a_rate_is_kept_while_owners_change);
-    tcase_add_test(tcase, retry_after_pauses_the_endpoint_through_a_takeover);
+    add_long_test(tcase, a_rate_is_kept_while_owners_change);
+    add_long_test(tcase, retry_after_pauses_the_endpoint_through_a_takeover);
     add_long_test(tcase, a_failing_endpoint_gets_one_probe_at_a_time_and_comes_back);
     tcase_add_test(tcase, a_paused_subscription_is_held_and_returns);
-    tcase_add_test(tcase, a_paused_backlog_returns_at_the_rate_that_was_asked_for);
-    tcase_add_test(tcase, sends_are_not_sequential);
+    add_long_test(tcase, a_paused_backlog_returns_at_the_rate_that_was_asked_for);
+    add_long_test(tcase, sends_are_not_sequential);
     add_long_test(tcase, field_3_max_in_flight_holds_while_three_dispatchers_come_and_go);
-    tcase_add_test(tcase, field_3_max_in_flight_holds_across_a_takeover);
+    add_long_test(tcase, field_3_max_in_flight_holds_across_a_takeover);
     tcase_add_test(tcase, field_3_concurrency_holds_for_the_process);
     add_long_test(tcase, field_7_of_20000_requests_to_one_host_under_one_in_twenty_opens_a_connection);
 }

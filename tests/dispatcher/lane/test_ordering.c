@@ -259,11 +259,11 @@ END_TEST
 void ordering_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "ordering", 60);
     tcase_add_test(tcase, ordered_keeps_the_order_of_each_subject);
-    tcase_add_test(tcase, ordered_waits_for_what_is_not_fanned_out_yet);
-    tcase_add_test(tcase, the_event_of_a_long_writer_keeps_its_place);
-    tcase_add_test(tcase, a_poisoned_job_parks_its_subject_alone);
-    tcase_add_test(tcase, a_poisoned_event_parks_its_subject_until_it_is_skipped);
-    tcase_add_test(tcase, a_subject_behind_many_blocked_ones_is_released);
-    tcase_add_test(tcase, an_event_that_was_deleted_by_hand_blocks_nobody);
-    tcase_add_loop_test(tcase, abort_message_cancels_and_is_no_poison, 0, 2);
+    add_long_test(tcase, ordered_waits_for_what_is_not_fanned_out_yet);
+    add_long_test(tcase, the_event_of_a_long_writer_keeps_its_place);
+    add_long_test(tcase, a_poisoned_job_parks_its_subject_alone);
+    add_long_test(tcase, a_poisoned_event_parks_its_subject_until_it_is_skipped);
+    add_long_test(tcase, a_subject_behind_many_blocked_ones_is_released);
+    add_long_test(tcase, an_event_that_was_deleted_by_hand_blocks_nobody);
+    add_long_loop_test(tcase, abort_message_cancels_and_is_no_poison, 0, 2);
 }

@@ -112,7 +112,7 @@ END_TEST
 void shards_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "shards", 60);
     tcase_add_test(tcase, shards_are_spread_and_taken_over);
-    tcase_add_test(tcase, a_stranger_cannot_pose_as_a_dispatcher);
-    tcase_add_test(tcase, a_stopped_owner_is_replaced_and_claims_no_more);
+    add_long_test(tcase, a_stranger_cannot_pose_as_a_dispatcher);
+    add_long_test(tcase, a_stopped_owner_is_replaced_and_claims_no_more);
     add_long_test(tcase, field_14_scaling_and_rolling_make_no_duplicate_and_a_kill_only_of_what_is_in_flight);
 }

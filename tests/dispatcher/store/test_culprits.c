@@ -255,6 +255,6 @@ void culprits_tests(Suite *suite) {
     add_long_test(tcase, the_stream_poisons_only_a_culprit_and_says_why);
     add_long_test(tcase, the_relay_sees_no_culprit_if_no_job_can_be_created);
     add_long_test(tcase, a_stored_deep_value_is_the_culprit_of_a_claim);
-    tcase_add_test(tcase, a_stored_deep_value_is_the_culprit_of_a_fetch);
+    add_long_test(tcase, a_stored_deep_value_is_the_culprit_of_a_fetch);
     add_long_test(tcase, pruning_passes_a_culprit_and_doctor_names_it);
 }

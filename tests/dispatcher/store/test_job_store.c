@@ -574,26 +574,26 @@ END_TEST
 static void add_tests(Suite *suite) {
     TCase *rounds = suite_case(suite, "rounds", 60);
     tcase_add_test(rounds, a_claim_takes_what_is_free_in_order);
-    tcase_add_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
-    add_sampled_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
+    add_long_loop_test(rounds, a_job_that_was_claimed_meanwhile_is_not_claimed, 0, 2);
+    add_long_loop_test(rounds, a_simple_claim_leaves_special_jobs, 0, sizeof special_jobs / sizeof *special_jobs);
     add_long_test(rounds, a_claim_is_bounded_by_bytes_and_always_brings_one);
-    tcase_add_loop_test(rounds, values_need_the_present_version_and_count_as_bytes, 0, 2);
+    add_long_loop_test(rounds, values_need_the_present_version_and_count_as_bytes, 0, 2);
     tcase_add_test(rounds, an_end_counts_only_with_its_lease);
-    tcase_add_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
-    tcase_add_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);
+    add_long_loop_test(rounds, each_end_logs_its_own_attempt, 0, 2);
+    add_long_loop_test(rounds, successes_share_a_row_and_keep_their_own_values, 0, 2);
     tcase_add_test(rounds, a_round_is_all_or_nothing);
     add_long_test(rounds, a_job_of_a_broker_follows_only_jobs_that_the_lane_knows);
     add_long_test(rounds, an_end_unblocks_as_many_jobs_as_it_asks_for);
     tcase_add_test(rounds, renewal_return_and_loss);
-    tcase_add_test(rounds, due_jobs_return_and_inactive_ones_are_held);
-    tcase_add_test(rounds, a_storm_of_hints_hides_none);
+    add_long_test(rounds, due_jobs_return_and_inactive_ones_are_held);
+    add_long_test(rounds, a_storm_of_hints_hides_none);
     TCase *owner = suite_case(suite, "ownership", 60);
     tcase_add_test(owner, shards_are_locks_of_the_session);
-    tcase_add_test(owner, a_session_that_only_listens_is_no_dispatcher);
-    tcase_add_test(owner, an_error_about_shards_ends_the_session);
-    tcase_add_test(owner, running_leases_of_others_are_counted);
+    add_long_test(owner, a_session_that_only_listens_is_no_dispatcher);
+    add_long_test(owner, an_error_about_shards_ends_the_session);
+    add_long_test(owner, running_leases_of_others_are_counted);
     add_long_test(owner, all_leases_of_a_broker_are_counted_and_cut);
-    tcase_add_test(owner, only_changed_subscriptions_are_read);
+    add_long_test(owner, only_changed_subscriptions_are_read);
 }
 
 int main(void) {

@@ -261,8 +261,8 @@ END_TEST
 
 void outages_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "outages", 60);
-    tcase_add_test(tcase, losing_the_session_loses_no_ack);
-    add_sampled_loop_test(tcase, field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_sent_again, 0,
-                          (int)(sizeof faults / sizeof *faults));
+    add_long_test(tcase, losing_the_session_loses_no_ack);
+    add_long_loop_test(tcase, field_4_outcome_and_next_attempt_commit_together_or_the_same_id_is_sent_again, 0,
+                       (int)(sizeof faults / sizeof *faults));
     add_long_loop_test(tcase, field_13_the_fleet_survives_a_database_that_was_away_and_readiness_says_so, 0, OUTAGES);
 }

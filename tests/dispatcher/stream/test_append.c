@@ -197,10 +197,10 @@ void append_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "append", 60);
     tcase_add_test(tcase, a_stream_job_that_is_held_after_the_resume_is_appended);
     add_long_test(tcase, the_chain_has_no_gap_with_two_appenders);
-    tcase_add_loop_test(tcase, an_emptied_log_starts_again, 0, 2);
+    add_long_loop_test(tcase, an_emptied_log_starts_again, 0, 2);
     tcase_add_test(tcase, a_new_timeline_moves_the_positions_on);
-    tcase_add_test(tcase, a_bad_entry_does_not_block_the_others);
+    add_long_test(tcase, a_bad_entry_does_not_block_the_others);
     tcase_add_test(tcase, without_redis_gateways_are_notified);
-    tcase_add_loop_test(tcase, with_redis_only_gateways_without_it_are_notified, 0, 2);
+    add_long_loop_test(tcase, with_redis_only_gateways_without_it_are_notified, 0, 2);
     tcase_add_test(tcase, entries_are_published_on_redis);
 }

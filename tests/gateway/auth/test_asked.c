@@ -163,9 +163,9 @@ void asked_tests(Suite *suite) {
     TCase *callout = suite_case(suite, "callout", 60);
     tcase_add_test(callout, the_application_admits);
     tcase_add_test(callout, the_application_refuses_or_fails);
-    tcase_add_test(callout, an_application_that_is_silent_is_not_waited_for_for_ever);
+    add_long_test(callout, an_application_that_is_silent_is_not_waited_for_for_ever);
     tcase_add_test(callout, what_the_application_admits_ends);
-    tcase_add_test(callout, a_gateway_ends_in_time_while_the_application_is_silent);
+    add_long_test(callout, a_gateway_ends_in_time_while_the_application_is_silent);
     TCase *header = suite_case(suite, "header", 60);
     tcase_add_test(header, a_proxy_s_header_is_believed);
     tcase_add_test(header, a_foreign_peer_s_header_is_not);

@@ -375,14 +375,14 @@ void jwt_tests(Suite *suite) {
     tcase_add_test(jwt, a_token_admits_to_its_scopes_wherever_it_is);
     tcase_add_test(jwt, a_token_grants_single_rows);
     tcase_add_test(jwt, a_client_without_a_valid_token_gets_401);
-    tcase_add_test(jwt, the_largest_token_is_a_ticket_beside_large_cookies);
-    tcase_add_test(jwt, each_of_several_audiences_and_issuers_is_accepted);
+    add_long_test(jwt, the_largest_token_is_a_ticket_beside_large_cookies);
+    add_long_test(jwt, each_of_several_audiences_and_issuers_is_accepted);
     tcase_add_test(jwt, no_scopes_no_events);
     tcase_add_test(jwt, events_without_a_scope_go_to_nobody);
-    tcase_add_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);
-    tcase_add_test(jwt, a_tenant_named_like_a_digest_has_its_own_scope);
+    add_long_test(jwt, a_long_scope_is_known_by_its_digest_everywhere);
+    add_long_test(jwt, a_tenant_named_like_a_digest_has_its_own_scope);
     tcase_add_test(jwt, an_expired_credential_ends_the_stream_and_is_401_afterwards);
-    tcase_add_test(jwt, a_stream_has_a_greatest_age);
+    add_long_test(jwt, a_stream_has_a_greatest_age);
     add_long_test(jwt, rotated_keys_are_followed);
-    tcase_add_test(jwt, a_set_that_is_not_there_at_the_start_admits_nobody);
+    add_long_test(jwt, a_set_that_is_not_there_at_the_start_admits_nobody);
 }

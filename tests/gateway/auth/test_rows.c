@@ -277,10 +277,10 @@ END_TEST
 void row_tests(Suite *suite) {
     TCase *rows = suite_case(suite, "rows", 60);
     add_sampled_loop_test(rows, filters_and_grants_select_exactly_their_rows, 0, WAYS);
-    tcase_add_test(rows, one_invalid_entry_refuses_the_grant);
+    add_long_test(rows, one_invalid_entry_refuses_the_grant);
     tcase_add_test(rows, invalid_and_misspelled_row_filters_are_refused);
-    tcase_add_test(rows, row_filters_and_rules_are_bounded);
-    tcase_add_test(rows, a_callout_grants_rows_within_its_tables);
-    tcase_add_test(rows, a_busy_foreign_row_causes_no_reset);
-    tcase_add_test(rows, deletes_key_changes_and_scope_moves_obey_row_filters);
+    add_long_test(rows, row_filters_and_rules_are_bounded);
+    add_long_test(rows, a_callout_grants_rows_within_its_tables);
+    add_long_test(rows, a_busy_foreign_row_causes_no_reset);
+    add_long_test(rows, deletes_key_changes_and_scope_moves_obey_row_filters);
 }

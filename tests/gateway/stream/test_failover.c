@@ -276,7 +276,7 @@ END_TEST
 void failover_tests(Suite *suite) {
     TCase *failover = suite_case(suite, "failover", 240);
     add_long_loop_test(failover, twice_to_a_standby_that_lost_the_tail, 0, 2);
-    tcase_add_test(failover, a_lossless_switchover_resets_nobody);
+    add_long_test(failover, a_lossless_switchover_resets_nobody);
     add_long_test(failover, field_13_a_copy_that_lags_can_be_waited_for);
     add_long_test(failover, a_standby_answers_and_only_the_primary_decides_what_is_ahead);
 }

@@ -337,10 +337,10 @@ END_TEST
 void field_tests(Suite *suite) {
     TCase *field = suite_case(suite, "field", 120);
     tcase_add_test(field, field_01_redis_restarted_flushed_and_killed_under_load);
-    tcase_add_loop_test(field, field_03_a_replay_is_bounded, 0, 2);
-    tcase_add_test(field, field_04_a_client_that_stops_delays_nobody_and_loses_nothing);
-    tcase_add_test(field, field_06_thousands_of_abrupt_closes_leave_nothing);
-    tcase_add_test(field, field_08_a_deploy_does_not_send_everybody_back_at_once);
+    add_long_loop_test(field, field_03_a_replay_is_bounded, 0, 2);
+    add_long_test(field, field_04_a_client_that_stops_delays_nobody_and_loses_nothing);
+    add_long_test(field, field_06_thousands_of_abrupt_closes_leave_nothing);
+    add_long_test(field, field_08_a_deploy_does_not_send_everybody_back_at_once);
     tcase_add_test(field, field_09_a_low_number_that_commits_late_still_arrives);
-    tcase_add_test(field, field_11_who_is_turned_away_is_told_to_wait);
+    add_long_test(field, field_11_who_is_turned_away_is_told_to_wait);
 }

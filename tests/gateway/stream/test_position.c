@@ -184,6 +184,6 @@ END_TEST
 void position_tests(Suite *suite) {
     TCase *position = suite_case(suite, "position", 120);
     tcase_add_test(position, every_last_event_id_on_two_replicas_one_behind);
-    tcase_add_test(position, an_entry_that_is_given_up_resets_everybody);
-    tcase_add_test(position, a_redis_link_that_lives_and_delivers_nothing);
+    add_long_test(position, an_entry_that_is_given_up_resets_everybody);
+    add_long_test(position, a_redis_link_that_lives_and_delivers_nothing);
 }

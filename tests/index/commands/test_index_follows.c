@@ -84,7 +84,7 @@ void index_follows_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "index_follows", 60);
     add_long_test(tcase, a_table_that_is_published_later_or_made_again_is_walked);
     add_long_loop_test(tcase, doctor_finds_a_table_that_was_swapped_and_its_remedy_helps, 0, 2);
-    tcase_add_test(tcase, a_dispatcher_notices_a_rewrite_and_tells_pages_and_indexes);
-    tcase_add_test(tcase, a_key_that_is_equal_but_spelt_differently_leaves_no_document);
-    tcase_add_test(tcase, a_key_that_cannot_use_its_index_is_warned_of);
+    add_long_test(tcase, a_dispatcher_notices_a_rewrite_and_tells_pages_and_indexes);
+    add_long_test(tcase, a_key_that_is_equal_but_spelt_differently_leaves_no_document);
+    add_long_test(tcase, a_key_that_cannot_use_its_index_is_warned_of);
 }

@@ -259,7 +259,7 @@ void index_joins_tests(Suite *suite) {
     add_long_test(tcase, a_change_of_a_joined_row_rewrites_exactly_its_parents);
     tcase_add_test(tcase, joins_change_online_and_follow_their_tables);
     add_long_test(tcase, the_many_parents_of_a_joined_row_are_queued_in_steps_that_a_receipt_awaits);
-    tcase_add_test(tcase, a_continuation_is_taken_once_and_walks_if_it_has_no_links);
+    add_long_test(tcase, a_continuation_is_taken_once_and_walks_if_it_has_no_links);
     add_long_test(tcase, names_that_look_like_parts_of_a_query_stay_names);
     add_long_test(tcase, a_row_with_too_many_joined_rows_is_given_up_alone);
     add_long_test(tcase, a_join_that_cannot_work_is_refused_with_its_remedy);

@@ -144,8 +144,8 @@ END_TEST
 void index_set_tests(Suite *suite) {
     TCase *tcase = suite_case(suite, "index_set", 60);
     add_long_test(tcase, an_index_gets_other_columns_tables_and_scopes_online);
-    tcase_add_test(tcase, a_change_that_an_index_cannot_take_is_refused);
-    add_sampled_loop_test(tcase, the_last_word_of_a_prefix_search_may_be_incomplete, 0, 2);
-    tcase_add_test(tcase, search_finds_each_beginning);
+    add_long_test(tcase, a_change_that_an_index_cannot_take_is_refused);
+    add_long_loop_test(tcase, the_last_word_of_a_prefix_search_may_be_incomplete, 0, 2);
+    add_long_test(tcase, search_finds_each_beginning);
     tcase_add_test(tcase, search_has_stable_pages_and_chooses_its_index);
 }

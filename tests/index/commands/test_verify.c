@@ -197,12 +197,12 @@ static void add_tests(Suite *suite) {
     }
     TCase *tcase = suite_case(suite, "verify", 60);
     add_long_test(tcase, an_operator_verifies_only_the_tables_that_it_may_read);
-    tcase_add_test(tcase, the_code_of_a_table_s_owner_runs_only_if_this_login_trusts_it);
-    tcase_add_test(tcase, it_stops_where_the_owner_of_the_index_may_not_read);
-    tcase_add_test(tcase, it_needs_an_index_with_tables);
-    tcase_add_test(tcase, a_row_is_pending_after_a_new_event_or_behind_a_long_backlog);
-    tcase_add_loop_test(tcase, an_engine_is_reached_under_the_egress_rule_and_must_answer_as_one, 0, 2);
-    tcase_add_test(tcase, an_operator_needs_the_key_of_a_sealed_authorization);
+    add_long_test(tcase, the_code_of_a_table_s_owner_runs_only_if_this_login_trusts_it);
+    add_long_test(tcase, it_stops_where_the_owner_of_the_index_may_not_read);
+    add_long_test(tcase, it_needs_an_index_with_tables);
+    add_long_test(tcase, a_row_is_pending_after_a_new_event_or_behind_a_long_backlog);
+    add_long_loop_test(tcase, an_engine_is_reached_under_the_egress_rule_and_must_answer_as_one, 0, 2);
+    add_long_test(tcase, an_operator_needs_the_key_of_a_sealed_authorization);
 }
 
 int main(void) {

@@ -314,5 +314,5 @@ void verify_cases_add(Suite *suite, const char *target, const char *url) {
     add_long_loop_test(tcase, a_document_whose_key_no_longer_fits_its_type_is_removed, i, i + 1);
     add_long_loop_test(tcase, values_of_every_kind_equal_their_documents, i, i + 1);
     add_long_loop_test(tcase, large_rows_are_compared_in_smaller_steps, i, i + 1);
-    tcase_add_loop_test(tcase, an_index_that_was_never_written_has_no_documents, i, i + 1);
+    add_long_loop_test(tcase, an_index_that_was_never_written_has_no_documents, i, i + 1);
 }

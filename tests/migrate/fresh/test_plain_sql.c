@@ -104,6 +104,6 @@ void add_plain_sql(Suite *suite) {
     TCase *tcase = suite_case(suite, "plain_sql", 180);
     add_long_loop_test(tcase, plain_sql_installs_what_migrate_installs, 0, 2);
     tcase_add_test(tcase, plain_sql_is_part_of_the_callers_transaction);
-    tcase_add_loop_test(tcase, plain_sql_refuses_and_changes_nothing, 0, sizeof refused / sizeof *refused);
-    tcase_add_test(tcase, plain_sql_keeps_the_names_of_roles_as_text);
+    add_long_loop_test(tcase, plain_sql_refuses_and_changes_nothing, 0, sizeof refused / sizeof *refused);
+    add_long_test(tcase, plain_sql_keeps_the_names_of_roles_as_text);
 }

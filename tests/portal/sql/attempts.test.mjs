@@ -3,11 +3,12 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { test } from 'node:test';
+import { LONG } from '../../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
 const EVER = { since: '2020-01-01T00:00:00+01:00' };
 
-test('bodies and answers are shown only as far as the link and its owner may', HANG, async t => {
+test('bodies and answers are shown only as far as the link and its owner may', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver } = await shop(t, { delivers: true });
   const wide = { by: admin, include: ['total', 'margin'], options: { private_answers: true } };
   const acme = await link('acme', wide), at = await acme.add({ include: ['margin'] });
@@ -79,7 +80,7 @@ test('a test, a retry and a replay reach that endpoint only', HANG, async t => {
   assert.deepEqual(await forgotten(), [{ subject: `subscription ${at.endpoint}` }]);
 });
 
-test('a long replay counts once, and a made-up cursor counts again', HANG, async t => {
+test('a long replay counts once, and a made-up cursor counts again', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
   await admin("select rowbell.record('audit.seen', n::text, '{}', 'acme') from generate_series(1, 4100) n");
   await admin("update rowbell.events set fanned_out_at = now(), fanout = '{}'");
@@ -90,7 +91,7 @@ test('a long replay counts once, and a made-up cursor counts again', HANG, async
   assert.equal(await acme.code('replay', at, { ...EVER, cursor: steps[0].next_cursor }), 'rate_limited');
 });
 
-test('pages have each attempt once, read little, and follow retention', HANG, async t => {
+test('pages have each attempt once, read little, and follow retention', { ...HANG, ...LONG }, async t => {
   const { as, admin, app, link } = await shop(t);
   const acme = await link('acme'), at = await acme.add();
   await app("select rowbell.add_webhook('own', 'https://crm.example', '{orders.*}', 'acme')");
@@ -133,7 +134,7 @@ test('pages have each attempt once, read little, and follow retention', HANG, as
   assert.deepEqual(await admin('select from rowbell.endpoint_attempts'), []);
 });
 
-test('a link cannot redirect waiting events that it does not show', HANG, async t => {
+test('a link cannot redirect waiting events that it does not show', { ...HANG, ...LONG }, async t => {
   const { admin, app, link, settled } = await shop(t, { delivers: true });
   const wide = await link('acme', { types: ['*'] }), narrow = await link('acme'), at = await wide.add({ types: ['*'] });
   await narrow.ok('change_endpoint', at, { state: 'paused' });
@@ -148,7 +149,7 @@ test('a link cannot redirect waiting events that it does not show', HANG, async 
   assert.equal(await (await link('acme', { types: ['*'], scope: 'globex' })).code('change_endpoint', at, moved), 'not_offered');
 });
 
-test('an event whose condition has no result is counted, though it has no attempt', HANG, async t => {
+test('an event whose condition has no result is counted, though it has no attempt', { ...HANG, ...LONG }, async t => {
   const { admin, link, settled } = await shop(t, { delivers: true });
   const acme = await link('acme'), at = await acme.add({ condition: '$.new.total > 5' });
   await admin("revoke select on orders from shop; insert into orders values (1, 'acme', 9)");
@@ -160,7 +161,7 @@ test('an event whose condition has no result is counted, though it has no attemp
   assert.equal((await acme.ok('get_endpoint', at)).failed_events, 0);
 });
 
-test('a customer learns why its token server failed, and mends the URL of a backfill', HANG, async t => {
+test('a customer learns why its token server failed, and mends the URL of a backfill', { ...HANG, ...LONG }, async t => {
   const { admin, link, receiver } = await shop(t, { delivers: true });
   await admin("insert into orders values (1, 'acme'); grant select on orders to rowbell_dispatcher");
   const tokens = createServer((_, response) => response.writeHead(401).end('{"error": "invalid_client"}')).listen(0, '127.0.0.1');

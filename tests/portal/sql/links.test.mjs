@@ -1,9 +1,10 @@
 // What a link shows and allows (schema/portal).
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { LONG } from '../../support/long.mjs';
 import { HANG, shop } from './shop.mjs';
 
-test('only a member of the owner makes a link, and bad arguments are named', HANG, async t => {
+test('only a member of the owner makes a link, and bad arguments are named', { ...HANG, ...LONG }, async t => {
   const { as, admin, link, warnings } = await shop(t);
   for (const [given, message] of [
     [{ by: await as('stranger'), owner: 'shop' }, /must be a member of role shop/],
@@ -53,7 +54,7 @@ test('a link ends when it expires, is revoked, or its owner loses the right', HA
   assert.equal(await globex.code('get_session'), 'invalid_token');
 });
 
-test('a customer is a name within one owner and one scope', HANG, async t => {
+test('a customer is a name within one owner and one scope', { ...HANG, ...LONG }, async t => {
   const { as, admin, app, link, warnings } = await shop(t);
   const acme = await link('acme'), at = await acme.add(), blue = await as('blue');
   await app("select rowbell.add_webhook('own', 'https://crm.example', '{orders.*}', 'acme')");
@@ -113,7 +114,7 @@ test('an endpoint stays within the offer, and bad input names its field', HANG, 
   assert.equal((await narrow.ok('change_endpoint', at, { ...usual, state: 'paused' })).state, 'paused');
 });
 
-test('limits and keys hold across links and sessions', HANG, async t => {
+test('limits and keys hold across links and sessions', { ...HANG, ...LONG }, async t => {
   const { as, admin, link } = await shop(t);
   const options = { max_endpoints: 3, tests_per_hour: 2, replays_per_hour: 0 };
   const acme = await link('acme', { options }), sessions = await Promise.all([1, 2, 3, 4].map(() => as('portal')));
@@ -139,7 +140,7 @@ test('limits and keys hold across links and sessions', HANG, async t => {
   assert.equal((await admin('select from rowbell.portal_requests')).length, 1);
 });
 
-test('export and prune leave the endpoints of customers alone, with one login', HANG, async t => {
+test('export and prune leave the endpoints of customers alone, with one login', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
   const acme = await link('acme', { by: admin }), at = await acme.add();
   const file = { subscriptions: { filed: { kind: 'webhook', url: 'https://acme.example', types: ['orders.*'], scope: 'acme' } } };
@@ -152,13 +153,13 @@ test('export and prune leave the endpoints of customers alone, with one login', 
   assert.deepEqual(await acme.ids(), [at.endpoint, 'filed']);
 });
 
-test('a scope that is stored as a digest has its endpoints', HANG, async t => {
+test('a scope that is stored as a digest has its endpoints', { ...HANG, ...LONG }, async t => {
   const { link } = await shop(t);
   const acme = await link('acme', { scope: 'x'.repeat(300) }), at = await acme.add();
   assert.deepEqual(await acme.ids(), [at.endpoint]);
 });
 
-test('a new owner gets the endpoints, and the links of the old one end', HANG, async t => {
+test('a new owner gets the endpoints, and the links of the old one end', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
   const acme = await link('acme'), at = await acme.add();
   await admin("select rowbell.reassign_owned('shop', 'you')");
@@ -166,7 +167,7 @@ test('a new owner gets the endpoints, and the links of the old one end', HANG, a
   assert.deepEqual(await (await link('acme', { by: admin })).ids(), [at.endpoint]);
 });
 
-test('a condition that has lost its column, or was too slow, must be changed', HANG, async t => {
+test('a condition that has lost its column, or was too slow, must be changed', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
   const acme = await link('acme', { types: ['*'] }), at = await acme.add({ condition: 'strict $.new.total > 5' });
   assert.equal(await acme.code('change_endpoint', at, { types: ['audit.seen'] }), 'invalid');
@@ -176,7 +177,7 @@ test('a condition that has lost its column, or was too slow, must be changed', H
   assert.equal((await acme.ok('change_endpoint', at, { state: 'active' })).state, 'active');
 });
 
-test('an endpoint keeps the old name of a column that links offer under its new name', HANG, async t => {
+test('an endpoint keeps the old name of a column that links offer under its new name', { ...HANG, ...LONG }, async t => {
   const { admin, app, link } = await shop(t, { delivers: true });
   const at = await (await link('acme')).add({ include: ['total'], condition: '$.new.total > 5' });
   await admin("alter table orders rename total to amount; insert into orders values (1, 'acme', 7)");
@@ -197,7 +198,7 @@ test('an endpoint keeps the old name of a column that links offer under its new 
   assert.equal(await wide.code('change_endpoint', at, moved('/b')), 'not_offered');
 });
 
-test('nobody changes the scope of an endpoint while a customer has it', HANG, async t => {
+test('nobody changes the scope of an endpoint while a customer has it', { ...HANG, ...LONG }, async t => {
   const { admin, link } = await shop(t);
   const { endpoint } = await (await link('acme')).add(), set = options => admin('select rowbell.set_webhook($1, $2)', endpoint, options);
   for (const options of [{ scope: 'globex' }, { scope: null, all_scopes: true }]) await assert.rejects(set(options), /customer 'acme' would get/);
@@ -206,7 +207,7 @@ test('nobody changes the scope of an endpoint while a customer has it', HANG, as
   await set({ scope: 'globex' });
 });
 
-test('a table that loses a column, a grant or its scope leaves the rest of the offer alone', HANG, async t => {
+test('a table that loses a column, a grant or its scope leaves the rest of the offer alone', { ...HANG, ...LONG }, async t => {
   const { admin, link, warnings } = await shop(t);
   await admin(`create table costs (id int primary key, tenant text, total int); create table plans (id int primary key);
     select rowbell.publish_table('costs', '{"scope": "tenant", "include": ["total"], "webhook": true}'),

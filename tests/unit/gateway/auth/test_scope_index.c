@@ -157,6 +157,6 @@ void scope_index_tests(Suite *suite) {
     TCase *index = suite_case(suite, "scope_index", 20);
     tcase_add_test(index, it_fails_closed);
     tcase_add_test(index, a_grant_with_too_much_is_a_grant_of_nothing);
-    tcase_add_loop_test(index, everybody_who_may_see_is_found_once, 0, 4);
+    add_long_loop_test(index, everybody_who_may_see_is_found_once, 0, 4);
     tcase_add_test(index, tables_are_narrowed);
 }
