@@ -41,6 +41,7 @@ table_migrations = [
   '0040_tenants.sql',
   '0041_portal.sql',
   '0042_release.sql',
+  '0043_caller.sql',
 ]
 schema_version = table_migrations[-1].substring(0, 4).to_int()
 

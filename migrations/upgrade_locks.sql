@@ -29,6 +29,8 @@ begin
       ('event_types',        'share row exclusive', null, 2),
       ('publish_defaults',   'share row exclusive', null, 2),
     -- The last table migration that takes each lock. Those that the application's writes need come last.
+      ('caller_key',         'access exclusive',    43,   1),
+      ('portal_links',       'access exclusive',    43,   1),   -- a request must wait before it makes a ticket
       ('subscriptions',      'access exclusive',    41,   1),   -- also ends the calls of functions that are removed
       ('managed',            'access exclusive',    39,   1),
       ('join_steps',         'access exclusive',    39,   1),
@@ -37,7 +39,6 @@ begin
       ('routes',             'access exclusive',    32,   1),
       ('attempts',           'access exclusive',    28,   1),
       ('subscription_state', 'access exclusive',    24,   1),
-      ('caller_key',         'access exclusive',    24,   1),
       ('events_set_aside',   'access exclusive',    21,   1),
       ('jobs_waiting',       'share',               21,   1),
       ('stream_log',         'share',               19,   1),

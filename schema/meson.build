@@ -205,6 +205,7 @@ function_files = files(
   'apply/plan_rehearsal.sql',
 
   'compatibility/calls.sql',
+  'compatibility/tickets_41.sql',
 
   # These two define nothing, and name objects of every layer.
   'base/comments.sql',

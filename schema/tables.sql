@@ -345,14 +345,6 @@ create table rowbell.stream_keys (
                                                         -- When it was added. It signs only after all processes have had time to read it.
 );
 
--- One row: the key for the tickets of rowbell.caller. No role is granted access.
-create table rowbell.caller_key (
-  key       text not null default replace(gen_random_uuid()::text || gen_random_uuid()::text, '-', ''),
-                                                        -- The secret.
-  singleton boolean default true primary key check (singleton)
-                                                        -- Allows only one row.
-);
-
 -- One row for each chore of the housekeeper that fails, until it succeeds. rowbell.doctor() shows them.
 create table rowbell.housekeeping (
   chore         text primary key,                       -- Its name.

@@ -2,70 +2,100 @@
 -- owner, and session_user may be a superuser while autovacuum or another function runs untrusted code.
 --
 -- So it has the argument `ticket text default rowbell.caller_ticket()`. PostgreSQL evaluates a default as the caller,
--- and rowbell.caller_of turns the ticket into the caller's name. A ticket is valid for one transaction of one session.
--- Only the schema's owner can read the key that signs it. A function that takes a value from a sequence also has the
--- argument `kept` (lastval.sql).
+-- and rowbell.caller_of turns the ticket into the caller's name. A function that takes a value from a sequence also has
+-- the argument `kept` (lastval.sql).
+--
+-- A ticket is 64 random characters and a role's name. Its proof is an open cursor, whose query names the ticket and can
+-- be opened only by that role. caller_of closes the cursor, so a ticket is valid once, in the transaction that made it.
+-- No table has a part in this, because a dump or a member of pg_read_all_data would show it.
 --
 -- A public function whose signature has no ticket, or that has work to do with the caller's rights, calls functions
 -- named NAME_as. Every role may execute these, so that one grant of the public function is enough. Therefore each of
 -- them checks that grant before it acts, and is safe when it is called alone or out of order.
-create or replace view rowbell.caller with (security_barrier) as
-  select current_user as name,
-         encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, current_user, pg_backend_pid(), extract(epoch from now())), 'UTF8')), 'hex') as ticket
-    from rowbell.caller_key k;
 
--- Returns the signature and the name of the caller as one text. It runs as the caller, so every name is qualified.
-create or replace function rowbell.caller_ticket() returns text
-language plpgsql stable as $$
+-- Raises an error unless the current role is `caller` or Rowbell's owner, and its transaction began at `began`.
+-- It is declared immutable so that the planner calls it, before a cursor exists. A session can keep a plan and open it
+-- again under another role; `began` makes such a plan useless in other transactions.
+create or replace function rowbell.ticket_check(caller name, began numeric, digest text) returns void
+language plpgsql immutable set search_path = pg_catalog, pg_temp as $$
 begin
-  return coalesce((select pg_catalog.concat(c.ticket, c.name) from rowbell.caller c), rowbell.caller_first_ticket());
-end $$;
-
--- Makes the signing key if it is missing, as it is in a schema that was loaded without its data. While a whole dump
--- is restored, the table has no index yet, and its row is still to come.
-create or replace function rowbell.caller_key_make() returns void
-language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
-begin
-  insert into rowbell.caller_key (singleton)
-    select true from pg_index i where i.indrelid = 'rowbell.caller_key'::regclass on conflict do nothing;
-end $$;
-
--- Returns the first ticket of such a schema. Only a volatile function can see the key that it has made.
-create or replace function rowbell.caller_first_ticket() returns text
-language plpgsql set search_path = pg_catalog, pg_temp as $$
-begin
-  perform rowbell.caller_key_make();
-  return (select c.ticket || c.name from rowbell.caller c);
-end $$;
-
--- Returns the ticket that a role would get. With it, the portal calls functions as the owner of a link.
-create or replace function rowbell.ticket_of(role name) returns text
-language sql stable
-return (select encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, role, pg_backend_pid(), extract(epoch from now())),
-                                        'UTF8')), 'hex') || role::text collate "default"
-          from rowbell.caller_key k);
-
--- Returns the role that got this ticket. Raises an error if it is forged or from another transaction.
-create or replace function rowbell.caller_of(ticket text) returns name
-language plpgsql stable as $$
-declare
-  caller constant name := substr(ticket, 65);
-begin
-  if left(ticket, 64) = encode(sha256(convert_to(format('%s/%s/%s/%s', k.key, caller, pg_backend_pid(), extract(epoch from now())), 'UTF8')), 'hex')
-       from rowbell.caller_key k then
-    return caller;
+  if began = extract(epoch from now()) then
+    if caller = current_user then
+      return;
+    elsif pg_has_role(f.proowner, 'usage') from pg_proc f where f.oid = 'rowbell.ticket_check'::regproc then
+      return;
+    end if;
   end if;
-  raise exception 'rowbell: the ticket is not valid' using errcode = 'insufficient_privilege', hint = 'Leave this argument out.';
+  raise exception 'rowbell: role % cannot make this ticket', current_user using errcode = 'insufficient_privilege';
 end $$;
 
--- Returns the role that got this ticket, or raises an error unless that role may execute the function `granted`.
-create or replace function rowbell.caller_of(ticket text, granted regproc) returns name
-language plpgsql stable as $$
+-- Returns the query of a ticket's cursor, such as: select rowbell.ticket_check('app', '1767225600.000001', '9f86...')
+-- Every role of the session can read it in pg_cursors, so it has only a digest of the random part.
+create or replace function rowbell.ticket_query(ticket text) returns text
+language sql stable strict
+return format('select rowbell.ticket_check(%L, %L, %L)', substr(ticket, 65), extract(epoch from now()),
+              encode(sha256(convert_to(left(ticket, 64), 'UTF8')), 'hex'));
+
+-- Returns the name of the cursor that proves a ticket, or NULL if the ticket is not valid.
+create or replace function rowbell.ticket_cursor(ticket text) returns text
+language plpgsql as $$
 declare
-  caller constant name := rowbell.caller_of(ticket);
+  query constant text := rowbell.ticket_query(ticket);
+begin
+  return (select c.name from pg_cursors c where c.statement = query limit 1);
+end $$;
+
+-- Returns a new ticket of the current role. Rowbell's owner may name any role, as the portal does for a link's owner.
+-- Make a ticket only in the call that uses it: until then, its cursor stays open in the application's transaction.
+create or replace function rowbell.ticket_of(role name) returns text
+language plpgsql set search_path = pg_catalog, pg_temp as $$
+declare
+  ticket constant text := encode(sha256(uuid_send(gen_random_uuid())), 'hex') || role;
+  proof  refcursor;
+begin
+  open proof no scroll for execute rowbell.ticket_query(ticket);
+  return ticket;
+end $$;
+
+-- The caller's name, and the random part of a new ticket. An upgrade locks this view, so a call waits here, and then
+-- enters the function of the new release.
+create or replace view rowbell.caller as
+  select current_user as name, left(rowbell.ticket_of(current_user), 64) collate "default" as ticket;
+
+-- Returns a new ticket of the caller. It runs as the caller, so every name is qualified.
+create or replace function rowbell.caller_ticket() returns text
+language plpgsql as $$
+begin
+  return (select pg_catalog.concat(c.ticket, c.name) from rowbell.caller c);
+end $$;
+
+-- Uses a ticket up, and returns its role. Raises an error if it is forged, used, or from another transaction.
+create or replace function rowbell.caller_of(ticket text) returns name
+language plpgsql as $$
+declare
+  proof constant refcursor := rowbell.ticket_cursor(ticket);
+begin
+  if proof is null then
+    raise exception 'rowbell: the ticket is not valid' using errcode = 'insufficient_privilege',
+      hint = 'Leave this argument out.';
+  end if;
+  close proof;
+  return substr(ticket, 65);
+end $$;
+
+-- Returns `caller`, or raises an error unless that role may execute the function `granted`.
+create or replace function rowbell.caller_granted(caller name, granted regproc) returns name
+language plpgsql stable as $$
 begin
   if has_function_privilege(caller, granted::oid, 'execute') is not true then
     raise exception 'permission denied for function %', granted using errcode = 'insufficient_privilege';
   end if;
   return caller;
+end $$;
+
+-- Uses a ticket up, and returns its role. Raises an error unless that role may execute the function `granted`.
+create or replace function rowbell.caller_of(ticket text, granted regproc) returns name
+language plpgsql as $$
+begin
+  return rowbell.caller_granted(rowbell.caller_of(ticket), granted);
 end $$;

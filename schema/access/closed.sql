@@ -21,7 +21,9 @@ begin
   execute (select format('grant execute on function %s to public', string_agg(f.oid::regprocedure::text, ', ')) from pg_proc f
             where f.pronamespace = 'rowbell'::regnamespace and f.proname ~ '_as$' and 'ticket' = any (f.proargnames));
 end $$;
-grant execute on function rowbell.caller_first_ticket, rowbell.caller_key_make to public;
+-- A role can make only its own tickets.
+grant execute on function rowbell.ticket_of, rowbell.ticket_query, rowbell.ticket_check,
+  rowbell.caller_first_ticket to public;
 -- These, and the view, only pass arguments on with the caller's rights.
 grant execute on function rowbell.subscription_arguments, rowbell.refuse, rowbell.apply_note, rowbell.calls_by_name to public;
 grant insert (name, arguments), select (result) on rowbell.calls to public;

@@ -29,11 +29,10 @@ begin
      and t.cron is not null and rowbell.may_manage(caller, t.owner);
 end $$;
 
--- Returns a subscription that the holder of the ticket may put into a file, or raises an error.
-create or replace function rowbell.apply_require(ticket text, name text) returns rowbell.subscriptions
+-- Returns a subscription that the caller may put into a file, or raises an error.
+create or replace function rowbell.apply_require(caller name, name text) returns rowbell.subscriptions
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
   stored constant rowbell.subscriptions := rowbell.subscription_require(caller, name);
 begin
   perform rowbell.plan_refuse('the stream is not part of a file') where stored.kind = 'sse';
@@ -46,12 +45,13 @@ create or replace function rowbell.apply_subscription_as(
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  stored  constant rowbell.subscriptions := rowbell.apply_require(ticket, name);
+  caller  constant name := rowbell.caller_of(ticket, 'rowbell.apply');
+  stored  constant rowbell.subscriptions := rowbell.apply_require(caller, name);
   options constant jsonb := rowbell.plan_read_subscription(entry);
 begin
   insert into rowbell.managed as m (file, subscription_id, sources, fingerprints, origin)
     values (file, stored.id, options -> 'references', rowbell.apply_fingerprints(null, options),
-            rowbell.references_origin(rowbell.caller_of(ticket), stored))
+            rowbell.references_origin(caller, stored))
     on conflict (subscription_id) do update
       set file = excluded.file, sources = excluded.sources, origin = excluded.origin,
           fingerprints = rowbell.apply_fingerprints(m.fingerprints, options);
@@ -63,7 +63,8 @@ create or replace function rowbell.apply_rename_as(
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  stored constant rowbell.subscriptions := rowbell.apply_require(ticket, old_name);
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
+  stored constant rowbell.subscriptions := rowbell.apply_require(caller, old_name);
 begin
   perform rowbell.refuse('rowbell.apply', rowbell.subscription_name_problem(new_name));
   update rowbell.subscriptions s set name = new_name where s.id = stored.id;
@@ -78,8 +79,10 @@ end $$;
 create or replace function rowbell.apply_grace_as(name text, ticket text default rowbell.caller_ticket())
 returns interval
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
+declare
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
 begin
-  return case when (rowbell.apply_require(ticket, name)).created_at = now() then interval '0' else '24 hours' end;
+  return case when (rowbell.apply_require(caller, name)).created_at = now() then interval '0' else '24 hours' end;
 end $$;
 
 -- Notes that a file manages the object of a step. `entry` is a subscription's entry in the file.
@@ -105,7 +108,7 @@ declare
   stored_name constant text := coalesce(step ->> 'stored_name', name);
   action      constant text := step ->> 'action';
   options     constant jsonb := step -> 'options';
-  ticket      constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
+  caller      constant name := coalesce(step ->> 'caller', current_user);
 begin
   if step -> 'seals' = 'false' and (step ->> 'rotation' = 'sealed:' or exists (
        select from unnest(rowbell.secret_settings() || '{secret}') key where options ->> key = 'sealed:')) then
@@ -113,20 +116,22 @@ begin
                   'Give the secret itself, or one that is sealed for the subscription (rowbell.seal_place)', name;
   end if;
   if action in ('remove', 'replace') then
-    perform rowbell.apply_successor_as(stored_name, ticket) where action = 'remove';
-    perform rowbell.remove_subscription_as(stored_name, ticket);
+    perform rowbell.apply_successor_as(stored_name, rowbell.ticket_of(caller)) where action = 'remove';
+    perform rowbell.remove_subscription_as(stored_name, rowbell.ticket_of(caller));
   end if;
   if action in ('add', 'replace') then
-    perform rowbell.subscription_add_as(step ->> 'kind', name, options, ticket);
+    perform rowbell.subscription_add_as(step ->> 'kind', name, options, rowbell.ticket_of(caller));
   elsif action = 'change' then
-    perform rowbell.apply_rename_as(stored_name, name, ticket) where stored_name <> name;
-    perform rowbell.subscription_set_as(step ->> 'kind', name, options, ticket) where options <> '{}';
+    perform rowbell.apply_rename_as(stored_name, name, rowbell.ticket_of(caller)) where stored_name <> name;
+    perform rowbell.subscription_set_as(step ->> 'kind', name, options, rowbell.ticket_of(caller))
+      where options <> '{}';
   end if;
   if step ->> 'rotation' <> 'sealed:' then
-    perform rowbell.rotate_secret_as(name, rowbell.apply_grace_as(name, ticket), step ->> 'rotation', ticket);
+    perform rowbell.rotate_secret_as(name, rowbell.apply_grace_as(name, rowbell.ticket_of(caller)), step ->> 'rotation',
+                                     rowbell.ticket_of(caller));
   end if;
   if step ->> 'owner' is not null then
-    perform rowbell.set_subscription_owner_as(name, step ->> 'owner', ticket);
+    perform rowbell.set_subscription_owner_as(name, step ->> 'owner', rowbell.ticket_of(caller));
   end if;
 end $$;
 
@@ -134,19 +139,20 @@ end $$;
 create or replace function rowbell.apply_step(step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  ticket constant text := coalesce(step ->> 'ticket', rowbell.caller_ticket());
+  caller constant name := coalesce(step ->> 'caller', current_user);
 begin
   if step ->> 'object' = 'type' then
     perform rowbell.declare_type_as(step ->> 'name', step #>> '{options,description}',
-                                    step #> '{options,webhook}' = 'true', ticket);
-    perform rowbell.set_type_schema_as(step ->> 'name', step #> '{options,schema}', step #> '{options,example}', ticket)
+                                    step #> '{options,webhook}' = 'true', rowbell.ticket_of(caller));
+    perform rowbell.set_type_schema_as(step ->> 'name', step #> '{options,schema}', step #> '{options,example}',
+                                       rowbell.ticket_of(caller))
       where step -> 'sets_schema' = 'true';
   elsif step ->> 'object' = 'subscription' then
     perform rowbell.apply_subscription(step);
   elsif step ->> 'object' = 'schedule' then
     perform rowbell.apply_schedule(step);
   elsif step ? 'published' then
-    perform rowbell.unpublish_dropped_as((step ->> 'published')::int, ticket);
+    perform rowbell.unpublish_dropped_as((step ->> 'published')::int, rowbell.ticket_of(caller));
   elsif step ->> 'action' = 'remove' then
     perform rowbell.unpublish((step ->> 'relation')::oid);
   elsif step ->> 'action' <> 'none' then

@@ -45,13 +45,14 @@ create or replace function rowbell.apply_successor_as(name text, ticket text def
 returns void
 language plpgsql security definer set search_path = pg_catalog, pg_temp as $$
 declare
-  stored constant rowbell.subscriptions := rowbell.apply_require(ticket, name);
+  caller constant name := rowbell.caller_of(ticket, 'rowbell.apply');
+  stored constant rowbell.subscriptions := rowbell.apply_require(caller, name);
 begin
   update rowbell.managed m
      set fingerprints = m.fingerprints
                         || rowbell.former_name_fingerprint(stored.name, rowbell.subscription_declared(stored))
     from rowbell.subscriptions s
-   where s.id = m.subscription_id and s.created_at = now() and rowbell.may_manage(rowbell.caller_of(ticket), s.owner)
+   where s.id = m.subscription_id and s.created_at = now() and rowbell.may_manage(caller, s.owner)
      and s.kind <> 'index' and s.settings -> 'url' = stored.settings -> 'url'
      and (s.scope, s.settings -> 'topic') is not distinct from (stored.scope, stored.settings -> 'topic');
 end $$;

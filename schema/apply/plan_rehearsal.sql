@@ -2,24 +2,24 @@
 -- calls the functions that apply calls, which raise the same errors and warnings, and then rolls back.
 --
 -- A rehearsal makes no triggers and no capture functions, and deletes no jobs or documents. It runs with the rights of
--- the schema's owner, and passes the caller's ticket on as the member `ticket` of each step.
+-- the schema's owner, and passes the caller's name on as the member `caller` of each step.
 
 -- Rehearses the step of a table. If an operator does not own the table, the schema's owner stands in.
 create or replace function rowbell.rehearse_table(caller name, step jsonb) returns void
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
   target      constant oid := (step ->> 'relation')::oid;
-  ticket      constant text := case when step ? 'denied' then rowbell.caller_ticket() else step ->> 'ticket' end;
+  actor       constant name := case when step ? 'denied' then current_user else caller end;
   publication rowbell.published;
 begin
   if step ->> 'action' = 'remove' then
-    perform rowbell.caller_of(ticket, 'rowbell.unpublish');
+    perform rowbell.caller_granted(actor, 'rowbell.unpublish');
     publication := rowbell.published_of(target);
     delete from rowbell.published p where p.id = publication.id;
     return;
   end if;
   perform set_config('rowbell.followers', step ->> 'followers', true);
-  perform rowbell.publish_as(target, step -> 'options', dry_run => false, ticket => ticket);
+  perform rowbell.publish_as(target, step -> 'options', dry_run => false, ticket => rowbell.ticket_of(actor));
   if step -> 'locks' = 'true' then
     publication := rowbell.published_of(target);
     perform rowbell.plan_refuse(format('role %I may not create triggers on table %s', caller, t.target))
@@ -45,7 +45,7 @@ declare
   path   text[];
 begin
   if step ->> 'action' in ('remove', 'replace') then
-    perform rowbell.caller_of(step ->> 'ticket', 'rowbell.remove_subscription');
+    perform rowbell.caller_granted(step ->> 'caller', 'rowbell.remove_subscription');
     update rowbell.subscriptions s set name = gen_random_uuid(), owner = current_user
      where s.name = coalesce(step ->> 'stored_name', step ->> 'name');
     perform rowbell.apply_subscription(step || '{"action": "add"}') where step ->> 'action' = 'replace';
@@ -84,7 +84,7 @@ begin
   elsif step ->> 'object' = 'subscription' then
     perform rowbell.rehearse_subscription(step);
   else
-    perform rowbell.caller_of(step ->> 'ticket', 'rowbell.add_schedule')
+    perform rowbell.caller_granted(caller, 'rowbell.add_schedule')
       where step ->> 'object' = 'schedule' and step ->> 'action' <> 'remove';
     perform rowbell.apply_step(step);
   end if;
@@ -129,7 +129,7 @@ set jit = off set enable_seqscan = off set plan_cache_mode = force_generic_plan 
 declare
   caller  constant name := rowbell.caller_of(ticket, 'rowbell.plan_steps');
   give_up constant timestamptz := clock_timestamp() + interval '20 s';   -- the CLI ends a statement after 30 s
-  steps   constant jsonb := rowbell.plan_steps(document, prune, adopt, schemas, ticket);
+  steps   constant jsonb := rowbell.plan_steps(document, prune, adopt, schemas, rowbell.ticket_of(caller));
   gains   jsonb[] := '{}'::jsonb[];
   step    jsonb;
   reason  text;
@@ -146,7 +146,7 @@ begin
         reason := case when clock_timestamp() > give_up then 'there are too many' end;
         exit when reason is not null;
         gains := gains || case when step ->> 'action' <> 'keep' then rowbell.rehearse_step(
-          caller, coalesce(document ->> 'name', 'default'), step || jsonb_build_object('ticket', ticket)) end;
+          caller, coalesce(document ->> 'name', 'default'), step || jsonb_build_object('caller', caller)) end;
       end loop;
       raise exception 'the rehearsal is over';
     exception

@@ -11,7 +11,7 @@
 --   locks    a table needs new triggers; published: the id of a dropped table's publication
 --   leaves   a table's present name, if its events change so that subscriptions must follow; together: plan_order.sql
 --   sets_schema  a type's schema or example changes
---   ticket   the caller's, in a rehearsal
+--   caller   the role that plans, in a rehearsal
 
 -- Returns an error as the problem of a step.
 create or replace function rowbell.plan_problem(message text, hint text) returns text

@@ -420,10 +420,6 @@ begin
       ('publish_defaults', 'webhook', 'Whether events of newly published tables may be sent to webhooks.'),
       ('publish_defaults', 'singleton', 'Allows only one row.'),
 
-      ('caller_key', null, 'One row: the key for the tickets of rowbell.caller. No role is granted access.'),
-      ('caller_key', 'key', 'The secret.'),
-      ('caller_key', 'singleton', 'Allows only one row.'),
-
       ('housekeeping', null,
        'One row for each chore of the housekeeper that fails, until it succeeds. rowbell.doctor() shows them.'),
       ('housekeeping', 'chore', 'Its name.'),

@@ -227,7 +227,6 @@ language plpgsql set search_path = pg_catalog, pg_temp as $$
 #variable_conflict use_column
 declare
   target      constant rowbell.subscriptions := rowbell.verify_subscription(subscription);
-  ticket      constant text := rowbell.caller_ticket();   -- it comes from a view, and table_open forbids views
   publication constant rowbell.published := rowbell.verify_table(target, table_name, trusted);
   checked     constant oid[] := rowbell.verify_joined(target, publication, trusted);
   rounds      constant boolean := target.settings ->> 'target' = 'meilisearch';
@@ -238,7 +237,9 @@ declare
 begin
   with held as materialized (
     select d.key, d.digest, null::jsonb as source
-      from rowbell.verify_digests_of(ticket, target.id, publication.name, keys) as d where answer is null
+      -- caller_ticket reads a view, and table_open forbids views.
+      from rowbell.verify_digests_of(rowbell.ticket_of(current_user), target.id, publication.name, keys) as d
+     where answer is null
     union all
     select keys[d.i], null, (d.entry -> '_source') - added
       from jsonb_array_elements(answer::jsonb -> 'docs') with ordinality as d(entry, i)

@@ -136,7 +136,6 @@ create or replace function rowbell.portal_attempt(link rowbell.portal_links, end
 returns jsonb
 language plpgsql stable set search_path = pg_catalog, pg_temp as $$
 declare
-  ticket  constant text := rowbell.ticket_of(link.owner);
   entry   constant rowbell.endpoint_attempts := rowbell.attempt_require(endpoint, id);
   summary constant jsonb := rowbell.attempts_json(link, array[entry]) -> 0;
   excess  constant text := 'It may have columns that this link does not show.';
@@ -153,8 +152,9 @@ begin
   if note is not null then
     return summary || jsonb_build_object('body', null, 'body_note', note, 'answer', null, 'answer_note', note);
   end if;
-  select * into sent from rowbell.job_body(endpoint.name, entry.event_seq, greatest(entry.attempt, 1), ticket);
-  select * into got from rowbell.job_answers(endpoint.name, entry.event_seq, ticket) a
+  select * into sent from rowbell.job_body(endpoint.name, entry.event_seq, greatest(entry.attempt, 1),
+                                           rowbell.ticket_of(link.owner));
+  select * into got from rowbell.job_answers(endpoint.name, entry.event_seq, rowbell.ticket_of(link.owner)) a
    where (a.started_at, a.attempt) = (entry.started_at, entry.attempt);
   note := case when got.is_private and link.options -> 'private_answers' <> 'true'
                  then 'Answers from this address are not shown.'

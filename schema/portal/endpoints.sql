@@ -125,15 +125,16 @@ create or replace function rowbell.portal_change(link rowbell.portal_links, endp
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 declare
-  ticket    constant text := rowbell.ticket_of(link.owner);
   new_state constant text := lower(rowbell.input_text(given, 'state', 'active|paused', 'active or paused') collate "C");
   changes   constant jsonb := rowbell.endpoint_changes(link, endpoint, given);
 begin
   if endpoint.condition_aside and new_state = 'active' and (changes ? 'condition') is not true then
     perform rowbell.portal_refuse('conflict', 'The condition was too slow. Change it first.', 'condition');
   end if;
-  perform rowbell.subscription_set_as('webhook', endpoint.name, changes, ticket) where changes is not null;
-  perform rowbell.set_subscription_state_as(endpoint.name, new_state, ticket) where new_state <> endpoint.state;
+  perform rowbell.subscription_set_as('webhook', endpoint.name, changes, rowbell.ticket_of(link.owner))
+    where changes is not null;
+  perform rowbell.set_subscription_state_as(endpoint.name, new_state, rowbell.ticket_of(link.owner))
+    where new_state <> endpoint.state;
   update rowbell.subscriptions s set description = nullif(given ->> 'description', '')
    where s.id = endpoint.id and given ? 'description';
   return rowbell.endpoint_json(endpoint.id);

@@ -98,7 +98,7 @@ begin
   elsif rule.quota is not null and link.rights <> 'manage' then
     perform rowbell.portal_refuse('read_only', 'This link is for viewing only.');
   end if;
-  perform rowbell.caller_of(rowbell.ticket_of(link.owner), rule.needs::regproc);
+  perform rowbell.caller_granted(link.owner, rule.needs::regproc);
   status := rule.status;
 
   if rule.quota is not null then

@@ -47,7 +47,6 @@ create or replace function rowbell.portal_replay(link rowbell.portal_links, endp
 returns jsonb
 language plpgsql set search_path = pg_catalog, pg_temp set enable_seqscan = off set enable_bitmapscan = off as $$
 declare
-  ticket  constant text := rowbell.ticket_of(link.owner);
   since   constant timestamptz := rowbell.input_time(given, 'since');
   until   constant timestamptz := rowbell.input_time(given, 'until');
   stop_at constant timestamptz := clock_timestamp() + interval '0.5 seconds';
@@ -64,12 +63,13 @@ begin
   loop
     select * into step from rowbell.replay_as(
       endpoint.name, since, until, reached, size, dry_run => false, again => given @> '{"again": true}',
-      types => null, rate => null, start_at => null, ticket => ticket);
+      types => null, rate => null, start_at => null, ticket => rowbell.ticket_of(link.owner));
     queued := queued + step.queued + rowbell.requeue_jobs_as(
       endpoint.name,
       array(select w.event_seq from rowbell.jobs_waiting w cross join lateral rowbell.offer_event(link, w.event_seq) e
              where w.subscription_id = endpoint.id and w.event_seq > reached and w.event_seq <= step.last_seq),
-      since, until, dry_run => false, states => '{poisoned,waiting}', most => null, matching => true, ticket => ticket);
+      since, until, dry_run => false, states => '{poisoned,waiting}', most => null, matching => true,
+      ticket => rowbell.ticket_of(link.owner));
     reached := case when step.looked_at = size then step.last_seq end;
     exit when reached is null or queued >= size or clock_timestamp() > stop_at;
   end loop;

@@ -56,14 +56,11 @@ begin
   perform rowbell.lastval_put(kept);
 end $$;
 
--- Returns the rows of published_now_as, or none while a restore has not loaded our data yet. A first ticket would make
--- a key that collides with the one in the dump.
+-- Returns the rows of published_now_as. It runs as the caller.
 create or replace function rowbell.published_now_json(relations oid[]) returns setof jsonb
 language plpgsql set search_path = pg_catalog, pg_temp as $$
 begin
-  if exists (select from rowbell.caller) then
-    return query select * from rowbell.published_now_as(relations);
-  end if;
+  return query select * from rowbell.published_now_as(relations);
 end $$;
 
 -- Returns the publications of published_now_json, with columns instead of JSON.

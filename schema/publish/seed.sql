@@ -9,7 +9,6 @@ begin
   end if;
   insert into rowbell.installation (timeline, system_identifier)
     select rowbell.timeline(), c.system_identifier from pg_control_system() c;
-  perform rowbell.caller_key_make();
   insert into rowbell.stream_keys default values;
   insert into rowbell.publish_defaults (webhook) select (note ->> 'webhook_default')::boolean where note ->> 'webhook_default' is not null
     on conflict do nothing;

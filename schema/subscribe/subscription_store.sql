@@ -112,14 +112,14 @@ create or replace function rowbell.subscription_set_as(
 returns boolean
 language plpgsql security definer set search_path = pg_catalog, pg_temp set jit = off as $$
 declare
-  caller name;
+  caller constant name := rowbell.caller_of(ticket);
   was    rowbell.subscriptions;
 begin
-  kind := coalesce(kind, nullif((rowbell.subscription_find(rowbell.caller_of(ticket), name)).kind, 'sse'));
+  kind := coalesce(kind, nullif((rowbell.subscription_find(caller, name)).kind, 'sse'));
   if kind is null then
     return false;
   end if;
-  caller := rowbell.caller_of(ticket, rowbell.subscription_function('set', kind));
+  perform rowbell.caller_granted(caller, rowbell.subscription_function('set', kind));
   perform rowbell.refuse('rowbell.set_' || kind, 'changes must be a JSON object')
     where jsonb_typeof(changes) is distinct from 'object';
   was := rowbell.subscription_find(caller, name, change => true);

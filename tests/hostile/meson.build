@@ -1,5 +1,11 @@
 # The keys are explained in tests/meson.build.
 
+test_programs += {'hostile_caller-integration': {
+  'sql_only': true,
+  'sources': files('test_caller.c'),
+  'suites': ['hostile'],
+}}
+
 test_programs += {'hostile_capture-integration': {
   'sql_only': true,
   'sources': files('test_capture.c'),

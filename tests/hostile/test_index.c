@@ -135,7 +135,6 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
     ck_assert_str_eq(sql_error(operator, found), "42501"); // it can list the index, so no rows would be a lie
     static const char *const refused[] = {
         "select * from rowbell.search",
-        "select * from rowbell.caller_key",
         "select rowbell.search_documents_of('postgres', 'x', 'secret', null, 20)",
         "select rowbell.search_documents_of('postgres', null, 'secret', null, 20)",
         "select rowbell.search_documents_of('postgres', ticket, 'secret', null, 20) from rowbell.caller",
@@ -146,21 +145,12 @@ START_TEST(documents_are_found_by_members_of_their_owner) {
         ck_assert_msg(strcmp(state, "42501") == 0, "%s: %s", refused[i], state);
     }
     ck_assert_str_eq(sql_error(operator, refused[0]), "42501");
-    ck_assert_str_eq(sql_error(operator, refused[1]), "42501");
     // A ticket is good for its transaction only.
     char sql[400];
     snprintf(sql, sizeof sql, "select rowbell.search_documents_of('%s', '%s', 'secret', null, 20)", PQuser(ada),
              sql_text(ada, "select ticket from rowbell.caller"));
     ck_assert_str_eq(sql_error(bob, sql), "42501");
     ck_assert_str_eq(sql_error(ada, sql), "42501");
-    // And for its session, even where another one's transaction began in the same microsecond.
-    sql_run(ada, "begin");
-    snprintf(sql, sizeof sql,
-             "select encode(sha256(convert_to(concat_ws('/', key, '%s', %d, '%s'), 'UTF8')), 'hex') from "
-             "rowbell.caller_key",
-             PQuser(ada), PQbackendPID(ada), sql_text(ada, "select extract(epoch from now())"));
-    ck_assert_str_eq(sql_text(ada, "select ticket from rowbell.caller"), sql_text(admin, sql));
-    sql_run(ada, "commit");
     // Nothing is written: a standby and a read-only transaction can search.
     sql_run(ada, "begin read only");
     ck_assert_int_eq(sql_int(ada, found), 1);

@@ -160,7 +160,6 @@ static const struct {
      "rowbell_dispatcher"},
     {"a credential for an endpoint", "select 'hush-credential'", "rowbell_dispatcher"},
     {"the key of receipts", "select receipt_key from rowbell.installation", ""},
-    {"the key of tickets", "select key from rowbell.caller_key", ""},
     {"a key of messages on Redis", "select key from rowbell.stream_keys", "rowbell_dispatcher rowbell_gateway"},
     {"data of an event", "select 'hush-data'", "rowbell_dispatcher rowbell_operator rowbell_relay"},
     {"a row", "select 'hush-row'", ""},

@@ -12,7 +12,7 @@ const COLUMNS = `select c.relname || '.' || a.attname as name, c.oid || '.' || a
   where c.relnamespace = 'public'::regnamespace and c.relkind = 'r'`;
 const CELLS = { zqstaffqz: 'staff.secret', zqreviewsqz: 'reviews.secret', zqusersqz: 'users.secret', zqpayqz: 'pay.secret', zqkeyqz: 'users.id' };
 const SECRETS = {
-  zqticketsqz: [], zqreceiptsqz: [], zqstreamqz: ['dispatcher', 'gateway'], zqsigningqz: ['dispatcher', 'hr'],
+  zqreceiptsqz: [], zqstreamqz: ['dispatcher', 'gateway'], zqsigningqz: ['dispatcher', 'hr'],
   zqheaderqz: ['dispatcher', 'hr'], zqpasswordqz: ['dispatcher', 'hr'], zqengineqz: ['dispatcher', 'hr'],
 };
 

@@ -45,7 +45,6 @@ const INSTALLATION = `create role admin superuser;
   grant create on schema public to public;
   grant rowbell_trusted to you;
   grant execute on function rowbell.add_broker to hr;
-  update rowbell.caller_key set key = 'zqticketsqz';
   update rowbell.installation set receipt_key = 'zqreceiptsqz';
   insert into rowbell.stream_keys (key) values (rpad('zqstreamqz', 32)::bytea);
   select rowbell.declare_type('report.due');

@@ -15,8 +15,7 @@ START_TEST(a_dump_without_data) {
                        "s.kind, s.types), ', ') from rowbell.subscriptions s where s.kind = 'sse') || (select count(*) "
                        "from rowbell.streams t join "
                        "rowbell.stream_log l on l.stream_id = t.id and l.prev = 0) || (select count(*) from "
-                       "rowbell.stream_keys) || (select count(*) from "
-                       "rowbell.caller_key) from rowbell.event_types t where t.type like 'rowbell.%'";
+                       "rowbell.stream_keys) from rowbell.event_types t where t.type like 'rowbell.%'";
     const char *original = sql_text(source, rows),
                *records = "select string_agg(concat_ws(' ', name, version, compatible_from, checksum), ', ' order by "
                           "version) from rowbell.migrations where version is not null";
@@ -59,19 +58,6 @@ START_TEST(a_dump_without_data) {
 }
 END_TEST
 
-START_TEST(a_call_during_a_restore_leaves_one_key) {
-    furnished();
-    const char *dump = dump_file();
-    SHELL("pg_dump -Fc -f %s '%s'", dump, support_database_url());
-    const char *url = fixture_empty_database();
-    SHELL("pg_restore -e --section=pre-data -d '%s' %s", url, dump);
-    PGconn *conn = fixture_connect();
-    sql_run(conn, "select rowbell.caller_ticket()");
-    SHELL("pg_restore -e --section=data --section=post-data -d '%s' %s", url, dump);
-    ck_assert_int_eq(sql_int(conn, "select count(*) from rowbell.caller_key"), 1);
-}
-END_TEST
-
 // The script of --print does the same. Without comments the version is unknown.
 START_TEST(a_dump_without_data_by_print_and_without_comments) {
     furnished();
@@ -105,6 +91,5 @@ END_TEST
 void add_without_data(Suite *suite) {
     TCase *tcase = suite_case(suite, "without_data", 180);
     tcase_add_test(tcase, a_dump_without_data);
-    add_long_test(tcase, a_call_during_a_restore_leaves_one_key);
     tcase_add_test(tcase, a_dump_without_data_by_print_and_without_comments);
 }

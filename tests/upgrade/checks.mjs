@@ -61,7 +61,10 @@ export async function readRows(shop) {
 
 export async function assertRowsKept(shop, before) {
   const after = await readRows(shop);
-  const lost = Object.entries(before).flatMap(([table, rows]) => rows
+  // The key of tickets is no data of a user, and an upgrade must remove it.
+  assert.equal(after['rowbell.caller_key'], undefined);
+  const stored = Object.entries(before).filter(([table]) => table !== 'rowbell.caller_key');
+  const lost = stored.flatMap(([table, rows]) => rows
     .map(CHANGES[table] ?? (row => row))
     .filter(row => !after[table]?.some(kept => Object.keys(row).every(key => row[key] === undefined || isDeepStrictEqual(kept[key], row[key]))))
     .map(row => `${table} ${JSON.stringify(row)}`));
