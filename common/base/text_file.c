@@ -86,7 +86,11 @@ static const char *shown(const char *path) {
     return (plain && like_a_path) || access(path, F_OK) == 0 ? path : "(the value, which must be the path of a file)";
 }
 
-static bool read_text(const char *path, size_t most, bool one_line, struct buffer *ret_text, struct error *ret_error) {
+enum extent { FIRST_LINE, TRIMMED_LINES, UNTRIMMED_LINES };
+
+static bool read_text(const char *path, size_t most, enum extent extent, struct buffer *ret_text,
+                      struct error *ret_error) {
+    bool one_line = extent == FIRST_LINE;
     size_t raw_most = 4 * most + 4096; // UTF-16 and blanks take more room than the result
     bool is_stdin = one_line && strcmp(path, "-") == 0, complete = false;
     int fd = is_stdin ? STDIN_FILENO : open(path, O_RDONLY | O_CLOEXEC), failure = fd < 0 ? errno : 0;
@@ -99,7 +103,10 @@ static bool read_text(const char *path, size_t most, bool one_line, struct buffe
             continue;
         }
         buffer_append(&raw, chunk, (size_t)got);
-        if (one_line || got == 0) {
+        if (extent == UNTRIMMED_LINES && got == 0) {
+            decode(&raw, ret_text);
+            complete = true;
+        } else if (one_line || got == 0) {
             wipe(ret_text);
             complete = clean(&raw, one_line, ret_text) || got == 0;
         }
@@ -124,9 +131,13 @@ static bool read_text(const char *path, size_t most, bool one_line, struct buffe
 }
 
 bool text_file_read(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error) {
-    return read_text(path, most, false, ret_text, ret_error);
+    return read_text(path, most, TRIMMED_LINES, ret_text, ret_error);
+}
+
+bool text_file_read_untrimmed(const char *path, size_t most, struct buffer *ret_text, struct error *ret_error) {
+    return read_text(path, most, UNTRIMMED_LINES, ret_text, ret_error);
 }
 
 bool text_file_read_line(const char *path, size_t most, struct buffer *ret_line, struct error *ret_error) {
-    return read_text(path, most, true, ret_line, ret_error);
+    return read_text(path, most, FIRST_LINE, ret_line, ret_error);
 }
